@@ -93,7 +93,7 @@ add_library(mockd-core STATIC EXCLUDE_FROM_ALL ${core})
 target_link_libraries(mockd-core PRIVATE plain)
 
 # The same, and what serves it on sockets and threads, which a browser lacks.
-set(server server/machine_files.c server/output_file.c)
+set(server server/cli.c server/machine_files.c server/output_file.c)
 if(NOT EMSCRIPTEN)
     list(APPEND server
         server/foreign_links.c

@@ -296,12 +296,8 @@ int main(int argc, char **argv)
         code = disque_server_read(&server, &settings, argv + 1);
     else if (argc > 0 && !settings_read_options(&settings, argv + 1))
         code = EXIT_USAGE;
-    if (code < 0 && settings.show != NULL) {
-        settings.show();
-        code = EXIT_SUCCESS;
-    } else if (code < 0) {
-        code = serve_until_signal(&settings);
-    }
+    if (code < 0)
+        code = settings_show(&settings) ? EXIT_SUCCESS : serve_until_signal(&settings);
     disque_server_fini(&server);
     return code;
 }

@@ -317,23 +317,29 @@ enum { SERVES = -1, EXIT_USAGE = 2 };
 
 static bool read_options(struct settings *settings, char **words)
 {
-    for (char **word = words; *word != NULL; word++)
-        if (bytes_have_word(bytes_of(NATIVE_OPTIONS), ' ', *word))
-            return print_error("%s needs the native program", *word);
+    const char *native;
+
     settings->bus = "no";
-    return settings_read_options(settings, words) &&
-           (!settings->listening.has_bus || print_error("--bus yes needs the native program"));
+    if (!settings_read_options(settings, words))
+        return false;
+    native = settings->directory != NULL   ? "--dir"
+             : settings->ready_fd >= 0     ? "--ready-fd"
+             : settings->is_background     ? "--daemonize"
+             : settings->pidfile != NULL   ? "--pidfile"
+             : settings->listening.has_bus ? "--bus yes"
+                                           : NULL;
+    return native == NULL || print_error("%s needs the native program", native);
 }
 
-static int show(const struct settings *settings, char **words)
+static bool show(const struct settings *settings)
 {
-    settings->show();
-    for (; *words != NULL; words++)
-        if (strcmp(*words, "--help") == 0)
-            puts("\nOnly the native program has: " NATIVE_OPTIONS
-                 " --bus yes, and names at --bind and --control-bind");
+    if (!settings_show(settings))
+        return false;
+    if (settings->shows_help)
+        puts("\nOnly the native program has: " NATIVE_OPTIONS
+             " --bus yes, and names at --bind and --control-bind");
     fflush(stdout);
-    return EXIT_SUCCESS;
+    return true;
 }
 
 EMSCRIPTEN_KEEPALIVE struct js_host *on_load(void)
@@ -347,8 +353,8 @@ EMSCRIPTEN_KEEPALIVE int on_start(struct js_host *host, char **words)
     settings_init(&host->settings);
     if (!read_options(&host->settings, words))
         return EXIT_USAGE;
-    if (host->settings.show != NULL)
-        return show(&host->settings, words);
+    if (show(&host->settings))
+        return EXIT_SUCCESS;
     if (!service_start(&host->service, &host->settings)) {
         service_end(&host->service);
         return EXIT_FAILURE;

@@ -26,10 +26,11 @@ struct settings {
     const char *record_path; /* where the recording is saved when mockd ends; NULL: nowhere */
     int ready_fd;            /* receives the line of JSON; -1: standard output */
     bool is_background;
-    const char *pidfile;                /* where the process ID is written; or NULL */
-    const char *control_hosts;          /* where control port and web page listen; see listener_at_port */
-    bool is_bound_to_parent;            /* end when the parent process ends */
-    void (*show)(void);                 /* prints something instead of serving; or NULL */
+    const char *pidfile;       /* where the process ID is written; or NULL */
+    const char *control_hosts; /* where control port and web page listen; see listener_at_port */
+    bool is_bound_to_parent;   /* end when the parent process ends */
+    bool shows_help;
+    bool shows_version;
     const struct disque_server *server; /* NULL: mockd was not called as disque-server */
 };
 
@@ -43,10 +44,14 @@ void settings_init(struct settings *settings);
  * false. */
 bool settings_read_options(struct settings *settings, char **words);
 
+/* Prints the help or the version if requested. Returns true if it printed either. */
+bool settings_show(const struct settings *settings);
+
 /* True if this word is an option of mockd. */
 bool settings_have_option(const char *word);
 
-/* Reads one option and returns how many words it has. On an error it prints the reason and returns 0. */
+/* Reads one option that settings_have_option accepts. Returns the number of words consumed, or prints an
+ * error and returns 0. */
 int settings_read_option(struct settings *settings, char **words);
 
 /* Call it after the last option: sets what depends on several options. If options exclude each other, it

@@ -61,7 +61,7 @@ static bool read_seeds(const char *value, void *field)
 }
 
 /* clang-format off */
-static const struct option table[] = {
+static const struct cli_option table[] = {
     {"--seeds",    "FROM..TO", "a range such as 1..5000 or 1..", "try these seeds; without TO all from FROM on (1..)", read_seeds, offsetof(struct explore_options, seeds)},
     {"--for",      "DURATION", "a duration such as 10m",         "stop after this time (1m, unless there is a last seed)", option_read_duration, offsetof(struct explore_options, duration_us)},
     {"--jobs",     "N",        "a number from 1 to 1024",        "run so many processes (one for each processor)", option_read_jobs, offsetof(struct explore_options, jobs)},
@@ -73,6 +73,8 @@ static const struct option table[] = {
 };
 /* clang-format on */
 
+static const struct cli cli = {"explore", table, CLI_NO_OPERANDS};
+
 static int print_help(void)
 {
     puts("usage: explore [OPTION ...]\n"
@@ -82,7 +84,7 @@ static int print_help(void)
          "if something did.\n"
          "\n"
          "Options:\n");
-    options_print(table, stdout);
+    cli_print_options(&cli, stdout);
     return 0;
 }
 
@@ -216,11 +218,8 @@ int main(int argc, char **argv)
         .ctx = &exploration, .try = try_seed, .on_failure = report_seed, .on_progress = show_progress};
     struct buffer time = {0};
     int64_t tried;
-    int count = options_read(table, options, argv, false, stderr);
 
-    if (count > 0)
-        fprintf(stderr, "explore: unknown option: %s\n", argv[0]);
-    if (count != 0)
+    if (cli_parse(&cli, options, argv + 1, stderr) < 0)
         return EXIT_INVALID;
     if (options->shows_help)
         return print_help();

@@ -32,7 +32,7 @@ static const struct {
     const char *in;
     const char *but;
     const char *header;
-    const char *face[4];
+    const char *face[5];
     const char *why;
 } bans[] = {
     {"mockd/", "mockd/server/", "event2/", {0}, "in mockd only mockd/server/ knows libevent"},
@@ -47,7 +47,7 @@ static const struct {
     {"scenarios/",
      NULL,
      "mockd/",
-     {"mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/output_file.h"},
+     {"mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/cli.h", "mockd/server/output_file.h"},
      "mockd is used through mockd/mockd.h"},
     {"scenarios/", NULL, "client/", {"client/disq.h"}, "the client is used through client/disq.h"},
     {"scenarios/scn/real/",

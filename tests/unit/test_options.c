@@ -44,6 +44,8 @@ TEST_ALONE(an_error_names_the_wrong_argument)
         {{"run"}, "files"},
         {{"run", "--what", "a"}, "--what"},
         {{"run", "--seeds", "a"}, "--seeds"},
+        {{"run", "-xy", "a"}, "-xy"},
+        {{"run", "--s", "1", "a"}, "--s;"},
         {{"run", "a", "--seed"}, "--seed"},
         {{"run", "a", "--seed", "-1"}, "-1"},
         {{"run", "a", "--seed", "0"}, "--seed"},
@@ -110,7 +112,7 @@ TEST_ALONE(a_value_has_limits)
         {option_read_folder, "/tmp", true, -1},
         {option_read_folder, "/no/such/folder", false, 0},
         {option_read_folder, "/dev/null", false, 0},
-        {option_read_text, "", false, 0},
+        {cli_read_text, "", false, 0},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

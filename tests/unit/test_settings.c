@@ -64,6 +64,7 @@ static char *describe(const struct settings *settings, const struct settings *us
     NUMBER(is_background);
     TEXT(pidfile);
     NUMBER(is_bound_to_parent);
+    NUMBER(shows_help);
     return text.data;
 }
 
@@ -129,6 +130,8 @@ TEST_ALONE(each_option_changes_what_it_says)
     static const struct row rows[] = {
         {{"--nodes", "1000"}, "cluster.nodes=1000 "},
         {{"--port", "0"}, "cluster.base_port=0 "},
+        {{"--port=0", "--seed=2"}, "cluster.base_port=0 cluster.seed=2 is_seed_given=1 "},
+        {{"-h"}, "shows_help=1 "},
         {{"--port", "55535"}, "cluster.base_port=55535 "},
         {{"--port", "55534", "--nodes", "2"}, "cluster.nodes=2 cluster.base_port=55534 "},
         {{"--port", "65535", "--bus", "no"}, "cluster.base_port=65535 listening.has_bus=0 "},
@@ -211,8 +214,8 @@ TEST_ALONE(an_option_that_is_wrong_is_explained)
          "--bus yes needs --clock wall, as nodes of other processes do not wait\n"},
         {{"--clock", "manual", "--bus", "yes", "--web", "0"},
          "--bus yes needs --clock wall, as nodes of other processes do not wait\n"},
-        {{"--control", "0", "--frob"}, "there is no option --frob; see mockd --help\n"},
-        {{"--with-parent", "yes"}, "there is no option yes; see mockd --help\n"},
+        {{"--control", "0", "--frob"}, "unknown option: --frob; see --help\n"},
+        {{"--with-parent", "yes"}, "unknown option: yes; see --help\n"},
     };
     char text[512];
 

@@ -15,12 +15,14 @@ struct proxy_options {
 };
 
 /* clang-format off */
-static const struct option table[] = {
-    {"--spawn", "COMMAND", "a command", "starts the server, such as redis-server --port {port}", option_read_text, offsetof(struct proxy_options, spawn)},
+static const struct cli_option table[] = {
+    {"--spawn", "COMMAND", "a command", "starts the server, such as redis-server --port {port}", cli_read_text, offsetof(struct proxy_options, spawn)},
     {"--help",  NULL,      NULL,        "print this help", NULL, offsetof(struct proxy_options, shows_help)},
     {0},
 };
 /* clang-format on */
+
+static const struct cli cli = {"scn", table, CLI_OPERANDS};
 
 static int print_help(void)
 {
@@ -33,7 +35,7 @@ static int print_help(void)
           "Options:\n"
           "\n",
           stdout);
-    options_print(table, stdout);
+    cli_print_options(&cli, stdout);
     return EXIT_PASSED;
 }
 
@@ -56,7 +58,7 @@ int proxy(char **argv)
 {
     struct proxy_options options = {0};
     struct proxy proxy = {.root = getppid(), .exchanges.is_for_fixture = true};
-    int count = options_read(table, &options, argv, false, stderr), code;
+    int count = cli_parse(&cli, &options, argv + 1, stderr), code;
     char control[32];
     sigset_t ends;
 

@@ -5,19 +5,12 @@
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/runner/steps.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define TIMEOUT_US 60000000
-
-bool option_read_text(const char *value, void *field)
-{
-    *(const char **)field = value;
-    return value[0] != '\0';
-}
 
 bool option_read_number(const char *value, void *field)
 {
@@ -59,7 +52,7 @@ bool option_read_folder(const char *value, void *field)
 /* Before hours of work, not after them. */
 bool option_read_html(const char *value, void *field)
 {
-    return option_read_text(value, field) && html_report_obstacle(value) == NULL;
+    return cli_read_text(value, field) && html_report_obstacle(value) == NULL;
 }
 
 bool option_read_junit(const char *value, void *field)
@@ -70,17 +63,17 @@ bool option_read_junit(const char *value, void *field)
 
 static bool read_target(const char *value, void *field)
 {
-    return option_read_text(value, field) && target_count_addresses(value) > 0;
+    return cli_read_text(value, field) && target_count_addresses(value) > 0;
 }
 
 /* clang-format off */
-static const struct option table[] = {
+static const struct cli_option table[] = {
     {"--seed",       "N",               "a number from 1 on",               "seed of the simulation, instead of the scenario's (or 1)", option_read_number, offsetof(struct options, seed)},
     {"--format",     "plain|junit",     "plain or junit",                   "format of the results (plain)", option_read_junit, offsetof(struct options, is_junit)},
     {"--target",     "HOST:PORT,...",   "addresses such as 127.0.0.1:7711", "run on this real cluster, which must not hold jobs", read_target, offsetof(struct options, target)},
     {"--delete-jobs", NULL,             NULL,                               "first delete all jobs of the cluster of --target", NULL, offsetof(struct options, deletes_jobs)},
-    {"--spawn",      "COMMAND",         "a command",                        "start a real cluster for each scenario: {n} nodes from port {port} on", option_read_text, offsetof(struct options, spawn)},
-    {"--log",        "FILE",            "a file",                           "write all events of the simulated clusters to a file", option_read_text, offsetof(struct options, log)},
+    {"--spawn",      "COMMAND",         "a command",                        "start a real cluster for each scenario: {n} nodes from port {port} on", cli_read_text, offsetof(struct options, spawn)},
+    {"--log",        "FILE",            "a file",                           "write all events of the simulated clusters to a file", cli_read_text, offsetof(struct options, log)},
     {"--html",       "FILE",            OPTION_HTML,                        "write a report that also shows what the clusters did, for browsers", option_read_html, offsetof(struct options, html)},
     {"--timeout",    "DURATION",        "a duration such as 60s",           "fail scenarios that take more real time (60s; 0s: no limit)", read_timeout, offsetof(struct options, timeout_us)},
     {"--steps",      NULL,              NULL,                               "print each step as it runs, with its time and its reply", NULL, offsetof(struct options, shows_steps)},
@@ -92,77 +85,14 @@ static const struct option table[] = {
 };
 /* clang-format on */
 
+static const struct cli cli = {"scn", table, CLI_OPERANDS};
+
 static bool fail(FILE *errors, const char *format, const char *what)
 {
     fputs("scn: ", errors);
     fprintf(errors, format, what); /* NOLINT: one of the literals below */
     fputc('\n', errors);
     return false;
-}
-
-/* Takes the option argv[*i], such as --name=value or --name. The value of the latter may be the next
- * argument. */
-static bool take_option(const struct option *option, void *values, char **argv, int *i, FILE *errors)
-{
-    size_t size = strcspn(argv[*i], "=");
-    const char *value = argv[*i][size] == '=' ? argv[*i] + size + 1 : NULL;
-    void *field;
-
-    while (option->name != NULL && !bytes_is((struct bytes){argv[*i], size}, option->name))
-        option++;
-    if (option->name == NULL)
-        return fail(errors, "unknown option: %s; see --help", argv[*i]);
-    if (option->value == NULL && value != NULL)
-        return fail(errors, "%s takes no value", option->name);
-    field = (char *)values + option->field;
-    if (option->value == NULL) {
-        *(bool *)field = true;
-        return true;
-    }
-    if (value == NULL && (value = argv[++*i]) == NULL)
-        return fail(errors, "%s needs a value", option->name);
-    if (option->read(value, field))
-        return true;
-    fprintf(errors, "scn: %s must be %s, got '%s'\n", option->name, option->accepted, value);
-    return false;
-}
-
-int options_read(const struct option *options, void *values, char **argv, bool has_command, FILE *errors)
-{
-    bool are_over = false;
-    int count = 0;
-
-    for (int i = 1; argv[i] != NULL; i++) {
-        if (!are_over && strcmp(argv[i], "--") == 0) {
-            are_over = true;
-        } else if (are_over || argv[i][0] != '-' || argv[i][1] == '\0') {
-            argv[count++] = argv[i];
-            are_over |= has_command;
-        } else if (!take_option(options, values, argv, &i, errors)) {
-            return -1;
-        }
-    }
-    argv[count] = NULL;
-    return count;
-}
-
-void options_print(const struct option *option, FILE *out)
-{
-    enum { HELP_AT = 28 };
-    struct buffer text = {0};
-
-    for (; option->name != NULL; option++) {
-        size_t begin = text.size, width;
-
-        buffer_printf(&text, "  %s %s", option->name, option->value != NULL ? option->value : "");
-        width = text.size - begin;
-        assert(width < HELP_AT);
-        buffer_printf(&text, "%*s", (int)(HELP_AT - width), "");
-        buffer_add_wrapped(&text, option->help, HELP_AT, TEXT_WIDTH);
-        buffer_add_char(&text, '\n');
-    }
-    fputs(text.data, out);
-    buffer_fini(&text);
 }
 
 /* Finds arguments that are missing and options that exclude each other. */
@@ -189,13 +119,13 @@ bool options_parse(struct options *options, char **argv, FILE *errors)
 {
     int count;
 
-    *options = (struct options){.files = argv + 1, .timeout_us = TIMEOUT_US, .out = stdout};
-    count = options_read(table, options, argv, false, errors);
+    *options = (struct options){.files = argv + 2, .timeout_us = TIMEOUT_US, .out = stdout};
+    count = cli_parse(&cli, options, argv + 1, errors);
     if (count < 0)
         return false;
     options->file_count = count - 1;
-    if (count > 0 && strcmp(argv[0], "run") != 0)
-        return fail(errors, "expected run, survive, sweep or proxy, got %s", argv[0]);
+    if (count > 0 && strcmp(argv[1], "run") != 0)
+        return fail(errors, "expected run, survive, sweep or proxy, got %s", argv[1]);
     if (options->shows_help || options->shows_version)
         return true;
     if (count == 0)
@@ -232,7 +162,7 @@ void options_help(FILE *out)
           "Options:\n"
           "\n",
           out);
-    options_print(table, out);
+    cli_print_options(&cli, out);
     fputs("\nSteps of a scenario:\n\n", out);
     for (int i = 0; line_usage(i) != NULL; i++)
         print_usage(line_usage(i), out);

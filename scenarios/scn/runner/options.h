@@ -4,6 +4,7 @@
 
 /* The command line of scn. */
 
+#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/report.h"
 
 struct options {
@@ -36,30 +37,10 @@ enum exit_code {
 
 enum { JOBS_MAX = 1024 }; /* processes at a time */
 
-/* A row of a table of options. */
-struct option {
-    const char *name;
-    const char *value;    /* what its value is, for help; NULL: it has none */
-    const char *accepted; /* what follows "must be" in the error if the value is something else */
-    const char *help;
-    bool (*read)(const char *value, void *field); /* returns false if the value is invalid */
-    size_t field; /* its offset in the struct of the options; if `read` is NULL, it is a bool */
-};
-
-/* Reads what follows argv[0] into the fields of `values`. The table of options ends with a row that is zero.
- * Moves all other arguments to the beginning of argv, with NULL after the last, and returns their number.
- * There are no options after `--`; nor, with has_command, after the first such argument. Returns -1 and
- * prints an error if an option is unknown, or its value invalid. */
-int options_read(const struct option *options, void *values, char **argv, bool has_command, FILE *errors);
-
-/* Prints a line of help for each option. */
-void options_print(const struct option *options, FILE *out);
-
 /* What option_read_html accepts. */
 #define OPTION_HTML "a new file in an existing folder, or an older report"
 
 /* Read a value into a field, whose type is in the comment. */
-bool option_read_text(const char *value, void *field);     /* const char *, not empty */
 bool option_read_number(const char *value, void *field);   /* uint64_t, above 0 */
 bool option_read_jobs(const char *value, void *field);     /* uint64_t, from 1 to JOBS_MAX */
 bool option_read_faults(const char *value, void *field);   /* uint64_t, 1 or 2 */

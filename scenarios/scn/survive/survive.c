@@ -53,7 +53,7 @@ static bool read_durations(const char *value, void *field)
 }
 
 /* clang-format off */
-static const struct option table[] = {
+static const struct cli_option table[] = {
     {"--faults", "1|2",         "1 or 2",                            "how many faults strike together (1)", option_read_faults, offsetof(struct survive_options, faults)},
     {"--only",   "KIND,...",    "kinds of faults such as crash,freeze", "try only these kinds of faults", read_kinds, offsetof(struct survive_options, kinds)},
     {"--allow",  "RESULT,...",  "results such as twice,after-ack",   "accept these results", read_fates, offsetof(struct survive_options, allowed)},
@@ -67,6 +67,8 @@ static const struct option table[] = {
 };
 /* clang-format on */
 
+static const struct cli cli = {"scn", table, CLI_OPERANDS};
+
 static int print_help(void)
 {
     puts("usage: scn survive [OPTION ...] FILE\n"
@@ -76,7 +78,7 @@ static int print_help(void)
          "cannot be tried.\n"
          "\n"
          "Options:\n");
-    options_print(table, stdout);
+    cli_print_options(&cli, stdout);
     puts("\nKinds of faults:\n");
     for (int i = 0; i < STRIKE_KIND_COUNT; i++)
         printf("  %-13s %s\n", strike_kinds[i].name, strike_kinds[i].title);
@@ -85,9 +87,9 @@ static int print_help(void)
 
 static bool read_options(struct survive_options *options, char **argv)
 {
-    int count = options_read(table, options, argv, false, stderr);
+    int count = cli_parse(&cli, options, argv + 1, stderr);
 
-    options->file = argv[0];
+    options->file = argv[1];
     if (count > 1)
         fputs("scn: scn survive tries one file at a time\n", stderr);
     else if (count == 0 && !options->shows_help)

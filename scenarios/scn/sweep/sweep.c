@@ -229,31 +229,33 @@ static bool read_repeat_option(const char *value, void *field)
 
 static bool read_summary_option(const char *value, void *field)
 {
-    return option_read_text(value, field) && output_obstacle(value, &summary_kind) == NULL;
+    return cli_read_text(value, field) && output_obstacle(value, &summary_kind) == NULL;
 }
 
 /* clang-format off */
-static const struct option table[] = {
-    {"--only",    "NAME,...",    "names such as GETJOB,reply-lost", "only these commands, and only these faults", option_read_text, offsetof(struct sweep_options, only)},
+static const struct cli_option table[] = {
+    {"--only",    "NAME,...",    "names such as GETJOB,reply-lost", "only these commands, and only these faults", cli_read_text, offsetof(struct sweep_options, only)},
     {"--quick",   NULL,          NULL,                              "one run for each pair of a fault and a command", NULL, offsetof(struct sweep_options, is_quick)},
     {"--seed",    "N",           "a number from 1 on",              "with --quick: at the N-th such command (1)", option_read_number, offsetof(struct sweep_options, seed)},
     {"--jobs",    "N",           "a number from 1 to 1024",         "how many runs take place at a time (twice the processors)", option_read_jobs, offsetof(struct sweep_options, jobs)},
     {"--budget",  "DURATION",    "a duration such as 3m",           "stop after this time, and report what was tried: losses come first", option_read_duration, offsetof(struct sweep_options, budget_us)},
     {"--timeout", "DURATION",    "a duration such as 30s",          "end a run that does nothing new for this time (10s, or less if the test has shorter timeouts; with --spawn 20s more than twice the usual time)", option_read_duration, offsetof(struct sweep_options, timeout_us)},
-    {"--spawn",   "COMMAND",     "a command",                       "sweep over a real server: this starts one, such as redis-server --port {port}", option_read_text, offsetof(struct sweep_options, spawn)},
-    {"--cluster", "OPTIONS",     "options such as 3 seed=2",        "the options of `new` at the control port of mockd (3)", option_read_text, offsetof(struct sweep_options, cluster)},
-    {"--allow",   "RESULT,...",  "results such as added-twice",     "these are no failures: added-twice, `hung at GETJOB`", option_read_text, offsetof(struct sweep_options, allow)},
-    {"--accept",  "FILE",        "a file",                          "nor are those in this file, one a line", option_read_text, offsetof(struct sweep_options, accept)},
+    {"--spawn",   "COMMAND",     "a command",                       "sweep over a real server: this starts one, such as redis-server --port {port}", cli_read_text, offsetof(struct sweep_options, spawn)},
+    {"--cluster", "OPTIONS",     "options such as 3 seed=2",        "the options of `new` at the control port of mockd (3)", cli_read_text, offsetof(struct sweep_options, cluster)},
+    {"--allow",   "RESULT,...",  "results such as added-twice",     "these are no failures: added-twice, `hung at GETJOB`", cli_read_text, offsetof(struct sweep_options, allow)},
+    {"--accept",  "FILE",        "a file",                          "nor are those in this file, one a line", cli_read_text, offsetof(struct sweep_options, accept)},
     {"--update",  NULL,          NULL,                              "write all failures to the file of --accept", NULL, offsetof(struct sweep_options, updates)},
     {"--format",  "plain|junit", "plain or junit",                  "format of the results (plain)", option_read_junit, offsetof(struct sweep_options, is_junit)},
     {"--summary", "FILE",        "a new file or an older summary",  "also write the results in Markdown", read_summary_option, offsetof(struct sweep_options, summary)},
     {"--repeat",  "STEP",        "a step such as crash A",          "run the test once, with this fault, or with several, and show all that was said", read_repeat_option, offsetof(struct sweep_options, repeat)},
-    {"--save",    "FILE",        "a file",                          "with --repeat: keep that as a scenario", option_read_text, offsetof(struct sweep_options, save)},
+    {"--save",    "FILE",        "a file",                          "with --repeat: keep that as a scenario", cli_read_text, offsetof(struct sweep_options, save)},
     {"--html",    "FILE",        OPTION_HTML,                       "write a report for browsers", option_read_html, offsetof(struct sweep_options, html)},
     {"--help",    NULL,          NULL,                              "print this help", NULL, offsetof(struct sweep_options, shows_help)},
     {0},
 };
 /* clang-format on */
+
+static const struct cli cli = {"scn", table, CLI_COMMAND};
 
 /* Returns the exit status. */
 static int print_help(void)
@@ -280,7 +282,7 @@ static int print_help(void)
           "Options:\n"
           "\n",
           stdout);
-    options_print(table, stdout);
+    cli_print_options(&cli, stdout);
     buffer_add_text(&faults, "\nFaults:\n\n");
     for (size_t i = 0; fault_kind(i) != NULL; i++)
         width = (int)strlen(fault_kind(i)->name) > width ? (int)strlen(fault_kind(i)->name) : width;
@@ -298,9 +300,9 @@ static int print_help(void)
 static bool read_sweep_options(struct sweep *sweep, char **argv)
 {
     const struct sweep_options *options = &sweep->options;
-    int count = options_read(table, &sweep->options, argv, true, stderr);
+    int count = cli_parse(&cli, &sweep->options, argv + 1, stderr);
 
-    sweep->argv = argv;
+    sweep->argv = argv + 1;
     if (count < 0 || options->shows_help)
         return count >= 0;
     if (count == 0)

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/server/cli.h"
+
+#include "mockd/base/bytes.h"
+
+#include <assert.h>
+#include <getopt.h>
+#include <stdlib.h>
+
+enum {
+    OPTIONS_MAX = 32,
+    OPERAND = 1,     /* what getopt_long returns for an operand */
+    FIRST_ROW = 256, /* getopt_long returns FIRST_ROW + i for row i */
+};
+
+bool cli_read_text(const char *value, void *field)
+{
+    *(const char **)field = value;
+    return value[0] != '\0';
+}
+
+const struct cli_option *cli_find(const struct cli *cli, const char *name)
+{
+    for (const struct cli_option *option = cli->options; option->name != NULL; option++)
+        if (strcmp(option->name, name) == 0)
+            return option;
+    return NULL;
+}
+
+bool cli_set(const struct cli *cli, const struct cli_option *option, const char *value, void *values,
+             FILE *errors)
+{
+    void *field = (char *)values + option->field;
+
+    if (option->value == NULL)
+        return *(bool *)field = true;
+    if (value == NULL)
+        fprintf(errors, "%s: %s needs %s\n", cli->program, option->name, option->expected);
+    else if (!option->read(value, field))
+        fprintf(errors, "%s: %s needs %s, not '%s'\n", cli->program, option->name, option->expected, value);
+    else
+        return true;
+    return false;
+}
+
+static bool reject(const struct cli *cli, const char *arg, FILE *errors)
+{
+    fprintf(errors, "%s: unknown option: %s; see --help\n", cli->program, arg);
+    return false;
+}
+
+int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
+{
+    /* With a leading + or -, getopt_long neither permutes argv nor consults POSIXLY_CORRECT. */
+    const char *shorts = cli->operands == CLI_OPERANDS ? "-:h" : "+:h";
+    struct option longs[OPTIONS_MAX + 1] = {0};
+    int argc = 1, count = 0, code;
+    bool ok = true;
+    char **argv;
+
+    for (int i = 0; cli->options[i].name != NULL; i++) {
+        assert(i < OPTIONS_MAX);
+        longs[i] =
+            (struct option){cli->options[i].name + 2, cli->options[i].value != NULL, NULL, FIRST_ROW + i};
+    }
+    while (args[argc - 1] != NULL)
+        argc++;
+    argv = xcalloc((size_t)argc + 1, sizeof(*argv));
+    argv[0] = (char *)cli->program;
+    memcpy(argv + 1, args, (size_t)argc * sizeof(*argv));
+
+    optind = 0; /* resets the parser in both glibc and musl */
+    for (int at = 1; ok && (code = getopt_long(argc, argv, shorts, longs, NULL)) != -1; at = optind) {
+        if (code == OPERAND)
+            args[count++] = optarg;
+        else if (code == '?')
+            ok = reject(cli, argv[at], errors);
+        else if (code == ':')
+            ok = cli_set(cli, &cli->options[optopt - FIRST_ROW], NULL, values, errors);
+        else if (code == 'h')
+            ok = cli_set(cli, cli_find(cli, "--help"), NULL, values, errors);
+        else
+            ok = cli_set(cli, &cli->options[code - FIRST_ROW], optarg, values, errors);
+    }
+    if (ok && cli->operands == CLI_NO_OPERANDS && optind < argc)
+        ok = reject(cli, argv[optind], errors);
+    if (ok && cli->operands != CLI_NO_OPERANDS) {
+        while (optind < argc)
+            args[count++] = argv[optind++];
+        args[count] = NULL;
+    }
+    free(argv);
+    return ok ? count : -1;
+}
+
+void cli_print_options(const struct cli *cli, FILE *out)
+{
+    enum { HELP_AT = 28 };
+    struct buffer text = {0};
+
+    for (const struct cli_option *option = cli->options; option->name != NULL; option++) {
+        size_t begin = text.size, width;
+
+        buffer_printf(&text, "  %s %s", option->name, option->value != NULL ? option->value : "");
+        width = text.size - begin;
+        assert(width < HELP_AT);
+        buffer_printf(&text, "%*s", (int)(HELP_AT - width), "");
+        buffer_add_wrapped(&text, option->help, HELP_AT, TEXT_WIDTH);
+        buffer_add_char(&text, '\n');
+    }
+    fputs(text.data, out);
+    buffer_fini(&text);
+}
