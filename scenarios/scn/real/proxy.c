@@ -29,6 +29,11 @@ enum {
 
 /* ---- Connections ---- */
 
+static bool is_over(const struct link *link)
+{
+    return link->state == LINK_CLOSING || link->state == LINK_KILLING;
+}
+
 static void close_link(struct link *link)
 {
     conn_close(&link->client);
@@ -44,7 +49,16 @@ void link_reset(struct link *link)
 
     if (link->client.state == CONN_OPEN)
         setsockopt(link->client.handle, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
-    link->is_over = true;
+    if (!is_over(link))
+        link->state = LINK_CLOSING;
+}
+
+void link_release(struct proxy *proxy, struct link *link)
+{
+    if (link->requests != REQUESTS_HELD)
+        return;
+    link->requests = REQUESTS_PARSED;
+    proxy->has_released = true;
 }
 
 /* A fault ends a connection or the server only once nothing has arrived for a while. Else it would depend on
@@ -70,19 +84,21 @@ static void ignore_clients(struct proxy *proxy)
 /* A port that refuses connections stays bound. */
 void proxy_open_or_close(struct proxy *proxy)
 {
-    bool is_ignoring = real_now_us() < proxy->ignored_until_us;
-    bool is_open = !is_ignoring && proxy->refused_us <= 0 && proxy->restart_at_us == 0;
+    enum port_state state = PORT_OPEN;
 
-    if (is_open == proxy->is_open && is_ignoring == proxy->is_ignoring)
+    if (real_now_us() < proxy->ignored_until_us)
+        state = PORT_IGNORING;
+    else if (proxy->refused_us > 0 || proxy->restart_at_us > 0)
+        state = PORT_REFUSING;
+    if (state == proxy->port_state)
         return;
-    if (proxy->is_open || proxy->is_ignoring)
+    if (proxy->port_state != PORT_REFUSING)
         shutdown(proxy->listener, SHUT_RDWR);
-    if (is_open)
+    if (state == PORT_OPEN)
         listen(proxy->listener, SOMAXCONN);
-    else if (is_ignoring)
+    else if (state == PORT_IGNORING)
         ignore_clients(proxy);
-    proxy->is_open = is_open;
-    proxy->is_ignoring = is_ignoring;
+    proxy->port_state = state;
 }
 
 /* It takes milliseconds to find out who connects. That is done in runs that kill a worker, and in those
@@ -103,7 +119,7 @@ static void accept_clients(struct proxy *proxy)
     const struct disq_env *env = &proxy->server.env;
     int fd;
 
-    while (proxy->is_open && (fd = accept4(proxy->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
+    while (proxy->port_state == PORT_OPEN && (fd = accept4(proxy->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
         struct link *link = xcalloc(1, sizeof(*link));
 
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
@@ -176,7 +192,8 @@ static void take_request(struct proxy *proxy, struct link *link, struct bytes by
     exchange = exchanges_add(&proxy->exchanges, real_now_us(), &link->sender, proxy->request.argv,
                              proxy->request.argc);
     action = exchange->action;
-    link->is_held |= exchange->is_undecided;
+    if (exchange->is_undecided)
+        link->requests = REQUESTS_HELD;
     deliver_late(link, LATE_US);
     if (proxy->saves_before_requests || (action != NULL && action->on_request != NULL))
         conn_send(&link->server); /* what came before it in the same pipeline is not hit */
@@ -191,7 +208,8 @@ static void take_request(struct proxy *proxy, struct link *link, struct bytes by
     conn_write(&link->server, bytes);
     if (action != NULL && action->instead != NULL && bytes.size > 0)
         conn_write(&link->server, bytes_of("\r\n"));
-    link->drops_rest = action != NULL && action->drops_rest;
+    if (action != NULL && action->drops_rest)
+        link->requests = REQUESTS_DROPPED;
     end_unseen(proxy, link);
 }
 
@@ -239,8 +257,8 @@ static void take_reply(struct proxy *proxy, struct link *link, struct bytes repl
         link_reply(link, reply);
     } else {
         exchanges_end(&proxy->exchanges, exchange, buffer_bytes(&version2));
-        link->is_held &= !exchange->is_undecided;
-        proxy->has_released |= exchange->is_undecided;
+        if (exchange->is_undecided)
+            link_release(proxy, link);
         check_addresses(proxy, exchange, buffer_bytes(&version2));
         if (exchange->action != NULL && exchange->action->on_reply != NULL) {
             proxy->struck_at_us = real_now_us();
@@ -260,7 +278,7 @@ static void pass_replies(struct proxy *proxy, struct link *link)
 
     conn_process(&link->server);
     replies = buffer_bytes(&link->server.in);
-    while (!link->is_over && !link->is_hanging && proxy->restart != RESTART_FROM_SAVED &&
+    while (link->state == LINK_OPEN && proxy->restart != RESTART_FROM_SAVED &&
            (size = resp3_read(&link->reader, replies)) > 0) {
         take_reply(proxy, link, (struct bytes){replies.data, size});
         replies = bytes_after(replies, size);
@@ -268,8 +286,9 @@ static void pass_replies(struct proxy *proxy, struct link *link)
     buffer_consume(&link->server.in, link->server.in.size - replies.size);
     deliver_late(link, LAST_US);
     conn_send(&link->client); /* conn_process would take a request too, and nothing would end the next wait */
-    link->is_over |=
-        link->client.state != CONN_OPEN || (link->server.state != CONN_OPEN && !link->is_hanging);
+    if ((link->client.state != CONN_OPEN && !is_over(link)) ||
+        (link->server.state != CONN_OPEN && link->state == LINK_OPEN))
+        link->state = LINK_CLOSING;
 }
 
 /* Waits until the server has replied to the request that `forget` may undo, or lets its client wait.
@@ -278,7 +297,7 @@ static void pass_replies(struct proxy *proxy, struct link *link)
 static void answer_held(struct proxy *proxy)
 {
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
-        while (link->is_held && !link->is_over && !link->server.is_paused &&
+        while (link->requests == REQUESTS_HELD && !is_over(link) && !link->server.is_paused &&
                !real_server_blocks(&proxy->server, link->server.handle))
             pass_replies(proxy, link);
 }
@@ -288,7 +307,7 @@ void proxy_answer_last(struct proxy *proxy)
     const struct exchange *last = proxy->exchanges.list[proxy->exchanges.count - 1];
 
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
-        while (link->sender.connection == last->sender.connection && !last->is_over && !link->is_over &&
+        while (link->sender.connection == last->sender.connection && !last->is_over && !is_over(link) &&
                !link->server.is_paused && !real_server_blocks(&proxy->server, link->server.handle))
             pass_replies(proxy, link);
 }
@@ -303,7 +322,7 @@ static void pass_requests(struct proxy *proxy, struct link *link)
     if (rest.size > 1 && rest.data[0] == 0x16 && rest.data[1] == 3 && proxy->error.size == 0)
         buffer_add_text(&proxy->error,
                         "the test speaks TLS, which the sweep cannot read: let it connect to {port} without");
-    while (!link->is_unread && !link->is_over && !link->drops_rest && !link->is_held &&
+    while (link->requests == REQUESTS_PARSED && !is_over(link) &&
            (size = redis_request_read(&proxy->request, rest)) > 0) {
         struct bytes request = {rest.data, (size_t)size};
 
@@ -315,17 +334,18 @@ static void pass_requests(struct proxy *proxy, struct link *link)
         if (proxy->request.argc > 0)
             take_request(proxy, link, request);
     }
-    link->is_unread |= size < 0;
-    if (link->is_over || link->drops_rest)
+    if (size < 0)
+        link->requests = REQUESTS_RAW;
+    if (is_over(link) || link->requests == REQUESTS_DROPPED)
         rest.size = 0;
-    if (link->is_unread) {
+    if (link->requests == REQUESTS_RAW) {
         conn_write(&link->server, rest);
         rest.size = 0;
     }
     buffer_consume(&link->client.in, link->client.in.size - rest.size);
     conn_send(&link->server);
-    if (link->client.has_ended && (!link->is_held || rest.size == 0) && link->server.state == CONN_OPEN &&
-        link->server.out.size == 0)
+    if (link->client.has_ended && (link->requests != REQUESTS_HELD || rest.size == 0) &&
+        link->server.state == CONN_OPEN && link->server.out.size == 0)
         shutdown(link->server.handle, SHUT_WR); /* it replies to the rest, then closes the connection */
 }
 
@@ -377,7 +397,7 @@ void proxy_change_port(struct proxy *proxy)
     int old = proxy->listener;
 
     proxy->listener = bind_free_port(proxy->address);
-    proxy->is_open = proxy->is_ignoring = false;
+    proxy->port_state = PORT_REFUSING;
     close(old);
 }
 
@@ -408,7 +428,7 @@ static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *
     size_t count = control_wants(&proxy->control, ready), first = count + 1;
 
     ready[count++] = (struct disq_ready){.handle = signals, .wanted = DISQ_READABLE};
-    if (proxy->is_open)
+    if (proxy->port_state == PORT_OPEN)
         ready[count++] = (struct disq_ready){.handle = proxy->listener, .wanted = DISQ_READABLE};
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list) {
         const struct conn *const sides[] = {&link->client, &link->server};
@@ -418,7 +438,7 @@ static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *
         link->client.is_paused =
             link->server.out.size > WAITING_MAX_BYTES || proxy->restart == RESTART_FROM_SAVED;
         link->server.is_paused =
-            link->is_hanging || link->client.out.size + link->late.size > WAITING_MAX_BYTES;
+            link->state == LINK_HANGING || link->client.out.size + link->late.size > WAITING_MAX_BYTES;
         for (int i = 0; i < 2; i++)
             if (sides[i]->state == CONN_OPEN && conn_wants(sides[i]).wanted != 0)
                 ready[count++] = conn_wants(sides[i]);
@@ -440,10 +460,10 @@ static bool has_input(int fd)
 static void end_links(struct proxy *proxy)
 {
     LIST_FOR_EACH_SAFE (struct link, link, &proxy->links, in_list) {
-        if (!link->is_over || link->client.out.size + link->server.out.size > 0 ||
-            (link->drops_rest && link->client.state == CONN_OPEN && !may_break(proxy)))
+        if (!is_over(link) || link->client.out.size + link->server.out.size > 0 ||
+            (link->requests == REQUESTS_DROPPED && link->client.state == CONN_OPEN && !may_break(proxy)))
             continue;
-        if (link->kills_client && link->sender.process >= 0)
+        if (link->state == LINK_KILLING && link->sender.process >= 0)
             client_process_kill(&proxy->clients.list[link->sender.process]);
         close_link(link);
     }

@@ -17,9 +17,27 @@
 
 #include <signal.h>
 
+/* What happens to a connection's replies, and how it ends. */
+enum link_state {
+    LINK_OPEN,
+    LINK_HANGING, /* the client gets no more replies */
+    LINK_CLOSING, /* nothing more is forwarded; closes once pending output is sent */
+    LINK_KILLING, /* like LINK_CLOSING, but kills the client first */
+};
+
+/* What happens to the bytes that the client sends. */
+enum request_state {
+    REQUESTS_PARSED,
+    REQUESTS_HELD,    /* buffered until the previous request's reply has decided its fault */
+    REQUESTS_RAW,     /* forwarded unparsed after a protocol error, for Redis to reject */
+    REQUESTS_DROPPED, /* discarded */
+};
+
 /* A connection of the test. */
 struct link {
     struct list_node in_list;
+    enum link_state state;
+    enum request_state requests;
     struct sender sender; /* the client at its other end */
     struct conn client;
     struct conn server;
@@ -28,12 +46,6 @@ struct link {
     struct buffer late;  /* replies that wait for a later request */
     int64_t late_at_us;  /* when the first of them came; 0: there is none */
     int64_t late_for_us; /* how late they are; 0: that depends on the client */
-    bool is_unread;      /* Redis will refuse what the client sends: it is passed on as it is */
-    bool drops_rest;     /* what the client sends from now on does not reach the server */
-    bool is_held;        /* what it sends waits until the reply has decided about the request before */
-    bool is_hanging;     /* the client gets no replies */
-    bool is_over;        /* nothing more is passed on. It closes when the client has got the replies before */
-    bool kills_client;   /* the client is killed, instead of closing the connection */
 };
 
 enum restart {
@@ -42,16 +54,17 @@ enum restart {
     RESTART_FROM_SAVED, /* with what it has saved before, at once */
 };
 
+enum port_state { PORT_REFUSING, PORT_IGNORING, PORT_OPEN };
+
 struct proxy {
     pid_t root; /* clients are processes that it has started */
     struct control control;
     struct real_server server;
     char address[32];
     int listener;
-    bool is_open;     /* clients can connect */
-    bool is_ignoring; /* who connects gets no answer */
+    enum port_state port_state;
     int64_t ignored_until_us;
-    int64_t refused_us;         /* for how long they cannot. In a sweep, `advance` says how time passes */
+    int64_t refused_us;         /* how long connections are refused. In a sweep, `advance` counts it down */
     int64_t turned_at_us;       /* when the loop has last turned */
     int64_t full_until_us;      /* when the server gets its memory back; 0: it has it */
     bool saves_before_requests; /* the server saves its data before each request */
@@ -109,6 +122,9 @@ void proxy_open_or_close(struct proxy *proxy);
 /* Gives the client a reply, after those that are late. Unless it is late too, it leaves in this turn of the
  * proxy's loop, whatever the fault's function does afterwards. */
 void link_reply(struct link *link, struct bytes reply);
+
+/* Resumes forwarding requests if they were held. */
+void link_release(struct proxy *proxy, struct link *link);
 
 /* Ends the connection so that the client gets ECONNRESET. */
 void link_reset(struct link *link);

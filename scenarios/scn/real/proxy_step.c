@@ -39,19 +39,20 @@ static void fill(struct proxy *proxy, struct link *link, const struct proxy_step
  * somebody else adds a job much later. */
 static void remember(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
-    proxy->saves_before_requests = link->is_held = true;
+    proxy->saves_before_requests = true;
+    link->requests = REQUESTS_HELD;
 }
 
 /* ---- When its reply has come ---- */
 
 static void end(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
 {
-    link->is_over = true;
+    link->state = LINK_CLOSING;
 }
 
 static void hang(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
 {
-    link->is_hanging = true;
+    link->state = LINK_HANGING;
 }
 
 static void reset(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
@@ -63,7 +64,7 @@ static void cut(struct proxy *proxy, struct link *link, struct exchange *exchang
 {
     reply.size = reply.size > 3 ? 3 : reply.size - 1; /* "_\r\n" is whole with three bytes */
     link_reply(link, reply);
-    link->is_over = true;
+    link->state = LINK_CLOSING;
 }
 
 static void keep(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
@@ -91,20 +92,20 @@ static void restart(struct proxy *proxy, struct link *link, struct exchange *exc
 static void forget(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
 {
     proxy_answer_last(proxy);
-    proxy->saves_before_requests = link->is_held = false;
+    proxy->saves_before_requests = false;
+    link_release(proxy, link);
     link_reply(link, reply);
     if (!bytes_begin(reply, "+QUEUED") && real_server_has_changed(&proxy->server))
         proxy->restart = RESTART_FROM_SAVED;
     else
         exchange->action = NULL; /* there is nothing to forget */
-    proxy->has_released = exchange->action == NULL;
     if (proxy->exchanges.is_for_fixture && exchange->action == NULL)
         exchange->cause->hits--; /* the next one may have something */
 }
 
 static void kill_client(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
 {
-    link->is_over = link->kills_client = true;
+    link->state = LINK_KILLING;
 }
 
 static void reply_error(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
