@@ -30,6 +30,7 @@ add_library(scn_runner STATIC
     runner/html_report.c
     runner/junit_report.c
     runner/match.c
+    runner/meter.c
     runner/mock_steps.c
     runner/options.c
     runner/scenario.c
@@ -43,6 +44,9 @@ add_library(scn_runner STATIC
     runner/processes.c
 )
 target_link_libraries(scn_runner PUBLIC disq PRIVATE house lab)
+if(TESTTUBE_SANITIZE OR TESTTUBE_COVERAGE)
+    set_source_files_properties(runner/meter.c PROPERTIES COMPILE_DEFINITIONS SCN_INSTRUMENTED)
+endif()
 
 # `scn survive`.
 add_library(scn_survive STATIC
@@ -88,6 +92,10 @@ add_library(scn_sweep STATIC
 )
 target_link_libraries(scn_sweep PUBLIC scn_real PRIVATE house page)
 
+# `scn bench`.
+add_library(scn_bench STATIC bench/bench.c bench/measure.c)
+target_link_libraries(scn_bench PUBLIC scn_runner PRIVATE house)
+
 add_executable(scn runner/main.c)
 target_compile_definitions(scn PRIVATE SCN_VERSION="${PROJECT_VERSION}")
-target_link_libraries(scn PRIVATE house page scn_survive $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:scn_sweep>)
+target_link_libraries(scn PRIVATE house page scn_survive $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:scn_sweep$<SEMICOLON>scn_bench>)

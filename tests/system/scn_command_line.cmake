@@ -123,7 +123,7 @@ foreach(arguments "run;good.scn" --help)
 endforeach()
 
 expect(2 "expected files" run)
-expect(2 "expected run, survive, sweep or proxy, got walk" walk good.scn)
+expect(2 "expected run, survive, sweep, bench or proxy, got walk" walk good.scn)
 expect(2 "unknown option: --fast" run --fast good.scn)
 expect(2 "--seed needs a number" run good.scn --seed)
 expect(1 "127\\.0\\.0\\.1:1 does not reply as a Disque node: the connection was refused" run --target 127.0.0.1:1 good.scn)

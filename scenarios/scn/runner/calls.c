@@ -2,6 +2,7 @@
 /* The table of the client library's calls, and how their results become values. */
 #include "scenarios/scn/runner/calls.h"
 
+#include "scenarios/scn/runner/meter.h"
 #include "scenarios/scn/runner/run.h"
 
 #include <stdlib.h>
@@ -156,7 +157,7 @@ static int command_start(struct disq *client, struct call_args *args)
 static int finish_id(struct disq *client, struct arena *arena, struct value *result)
 {
     char id[DISQ_ID_SIZE + 1];
-    int rc = disq_finish_id(client, id);
+    int rc = COUNTED(disq_finish_id(client, id));
 
     if (rc == 0)
         *result = value_string(arena, VALUE_BULK, bytes_of(id));
@@ -176,40 +177,40 @@ static struct value job_value(struct arena *arena, const struct disq_job *job)
 static int finish_jobs(struct disq *client, struct arena *arena, struct value *result)
 {
     struct disq_job *jobs = NULL;
-    int rc = disq_finish_jobs(client, &jobs);
+    int rc = COUNTED(disq_finish_jobs(client, &jobs));
 
     *result = (struct value){.kind = jobs != NULL ? VALUE_ARRAY : VALUE_NIL_ARRAY};
     for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
         result->items = arena_grow(arena, result->items, result->count, sizeof(*result->items));
         result->items[result->count++] = job_value(arena, job);
     }
-    disq_jobs_free(client, jobs);
+    COUNTED(disq_jobs_free(client, jobs));
     return rc;
 }
 
 static int finish_number(struct disq *client, struct arena *arena, struct value *result)
 {
     *result = value_integer(0);
-    return disq_finish_number(client, &result->integer);
+    return COUNTED(disq_finish_number(client, &result->integer));
 }
 
 static int finish_ok(struct disq *client, struct arena *arena, struct value *result)
 {
     *result = value_string(arena, VALUE_STATUS, bytes_of("OK"));
-    return disq_finish(client);
+    return COUNTED(disq_finish(client));
 }
 
 static int finish_pong(struct disq *client, struct arena *arena, struct value *result)
 {
     *result = value_string(arena, VALUE_STATUS, bytes_of("PONG"));
-    return disq_finish(client);
+    return COUNTED(disq_finish(client));
 }
 
 /* [version, "id", ["id", "address", priority] …] */
 static int finish_hello(struct disq *client, struct arena *arena, struct value *result)
 {
     struct disq_hello hello = {0};
-    int rc = disq_finish_hello(client, &hello);
+    int rc = COUNTED(disq_finish_hello(client, &hello));
 
     if (rc != 0)
         return rc;
@@ -249,7 +250,7 @@ static struct value reply_value(struct arena *arena, const struct disq_reply *re
 static int finish_reply(struct disq *client, struct arena *arena, struct value *result)
 {
     const struct disq_reply *reply = NULL;
-    int rc = disq_finish_reply(client, &reply);
+    int rc = COUNTED(disq_finish_reply(client, &reply));
 
     if (rc == 0)
         *result = reply_value(arena, reply);
@@ -364,11 +365,13 @@ static int start(const struct call *call, struct disq *client, struct call_args 
 static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct work *work = ctx;
+    bool was_on = meter_switch(false);
 
     work->job = job;
     work->result = value_array(&work->arena, 1);
     work->result.items[0] = job_value(&work->arena, job);
     work->done_at_us = run_now_us(work->run) + work->takes_us;
+    meter_switch(was_on);
     disq_worker_stop(worker);
     return DISQ_JOB_PENDING;
 }
@@ -376,12 +379,11 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 static struct work *work_new(struct run *run, struct disq *client, struct bytes queue, int64_t takes_us)
 {
     struct work *work = xcalloc(1, sizeof(*work));
+    struct disq_worker_options options = {
+        .queue = queue.data, .queue_size = queue.size, .batch = 1, .handle = handle, .ctx = work};
 
     *work = (struct work){.run = run, .takes_us = takes_us, .done_at_us = DISQ_NEVER, .rc = DISQ_AGAIN};
-    work->worker = disq_worker_new(
-        client,
-        &(struct disq_worker_options){
-            .queue = queue.data, .queue_size = queue.size, .batch = 1, .handle = handle, .ctx = work});
+    work->worker = COUNTED(disq_worker_new(client, &options));
     if (work->worker == NULL)
         work->rc = DISQ_NO_MEMORY;
     return work;
@@ -391,7 +393,7 @@ void work_free(struct work *work)
 {
     if (work == NULL)
         return;
-    disq_worker_free(work->worker);
+    COUNTED(disq_worker_free(work->worker));
     arena_fini(&work->arena);
     free(work);
 }
@@ -416,7 +418,7 @@ int call_start(struct run *run, const struct step *step, struct run_client *clie
     work_free(client->work);
     client->work = NULL;
     if (call->finish != NULL)
-        rc = start(call, client->handle, &args);
+        rc = COUNTED(start(call, client->handle, &args));
     else
         client->work = work_new(run, client->handle, args.list[0], args.options.takes_us);
     client->call = rc == 0 ? call : NULL;
@@ -428,22 +430,22 @@ void call_process(struct run_client *client)
     struct work *work = client->work;
 
     if (work == NULL)
-        disq_process(client->handle);
+        COUNTED(disq_process(client->handle));
     if (work == NULL || work->rc != DISQ_AGAIN)
         return;
     if (run_now_us(work->run) >= work->done_at_us) {
-        disq_worker_done(work->worker, work->job, DISQ_JOB_DONE);
+        COUNTED(disq_worker_done(work->worker, work->job, DISQ_JOB_DONE));
         work->is_done = true;
         work->done_at_us = DISQ_NEVER;
     }
-    work->rc = disq_worker_step(work->worker);
+    work->rc = COUNTED(disq_worker_step(work->worker));
 }
 
 int64_t call_next_deadline(const struct run_client *client)
 {
     const struct work *work = client->work;
-    int64_t deadline_us =
-        work != NULL ? disq_worker_next_deadline(work->worker) : disq_next_deadline(client->handle);
+    int64_t deadline_us = work != NULL ? COUNTED(disq_worker_next_deadline(work->worker))
+                                       : COUNTED(disq_next_deadline(client->handle));
 
     return work != NULL && work->done_at_us < deadline_us ? work->done_at_us : deadline_us;
 }
@@ -457,11 +459,14 @@ struct value call_finish(struct run *run, struct run_client *client)
     if (work == NULL) {
         rc = client->call->finish(client->handle, &run->arena, &result);
     } else {
-        disq_worker_free(work->worker);
+        COUNTED(disq_worker_free(work->worker));
         work->worker = NULL;
         result = work->result;
         rc = work->rc;
     }
+    run->jobs_added += rc == 0 && client->call->start_args == addjob_start;
+    if (rc == 0 && (work != NULL || client->call->start_args == getjob_start))
+        run->jobs_got += (int64_t)result.count;
     client->call = NULL;
     client->blocked = NULL;
     return rc == 0 ? result : value_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));

@@ -4,6 +4,7 @@
 #include "mockd/base/node_name.h"
 #include "scenarios/scn/runner/calls.h"
 #include "scenarios/scn/runner/clients.h"
+#include "scenarios/scn/runner/meter.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
 
@@ -59,6 +60,7 @@ bool client_run(struct run *run, const struct step *step)
     struct run_client *client = &run->clients[step->client];
     const char *name = run->scenario->clients[step->client].name.data;
     struct disq_options options = {.env = target_env_of(run->target, name)};
+    struct disq_env metered = meter_env(options.env);
 
     if (!client_check_read(run, step->client)) /* in a `repeat`, the client may exist already */
         return false;
@@ -72,8 +74,12 @@ bool client_run(struct run *run, const struct step *step)
             return run_error(run, step, "a client cannot have the option %.*s=%s", BYTES_ARG(word->key),
                              text.data);
     }
+    if (run->client_option != NULL) {
+        run_set_client_option(&options, run->client_option);
+        options.env = &metered; /* disq_new copies it */
+    }
     client_close(client);
-    client->handle = disq_new(&options);
+    client->handle = COUNTED(disq_new(&options));
     return disq_error_text(client->handle)[0] == '\0' ||
            run_error(run, step, "%s", disq_error_text(client->handle));
 }
@@ -84,7 +90,7 @@ static bool collect(struct run *run, const struct step *step)
     struct value result;
 
     if (!run_wait(run, run->patience_us, client_is_done, client)) {
-        disq_cancel(client->handle);
+        COUNTED(disq_cancel(client->handle));
         call_finish(run, client);
         return step->expect.kind == EXPECT_NOTHING || run_error(run, step, "the call does not end");
     }

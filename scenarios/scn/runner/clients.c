@@ -2,6 +2,7 @@
 #include "scenarios/scn/runner/clients.h"
 
 #include "scenarios/scn/runner/calls.h"
+#include "scenarios/scn/runner/meter.h"
 #include "scenarios/scn/runner/steps.h"
 
 void client_close(struct run_client *client)
@@ -20,7 +21,7 @@ bool client_is_done(void *ctx)
 
     if (client->work != NULL)
         return client->work->rc != DISQ_AGAIN;
-    return client->handle != NULL ? disq_is_done(client->handle) : conn_is_done(&client->conn);
+    return client->handle != NULL ? COUNTED(disq_is_done(client->handle)) : conn_is_done(&client->conn);
 }
 
 bool client_is_readable(void *client)

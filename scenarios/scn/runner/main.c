@@ -215,6 +215,8 @@ static int run_command(int argc, char **argv)
         return survive(argv + 1, run_files);
     if (argc > 1 && strcmp(argv[1], "sweep") == 0)
         return sweep(argv + 1);
+    if (argc > 1 && strcmp(argv[1], "bench") == 0)
+        return bench(argv + 1);
     if (argc > 1 && strcmp(argv[1], "proxy") == 0)
         return proxy(argv + 1);
     if (!options_parse(&options, argv, stderr))

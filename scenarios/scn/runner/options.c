@@ -125,11 +125,11 @@ bool options_parse(struct options *options, char **argv, FILE *errors)
         return false;
     options->file_count = count - 1;
     if (count > 0 && strcmp(argv[1], "run") != 0)
-        return fail(errors, "expected run, survive, sweep or proxy, got %s", argv[1]);
+        return fail(errors, "expected run, survive, sweep, bench or proxy, got %s", argv[1]);
     if (options->shows_help || options->shows_version)
         return true;
     if (count == 0)
-        return fail(errors, "%s", "expected run, survive, sweep or proxy (see scn --help)");
+        return fail(errors, "%s", "expected run, survive, sweep, bench or proxy (see scn --help)");
     return check(options, errors);
 }
 
@@ -148,13 +148,15 @@ void options_help(FILE *out)
     fputs("usage: scn run [OPTION ...] FILE|FOLDER ...\n"
           "       scn survive [OPTION ...] FILE\n"
           "       scn sweep [OPTION ...] -- COMMAND [ARGUMENT ...]\n"
+          "       scn bench [OPTION ...] FILE ...\n"
           "       scn proxy --spawn COMMAND\n"
           "\n"
           "`scn run` runs scenarios (.scn files), each on its own simulated Disque cluster.\n"
           "docs/scenarios.md explains how to write one. `scn survive` runs a scenario with\n"
           "each fault at each moment. `scn sweep` runs a test of your client, each time\n"
-          "with another fault. `scn proxy` starts a real server for fixtures. These have\n"
-          "options of their own: see scn sweep --help.\n"
+          "with another fault. `scn bench` counts the instructions of the C client library.\n"
+          "`scn proxy` starts a real server for fixtures. These have options of their own:\n"
+          "see scn sweep --help.\n"
           "\n"
           "Exit status: 0 if no scenario failed; 1 if one failed or has an error, or if\n"
           "all were skipped; 2 if the command line is invalid.\n"

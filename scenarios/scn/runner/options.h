@@ -55,6 +55,7 @@ bool option_read_junit(const char *value, void *field);    /* bool: junit, or pl
 int survive(char **argv, int (*run)(const struct options *options));
 int sweep(char **argv);
 int proxy(char **argv);
+int bench(char **argv); /* `scn bench`: bench/bench.c */
 
 /* Parses the command line of `scn run`; reorders argv. Returns false and prints an error if
  * it is invalid. */

@@ -4,6 +4,7 @@
 #include "scenarios/scn/runner/calls.h"
 #include "scenarios/scn/runner/clients.h"
 #include "scenarios/scn/runner/match.h"
+#include "scenarios/scn/runner/meter.h"
 #include "scenarios/scn/runner/mock_steps.h"
 #include "scenarios/scn/runner/steps.h"
 
@@ -155,6 +156,15 @@ struct bytes run_word(struct run *run, const struct word *word)
     return word_text(word, &run->vars, &run->arena);
 }
 
+bool run_set_client_option(struct disq_options *options, const char *option)
+{
+    const char *value = strchr(option, '=');
+    char name[64];
+
+    snprintf(name, sizeof(name), "%.*s", (int)strcspn(option, "="), option);
+    return value != NULL && disq_options_set(options, name, value + 1) == 0;
+}
+
 static void process(struct run *run)
 {
     for (size_t i = 0; i < run->scenario->client_count; i++) {
@@ -183,7 +193,7 @@ static int wait_for_any(struct run *run, int64_t deadline_us)
             size_t more = disq_wants(client->handle, NULL, 0);
 
             ready = xrealloc(ready, (count + more + clients - i) * sizeof(*ready));
-            count += disq_wants(client->handle, ready + count, more);
+            count += COUNTED(disq_wants(client->handle, ready + count, more));
             deadline_us = earlier(deadline_us, call_next_deadline(client));
         } else if (client->conn.state == CONN_OPEN) {
             ready[count++] = conn_wants(&client->conn);
@@ -254,6 +264,8 @@ static bool run_step(struct run *run, const struct step *step)
     if (!(step->kind->flags & STEP_COLLECTS) && !check_blocked(run))
         return false;
     show_step(run, step);
+    if (run->on_step != NULL)
+        run->on_step(run, step);
     if (!step->kind->run(run, step) || run->has_failed) /* while it waited, the time may have run out */
         return false;
     if (run->steps_out != NULL && step->expect.kind > EXPECT_VALUE)

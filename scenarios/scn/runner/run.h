@@ -51,6 +51,10 @@ struct run {
     /* Takes each reply and result. Returns true if it is accepted, whatever is expected. */
     bool (*take_value)(struct run *run, const struct step *step, const struct value *value);
 
+    /* Set by `scn bench`; otherwise NULL. */
+    void (*on_step)(struct run *run, const struct step *step); /* called before each step */
+    const char *client_option; /* NAME=VALUE that overrides the options of every `client` step, or "" */
+
     const struct scenario *scenario;
     struct target *target;
     int64_t patience_us;
@@ -61,8 +65,9 @@ struct run {
     struct run_client *clients; /* one for each of scenario->clients */
     struct run_fault *faults;   /* the oldest first */
     size_t fault_count;
-    const struct step *step; /* the present one; NULL after the last */
-    struct buffer notes;     /* messages of steps that passed, one a line */
+    const struct step *step;      /* the present one; NULL after the last */
+    struct buffer notes;          /* messages of steps that passed, one a line */
+    int64_t jobs_added, jobs_got; /* by clients of the library */
     bool has_failed;
     bool is_stuck; /* it failed because the cluster does not come to rest */
     struct failure failure;
@@ -116,5 +121,8 @@ const char *run_expected(struct run *run, const struct step *step);
 
 /* The word with the values of its variables, and a NUL after its last byte. Valid until the next step. */
 struct bytes run_word(struct run *run, const struct word *word);
+
+/* Applies NAME=VALUE, which must outlive the options. Returns false if it is invalid. */
+bool run_set_client_option(struct disq_options *options, const char *option);
 
 #endif

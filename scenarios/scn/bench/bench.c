@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: MIT */
+/* `scn bench`: prints a scenario with the cost of each line in the client library. */
+#include "scenarios/scn/bench/measure.h"
+#include "scenarios/scn/runner/files.h"
+#include "scenarios/scn/runner/meter.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct bench_options {
+    const char *compare; /* NAME=VALUE, or NULL */
+    const char *profile;
+    bool shows_help;
+};
+
+static bool read_client_option(const char *value, void *field)
+{
+    return cli_read_text(value, field) && run_set_client_option(&(struct disq_options){0}, value);
+}
+
+/* clang-format off */
+static const struct cli_option table[] = {
+    {"--compare",  "OPTION=VALUE", "an option of the `client` step, such as count_origins=yes", "measure again with this option set on every client, and show the difference", read_client_option, offsetof(struct bench_options, compare)},
+    {"--profile",  "FILE",         "a file", "keep the profile of the last run, for callgrind_annotate or KCachegrind", cli_read_text, offsetof(struct bench_options, profile)},
+    {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, shows_help)},
+    {0},
+};
+/* clang-format on */
+
+static const struct cli cli = {"scn", table, CLI_OPERANDS};
+
+static int print_help(void)
+{
+    puts("usage: scn bench [OPTION ...] FILE ...\n"
+         "\n"
+         "Counts the instructions that the C client library executes for each line of a\n"
+         "scenario. The cluster, the transport and scn itself are not counted. The same\n"
+         "build gives the same counts on every run. Needs valgrind.\n"
+         "\n"
+         "Exit status: 0 on success; 1 if a scenario failed; 2 if it cannot be measured.\n"
+         "\n"
+         "Options:\n");
+    cli_print_options(&cli, stdout);
+    return EXIT_PASSED;
+}
+
+static double ratio(int64_t a, int64_t b)
+{
+    return (double)a / (double)b;
+}
+
+/* Prints the figures of one row. `after` is the count with the compared option, or NULL. */
+static void print_figures(int64_t hits, int64_t count, const int64_t *after, int64_t total)
+{
+    printf(" %6" PRId64, hits);
+    if (count == 0 && (after == NULL || *after == 0))
+        printf("%*s", after == NULL ? 30 : 42, "");
+    else if (after == NULL)
+        printf(" %12" PRId64 " %9.1f %6.1f", count, ratio(count, hits), 100 * ratio(count, total));
+    else
+        printf(" %10" PRId64 " %10" PRId64 " %+10" PRId64 " %+8.1f", count, *after, *after - count,
+               ratio(*after - count, hits));
+}
+
+/* `with` is the measurement with the compared option, or NULL. */
+static void print_table(const struct scenario *scenario, const struct measurement *base,
+                        const struct measurement *with)
+{
+    int last_line = scenario->steps[scenario->step_count - 1].line;
+    struct bytes source = scenario->source;
+
+    printf("Line   Hits %s  Line contents\n",
+           with == NULL ? "Instructions   Per hit      %" : "       Off         On Difference  Per hit");
+    for (int line = 1; source.size > 0; line++) {
+        struct bytes text = bytes_cut(&source, '\n');
+
+        printf("%4d", line);
+        if (line <= last_line && base->lines[line].hits > 0)
+            print_figures(base->lines[line].hits, base->lines[line].instructions,
+                          with != NULL ? &with->lines[line].instructions : NULL, base->instructions);
+        else if (text.size > 0)
+            printf("%*s", with == NULL ? 37 : 49, "");
+        fputs(text.size > 0 ? "  " : "", stdout);
+        text_print(text, stdout);
+        putchar('\n');
+    }
+}
+
+static void print_totals(const struct measurement *base, const struct measurement *with)
+{
+    int64_t off = base->instructions, on = with != NULL ? with->instructions : 0;
+
+    printf("\nTotal:   %" PRId64 " instructions", off);
+    if (with != NULL)
+        printf(" off, %" PRId64 " on, %+" PRId64 " (%+.2f %%)", on, on - off, 100 * ratio(on - off, off));
+    if (base->jobs > 0)
+        printf("\nPer job: %.1f instructions", ratio(off, base->jobs));
+    if (base->jobs > 0 && with != NULL && with->jobs > 0)
+        printf(" off, %.1f on, %+.1f", ratio(on, with->jobs), ratio(on, with->jobs) - ratio(off, base->jobs));
+    if (base->jobs > 0)
+        printf(" (%" PRId64 " job%s)", base->jobs, base->jobs == 1 ? "" : "s");
+    puts("\n");
+}
+
+static int bench_file(const struct bench_options *options, const char *path)
+{
+    struct scenario *scenario = load_scenario(path);
+    struct measurement base = {0}, compared = {0}, *with = options->compare != NULL ? &compared : NULL;
+    int code = measure(&base, scenario, "", options->profile);
+
+    if (code == EXIT_PASSED && with != NULL)
+        code = measure(with, scenario, options->compare, options->profile);
+    if (code == EXIT_PASSED) {
+        printf("File: %s\nUnit: instructions in the client library\n", path);
+        if (with != NULL)
+            printf("Off:  as written\nOn:   with %s\n", options->compare);
+        putchar('\n');
+        print_table(scenario, &base, with);
+        print_totals(&base, with);
+    }
+    free(base.lines);
+    free(compared.lines);
+    scenario_free(scenario);
+    return code;
+}
+
+int bench(char **argv)
+{
+    struct bench_options options = {.profile = "/dev/null"};
+    const char *problem = meter_obstacle();
+    int count, code = EXIT_PASSED;
+
+    if (argv[1] != NULL && argv[2] != NULL && strcmp(argv[1], MEASURE_CHILD) == 0)
+        return measure_child(argv[2]);
+    if ((count = cli_parse(&cli, &options, argv + 1, stderr)) < 0)
+        return EXIT_INVALID;
+    if (options.shows_help)
+        return print_help();
+    if (count == 0)
+        problem = "expected a scenario; see scn bench --help";
+    if (problem != NULL) {
+        fprintf(stderr, "scn: %s\n", problem);
+        return EXIT_INVALID;
+    }
+    for (int i = 0; i < count && code == EXIT_PASSED; i++)
+        code = bench_file(&options, argv[i + 1]);
+    return code;
+}

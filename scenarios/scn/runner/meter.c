@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: MIT */
+#include "scenarios/scn/runner/meter.h"
+
+#if __has_include(<valgrind/callgrind.h>)
+#include <valgrind/callgrind.h>
+#else
+#define CALLGRIND_TOGGLE_COLLECT
+#define VALGRIND_PRINTF(...)
+#define VALGRIND_MONITOR_COMMAND(command) 0
+#endif
+
+static bool is_counting, has_news;
+
+const char *meter_obstacle(void)
+{
+#if defined(SCN_INSTRUMENTED)
+    return "this scn was built with sanitizers or coverage; use an optimized build (make build)";
+#elif !__has_include(<valgrind/callgrind.h>)
+    return "this scn was built without valgrind's headers; install valgrind and rebuild it";
+#else
+    return NULL;
+#endif
+}
+
+bool meter_switch(bool is_on)
+{
+    if (is_on == is_counting)
+        return is_on;
+    is_counting = is_on;
+    has_news = true;
+    CALLGRIND_TOGGLE_COLLECT;
+    return !is_on;
+}
+
+void meter_restore(const bool *was_on)
+{
+    meter_switch(*was_on);
+}
+
+/* No client request returns the count, and a dump for each step would split the profile into thousands of
+ * parts. `status internal` is what callgrind_control uses. */
+void meter_report(int line)
+{
+    if (!has_news)
+        return;
+    has_news = false;
+    VALGRIND_PRINTF("line %d\n", line);
+    (void)VALGRIND_MONITOR_COMMAND("status internal");
+}
+
+#define FORWARD(function, ...)                                                                               \
+    UNCOUNTED(((struct disq_env *)ctx)->function(((struct disq_env *)ctx)->ctx, ##__VA_ARGS__))
+
+static int64_t env_now_us(void *ctx)
+{
+    return FORWARD(now_us);
+}
+
+static uint64_t env_random(void *ctx)
+{
+    return FORWARD(random);
+}
+
+static int env_connect(void *ctx, const char *address)
+{
+    return FORWARD(connect, address);
+}
+
+static ssize_t env_send(void *ctx, int handle, const void *bytes, size_t size)
+{
+    return FORWARD(send, handle, bytes, size);
+}
+
+static ssize_t env_recv(void *ctx, int handle, void *bytes, size_t size)
+{
+    return FORWARD(recv, handle, bytes, size);
+}
+
+static void env_close(void *ctx, int handle)
+{
+    FORWARD(close, handle);
+}
+
+static int env_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
+{
+    return FORWARD(wait, ready, count, deadline_us);
+}
+
+struct disq_env meter_env(const struct disq_env *inner)
+{
+    return (struct disq_env){.ctx = (void *)(uintptr_t)inner,
+                             .now_us = env_now_us,
+                             .random = env_random,
+                             .connect = env_connect,
+                             .send = env_send,
+                             .recv = env_recv,
+                             .close = env_close,
+                             .wait = env_wait,
+                             .no_loop = inner->no_loop};
+}
