@@ -70,6 +70,8 @@ int measure_child(const char *option)
     alignas(4096) char aligned_option[4096]; /* also aligns every frame below this one */
     struct measurement unused;
 
+    COUNTED((void)0); /* reported as line 0: the cost of one probe */
+    meter_report(0);
     snprintf(aligned_option, sizeof(aligned_option), "%s", option);
     return run_once(&unused, load_scenario("/dev/stdin"), aligned_option) ? EXIT_PASSED : EXIT_FAILED;
 }
@@ -101,19 +103,22 @@ static void exec_child(const struct scenario *scenario, const char *option, cons
     _exit(EXIT_NOT_FOUND);
 }
 
-/* Reads what meter_report wrote. The last lines of the log are kept in `tail`, in case the child fails. */
+/* Reads what meter_report wrote, and subtracts the cost of the probes. The last lines of the log are kept in
+ * `tail`, in case the child fails. */
 static void read_log(FILE *log, struct measurement *result, int last_line, struct buffer *tail)
 {
     char text[1000];
     int line = 0;
-    int64_t total;
+    int64_t probes = 0, probe_cost = 0, previous = 0, total;
 
     while (fgets(text, sizeof(text), log) != NULL) {
-        if (sscanf(text, "**%*d** line %d", &line) == 1) {
+        if (sscanf(text, "**%*d** line %d probes %" SCNd64, &line, &probes) == 2) {
             tail->size = 0;
-        } else if (sscanf(text, "events-1: %" SCNd64, &total) == 1 && line > 0 && line <= last_line) {
-            result->lines[line].instructions += total - result->instructions;
-            result->instructions = total;
+        } else if (sscanf(text, "events-1: %" SCNd64, &total) == 1 && line >= 0 && line <= last_line) {
+            probe_cost = line == 0 ? total : probe_cost;
+            result->lines[line].instructions += total - previous - probes * probe_cost;
+            result->instructions += total - previous - probes * probe_cost;
+            previous = total;
         }
         buffer_add_text(tail, text);
     }

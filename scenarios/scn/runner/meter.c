@@ -9,7 +9,8 @@
 #define VALGRIND_MONITOR_COMMAND(command) 0
 #endif
 
-static bool is_counting, has_news;
+static bool is_counting;
+static long switches; /* since the last report */
 
 const char *meter_obstacle(void)
 {
@@ -27,7 +28,7 @@ bool meter_switch(bool is_on)
     if (is_on == is_counting)
         return is_on;
     is_counting = is_on;
-    has_news = true;
+    switches++;
     CALLGRIND_TOGGLE_COLLECT;
     return !is_on;
 }
@@ -41,11 +42,11 @@ void meter_restore(const bool *was_on)
  * parts. `status internal` is what callgrind_control uses. */
 void meter_report(int line)
 {
-    if (!has_news)
+    if (switches == 0)
         return;
-    has_news = false;
-    VALGRIND_PRINTF("line %d\n", line);
+    VALGRIND_PRINTF("line %d probes %ld\n", line, switches / 2);
     (void)VALGRIND_MONITOR_COMMAND("status internal");
+    switches = 0;
 }
 
 #define FORWARD(function, ...)                                                                               \

@@ -23,8 +23,9 @@ void meter_restore(const bool *was_on);
 /* Returns why this build cannot be measured, or NULL. */
 const char *meter_obstacle(void);
 
-/* Writes "line N" to valgrind's log, followed by callgrind's status, in which "events-1: COUNT" is the
- * running total. Does nothing if nothing was counted since the last report. */
+/* Writes "line N probes P" to valgrind's log, followed by callgrind's status, in which "events-1: COUNT" is
+ * the running total. P is how often counting was switched on since the last report; if never, nothing is
+ * written. */
 void meter_report(int line);
 
 /* Returns an environment that forwards to `inner` with counting off. */
