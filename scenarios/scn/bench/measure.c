@@ -150,7 +150,7 @@ int measure(struct measurement *result, const struct scenario *scenario, const c
         fputs("scn: bench needs valgrind, which is not in PATH. Install it: apt-get install valgrind\n",
               stderr);
     else if (status != 0)
-        fprintf(stderr, "scn: valgrind failed on %s:\n%s", scenario->path, buffer_bytes(&shown).data);
+        fprintf(stderr, "scn: valgrind failed on %s:\n%s\n", scenario->path, buffer_bytes(&shown).data);
     else if (result->instructions == 0)
         fprintf(stderr, "scn: nothing was counted in %s: only `client` steps and their calls are measured\n",
                 scenario->path);
