@@ -23,7 +23,7 @@ if(QUICK)
     list(FILTER files INCLUDE REGEX "^scenarios/(acks|client|federation|network|replication)/")
 endif()
 record(memory ${files})
-record(sockets --sockets ${files})
+record(sockets --transport libevent ${files})
 record(seed-7 --seed 7 scenarios/replication)
 record(seed-8 --seed 8 scenarios/replication)
 
@@ -42,7 +42,7 @@ if(NOT differ)
     message(FATAL_ERROR "seeds 7 and 8 gave the same event log")
 endif()
 
-# Without descriptors there are no sockets: proves that --sockets uses them.
+# Without descriptors there are no sockets: proves that --transport libevent uses them.
 function(run_with_few_descriptors result)
     execute_process(
         COMMAND sh -c "ulimit -n 8 && exec \"$0\" \"$@\"" ${SCN} run ${ARGN} scenarios/membership
@@ -51,7 +51,7 @@ function(run_with_few_descriptors result)
     set(${result} ${code} PARENT_SCOPE)
 endfunction()
 run_with_few_descriptors(in_memory)
-run_with_few_descriptors(on_sockets --sockets)
+run_with_few_descriptors(on_sockets --transport libevent)
 if(NOT in_memory EQUAL 0 OR on_sockets EQUAL 0)
     message(FATAL_ERROR "with few descriptors scn ended with ${in_memory} in memory, ${on_sockets} on sockets")
 endif()

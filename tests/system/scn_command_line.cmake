@@ -174,7 +174,9 @@ expect(1 "has ended" run --quiet ${spawn} --timeout 0s skipped/9.scn)
 # Sockets cannot be reset, only closed.
 file(WRITE ${folder}/reset.scn "cluster 1\nfault A on PING : reset\nA> PING\n  closed\n")
 expect(1 "expected: closed\n +got: +the connection was reset\n" run reset.scn)
-expect(0 "1 passed" run --sockets reset.scn)
+expect(1 "the connection was reset" run --transport memory reset.scn)
+expect(0 "1 passed" run --transport libevent reset.scn)
+expect(1 "scn run --seed 7 --transport libevent --html" run --transport=libevent failing.scn)
 
 # A terminal gets colours, unless people do not want them.
 find_program(TERMINAL script)

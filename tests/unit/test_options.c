@@ -38,7 +38,7 @@ TEST_ALONE(an_error_names_the_wrong_argument)
         const char *words[ARGS_MAX];
         const char *named;
     } rows[] = {
-        {{NULL}, "run, survive, sweep or proxy"},
+        {{NULL}, "run, survive, sweep, bench or proxy"},
         {{"walk"}, "walk"},
         {{"runs", "a"}, "runs"},
         {{"run"}, "files"},
@@ -57,8 +57,9 @@ TEST_ALONE(an_error_names_the_wrong_argument)
         {{"--help=me"}, "--help"},
         {{"run", "a", "--log", "f", "--target", "h:1"}, "--log"},
         {{"run", "a", "--log", "f", "--spawn", "x"}, "--log"},
-        {{"run", "a", "--sockets", "--target", "h:1"}, "--sockets"},
-        {{"run", "a", "--sockets", "--spawn", "x"}, "--sockets"},
+        {{"run", "a", "--transport=libevent", "--target", "h:1"}, "--transport"},
+        {{"run", "a", "--transport=libevent", "--spawn", "x"}, "--transport"},
+        {{"run", "a", "--transport", "tcp"}, "tcp"},
         {{"run", "a", "--target", "h:1", "--spawn", "x"}, "--spawn"},
         {{"run", "a", "--delete-jobs"}, "--delete-jobs"},
         {{"run", "a", "--delete-jobs", "--spawn", "x"}, "--delete-jobs"},

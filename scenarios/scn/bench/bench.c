@@ -9,7 +9,7 @@
 
 struct bench_options {
     const char *compare; /* NAME=VALUE, or NULL */
-    const char *profile;
+    struct measure_options measure;
     bool shows_help;
 };
 
@@ -21,7 +21,8 @@ static bool read_client_option(const char *value, void *field)
 /* clang-format off */
 static const struct cli_option table[] = {
     {"--compare",  "OPTION=VALUE", "an option of the `client` step, such as count_origins=yes", "measure again with this option set on every client, and show the difference", read_client_option, offsetof(struct bench_options, compare)},
-    {"--profile",  "FILE",         "a file", "keep the profile of the last run, for callgrind_annotate or KCachegrind", cli_read_text, offsetof(struct bench_options, profile)},
+    {"--profile",  "FILE",         "a file", "keep the profile of the last run, for callgrind_annotate or KCachegrind", cli_read_text, offsetof(struct bench_options, measure.profile)},
+    {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_read_transport, offsetof(struct bench_options, measure.uses_libevent)},
     {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, shows_help)},
     {0},
 };
@@ -106,10 +107,12 @@ static int bench_file(const struct bench_options *options, const char *path)
 {
     struct scenario *scenario = load_scenario(path);
     struct measurement base = {0}, compared = {0}, *with = options->compare != NULL ? &compared : NULL;
-    int code = measure(&base, scenario, "", options->profile);
+    struct measure_options changed = options->measure;
+    int code = measure(&base, scenario, &options->measure);
 
+    changed.client_option = options->compare;
     if (code == EXIT_PASSED && with != NULL)
-        code = measure(with, scenario, options->compare, options->profile);
+        code = measure(with, scenario, &changed);
     if (code == EXIT_PASSED) {
         printf("File: %s\nUnit: instructions in the client library\n", path);
         if (with != NULL)
@@ -126,12 +129,12 @@ static int bench_file(const struct bench_options *options, const char *path)
 
 int bench(char **argv)
 {
-    struct bench_options options = {.profile = "/dev/null"};
+    struct bench_options options = {.measure = {.client_option = "", .profile = "/dev/null"}};
     const char *problem = meter_obstacle();
     int count, code = EXIT_PASSED;
 
-    if (argv[1] != NULL && argv[2] != NULL && strcmp(argv[1], MEASURE_CHILD) == 0)
-        return measure_child(argv[2]);
+    if (argv[1] != NULL && strcmp(argv[1], MEASURE_CHILD) == 0 && argv[2] != NULL && argv[3] != NULL)
+        return measure_child(argv[2], argv[3]);
     if ((count = cli_parse(&cli, &options, argv + 1, stderr)) < 0)
         return EXIT_INVALID;
     if (options.shows_help)

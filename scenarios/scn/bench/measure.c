@@ -33,10 +33,11 @@ static void on_step(struct run *run, const struct step *step)
 }
 
 /* Runs the scenario and fills in hits and jobs. Reports a failure as `scn run` does. */
-static bool run_once(struct measurement *result, const struct scenario *scenario, const char *option)
+static bool run_once(struct measurement *result, const struct scenario *scenario,
+                     const struct measure_options *options)
 {
-    struct bench_run bench = {.run = {.on_step = on_step, .client_option = option}};
-    struct report report = {.out = stdout, .is_quiet = true};
+    struct bench_run bench = {.run = {.on_step = on_step, .client_option = options->client_option}};
+    struct report report = {.out = stdout, .is_quiet = true, .uses_libevent = options->uses_libevent};
     struct mockd_options cluster = scenario->cluster;
     struct buffer error = {0};
     struct target *target = NULL;
@@ -45,7 +46,7 @@ static bool run_once(struct measurement *result, const struct scenario *scenario
     cluster.seed = cluster.seed > 0 ? cluster.seed : 1;
     report_start(&report, scenario, cluster.seed);
     if (scenario->error.size == 0)
-        target = target_mock_new(&cluster, false, &error);
+        target = target_mock_new(&cluster, options->uses_libevent, &error);
     if (target == NULL) {
         report_add(&report, scenario, NULL, RESULT_FAILED,
                    error.size > 0 ? error.data : scenario->error.data);
@@ -65,19 +66,21 @@ static bool run_once(struct measurement *result, const struct scenario *scenario
     return has_passed;
 }
 
-int measure_child(const char *option)
+int measure_child(const char *transport, const char *option)
 {
     alignas(4096) char aligned_option[4096]; /* also aligns every frame below this one */
+    struct measure_options options = {.client_option = aligned_option,
+                                      .uses_libevent = strcmp(transport, "libevent") == 0};
     struct measurement unused;
 
     COUNTED((void)0); /* reported as line 0: the cost of one probe */
     meter_report(0);
     snprintf(aligned_option, sizeof(aligned_option), "%s", option);
-    return run_once(&unused, load_scenario("/dev/stdin"), aligned_option) ? EXIT_PASSED : EXIT_FAILED;
+    return run_once(&unused, load_scenario("/dev/stdin"), &options) ? EXIT_PASSED : EXIT_FAILED;
 }
 
 /* In a forked process: replaces it with this program under callgrind. All output goes to `log_fd`. */
-static void exec_child(const struct scenario *scenario, const char *option, const char *profile, int log_fd)
+static void exec_child(const struct scenario *scenario, const struct measure_options *options, int log_fd)
 {
     /* Bind symbols at startup, and make glibc choose the same string functions on every x86-64. */
     char *environment[] = {"LD_BIND_NOW=1",
@@ -86,7 +89,7 @@ static void exec_child(const struct scenario *scenario, const char *option, cons
     FILE *source = tmpfile();
     struct buffer out_file = {0};
 
-    buffer_printf(&out_file, "--callgrind-out-file=%s", profile);
+    buffer_printf(&out_file, "--callgrind-out-file=%s", options->profile);
     dup2(log_fd, STDOUT_FILENO);
     dup2(log_fd, STDERR_FILENO);
     if (self == NULL || source == NULL ||
@@ -98,7 +101,8 @@ static void exec_child(const struct scenario *scenario, const char *option, cons
     execvpe("valgrind",
             (char *[]){"valgrind", "--tool=callgrind", "--command-line-only=yes", "--quiet", "--vgdb=no",
                        "--collect-atstart=no", out_file.data, self, "bench", MEASURE_CHILD,
-                       (char *)(uintptr_t)option, NULL},
+                       options->uses_libevent ? "libevent" : "memory",
+                       (char *)(uintptr_t)options->client_option, NULL},
             environment);
     _exit(EXIT_NOT_FOUND);
 }
@@ -124,15 +128,15 @@ static void read_log(FILE *log, struct measurement *result, int last_line, struc
     }
 }
 
-int measure(struct measurement *result, const struct scenario *scenario, const char *option,
-            const char *profile)
+int measure(struct measurement *result, const struct scenario *scenario,
+            const struct measure_options *options)
 {
     struct buffer tail = {0}, shown = {0};
     int ends[2], status = -1;
     FILE *log;
     pid_t pid;
 
-    if (!run_once(result, scenario, option))
+    if (!run_once(result, scenario, options))
         return EXIT_FAILED;
     fflush(stdout);
     if (pipe2(ends, O_CLOEXEC) != 0 || (log = fdopen(ends[0], "r")) == NULL || (pid = fork()) < 0) {
@@ -140,7 +144,7 @@ int measure(struct measurement *result, const struct scenario *scenario, const c
         return EXIT_INVALID;
     }
     if (pid == 0)
-        exec_child(scenario, option, profile, ends[1]);
+        exec_child(scenario, options, ends[1]);
     close(ends[1]);
     read_log(log, result, scenario->steps[scenario->step_count - 1].line, &tail);
     fclose(log);

@@ -15,14 +15,19 @@ struct measurement {
     int64_t jobs; /* received by the library's clients, or added by them, whichever is more */
 };
 
-/* Runs the scenario natively to verify it, then again under callgrind. `option` is NAME=VALUE for every
- * client, or "". `profile` is where callgrind writes its profile. Prints any error and returns the exit
- * status. */
-int measure(struct measurement *result, const struct scenario *scenario, const char *option,
-            const char *profile);
+struct measure_options {
+    const char *client_option; /* NAME=VALUE to set on every client, or "" */
+    const char *profile;       /* output file for callgrind's profile */
+    bool uses_libevent;
+};
 
-/* The process that measure() starts under callgrind, as `scn bench MEASURE_CHILD OPTION`. */
+/* Runs the scenario natively to verify it, then again under callgrind. Prints any error and returns the exit
+ * status. */
+int measure(struct measurement *result, const struct scenario *scenario,
+            const struct measure_options *options);
+
+/* The process that measure() starts under callgrind, as `scn bench MEASURE_CHILD TRANSPORT OPTION`. */
 #define MEASURE_CHILD "--under-callgrind"
-int measure_child(const char *option);
+int measure_child(const char *transport, const char *option);
 
 #endif

@@ -86,7 +86,7 @@ static struct target *open_target(struct suite *suite, const struct scenario *sc
     cluster.seed = seed;
     cluster.on_event = report_event;
     cluster.event_ctx = &suite->report;
-    return target_mock_new(&cluster, options->is_on_sockets, error);
+    return target_mock_new(&cluster, options->uses_libevent, error);
 }
 
 static void run_or_skip(struct suite *suite, struct scenario *scenario)
@@ -195,6 +195,7 @@ static int run_files(const struct options *options)
                           .report = {.out = options->out,
                                      .is_junit = options->is_junit,
                                      .is_quiet = options->is_quiet,
+                                     .uses_libevent = options->uses_libevent,
                                      .has_colours = !options->is_junit && wants_colours(options->out)}};
     int code;
 

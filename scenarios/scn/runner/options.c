@@ -61,6 +61,12 @@ bool option_read_junit(const char *value, void *field)
     return strcmp(value, "junit") == 0 || strcmp(value, "plain") == 0;
 }
 
+bool option_read_transport(const char *value, void *field)
+{
+    *(bool *)field = strcmp(value, "libevent") == 0;
+    return strcmp(value, "libevent") == 0 || strcmp(value, "memory") == 0;
+}
+
 static bool read_target(const char *value, void *field)
 {
     return cli_read_text(value, field) && target_count_addresses(value) > 0;
@@ -78,7 +84,7 @@ static const struct cli_option table[] = {
     {"--timeout",    "DURATION",        "a duration such as 60s",           "fail scenarios that take more real time (60s; 0s: no limit)", read_timeout, offsetof(struct options, timeout_us)},
     {"--steps",      NULL,              NULL,                               "print each step as it runs, with its time and its reply", NULL, offsetof(struct options, shows_steps)},
     {"--quiet",      NULL,              NULL,                               "print only failures and totals; junit has all", NULL, offsetof(struct options, is_quiet)},
-    {"--sockets",    NULL,              NULL,                               "connect to simulated clusters through sockets, not in memory", NULL, offsetof(struct options, is_on_sockets)},
+    {"--transport",  "NAME",            "memory or libevent",               OPTION_TRANSPORT_HELP, option_read_transport, offsetof(struct options, uses_libevent)},
     {"--help",       NULL,              NULL,                               "print this help", NULL, offsetof(struct options, shows_help)},
     {"--version",    NULL,              NULL,                               "print the version", NULL, offsetof(struct options, shows_version)},
     {0},
@@ -110,8 +116,8 @@ static bool check(const struct options *options, FILE *errors)
         return fail(errors, "%s", "--delete-jobs needs --target");
     if (is_real && options->log != NULL)
         return fail(errors, "%s", "--log needs simulated clusters: omit --target and --spawn");
-    if (is_real && options->is_on_sockets)
-        return fail(errors, "%s", "--sockets needs simulated clusters: omit --target and --spawn");
+    if (is_real && options->uses_libevent)
+        return fail(errors, "%s", "--transport libevent needs simulated clusters: omit --target and --spawn");
     return true;
 }
 

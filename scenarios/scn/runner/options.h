@@ -24,8 +24,8 @@ struct options {
     int64_t timeout_us; /* how much real time each scenario may take; 0: no limit */
     bool shows_steps;
     bool is_quiet;
-    bool is_on_sockets;
-    char **files; /* the arguments that name files and folders, in argv */
+    bool uses_libevent; /* --transport libevent */
+    char **files;       /* the arguments that name files and folders, in argv */
     int file_count;
 };
 
@@ -40,14 +40,17 @@ enum { JOBS_MAX = 1024 }; /* processes at a time */
 /* What option_read_html accepts. */
 #define OPTION_HTML "a new file in an existing folder, or an older report"
 
+#define OPTION_TRANSPORT_HELP "memory (default), or libevent: socket pairs served by a libevent loop"
+
 /* Read a value into a field, whose type is in the comment. */
-bool option_read_number(const char *value, void *field);   /* uint64_t, above 0 */
-bool option_read_jobs(const char *value, void *field);     /* uint64_t, from 1 to JOBS_MAX */
-bool option_read_faults(const char *value, void *field);   /* uint64_t, 1 or 2 */
-bool option_read_duration(const char *value, void *field); /* int64_t, in us, above 0 */
-bool option_read_folder(const char *value, void *field);   /* const char *; creates the folder */
-bool option_read_html(const char *value, void *field);     /* const char *, where a report can be written */
-bool option_read_junit(const char *value, void *field);    /* bool: junit, or plain */
+bool option_read_number(const char *value, void *field);    /* uint64_t, above 0 */
+bool option_read_jobs(const char *value, void *field);      /* uint64_t, from 1 to JOBS_MAX */
+bool option_read_faults(const char *value, void *field);    /* uint64_t, 1 or 2 */
+bool option_read_duration(const char *value, void *field);  /* int64_t, in us, above 0 */
+bool option_read_folder(const char *value, void *field);    /* const char *; creates the folder */
+bool option_read_html(const char *value, void *field);      /* const char *, where a report can be written */
+bool option_read_junit(const char *value, void *field);     /* bool: junit, or plain */
+bool option_read_transport(const char *value, void *field); /* bool: libevent, or memory */
 
 /* The commands `scn survive`, `scn sweep` and `scn proxy`: survive/survive.c, sweep/sweep.c,
  * real/proxy_command.c. argv[0] is their name, and `run` does what `scn run` does. Return the exit status of

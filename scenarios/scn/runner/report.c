@@ -83,9 +83,11 @@ static struct mockd_bytes events_of(const struct run *run)
     return run->target->mock != NULL ? mockd_events(run->target->mock) : (struct mockd_bytes){"", 0};
 }
 
-static void add_command(struct buffer *out, uint64_t seed, const char *options, const char *path)
+static void add_command(struct buffer *out, const struct report *report, const char *options,
+                        const char *path)
 {
-    buffer_printf(out, "scn run --seed %" PRIu64 " %s", seed, options);
+    buffer_printf(out, "scn run --seed %" PRIu64 " %s%s", report->seed,
+                  report->uses_libevent ? "--transport libevent " : "", options);
     text_add_shell_word(out, path);
 }
 
@@ -104,7 +106,7 @@ void report_add(struct report *report, const struct scenario *scenario, const st
     if (run != NULL)
         report->cluster_us += run_now_us(run) - run->start_us;
     if (run != NULL && run->target->mock != NULL)
-        add_command(&command, report->seed, "", scenario->path);
+        add_command(&command, report, "", scenario->path);
     result.command = buffer_bytes(&command).data;
     if (report->html != NULL)
         html_report_add(report->html, &result);
@@ -290,7 +292,7 @@ void report_run(struct report *report, const struct run *run)
         add_why(&text, run);
     report_add(report, run->scenario, run, run->has_failed ? RESULT_FAILED : RESULT_PASSED, text.data);
     if (run->has_failed && is_simulated && report->hint.size == 0)
-        add_command(&report->hint, report->seed, "--html report.html ", run->scenario->path);
+        add_command(&report->hint, report, "--html report.html ", run->scenario->path);
     buffer_fini(&text);
 }
 

@@ -29,11 +29,12 @@ void junit_print(struct junit_cases *cases, int64_t real_us, FILE *out);
 /* The caller sets the first fields. */
 struct report {
     FILE *out;
-    FILE *log;        /* gets all events of simulated clusters, or NULL */
-    FILE *html;       /* gets all results too, see html_report.h; or NULL */
-    bool is_junit;    /* print JUnit's XML, with all results */
-    bool is_quiet;    /* print only failures and totals */
-    bool has_colours; /* people read it on a terminal */
+    FILE *log;          /* gets all events of simulated clusters, or NULL */
+    FILE *html;         /* gets all results too, see html_report.h; or NULL */
+    bool is_junit;      /* print JUnit's XML, with all results */
+    bool is_quiet;      /* print only failures and totals */
+    bool has_colours;   /* people read it on a terminal */
+    bool uses_libevent; /* add --transport libevent to the commands that reproduce a run */
 
     /* The rest must be zero at first. */
     size_t counts[RESULT_COUNT]; /* how many scenarios had each result */
