@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs make targets on another release of Debian, with gcc and with clang.
 # usage: debian.sh [RELEASE [TARGET ...]]
+# test-npm builds the npm package and the playground, and static builds the musl binaries.
 # The release lives in build/debian/RELEASE/root. The first run downloads it from where this machine's apt gets its
 # packages; later runs need no network.
 set -eu
@@ -8,7 +9,7 @@ cd "$(dirname "$0")/.."
 . tests/support/debian_root.sh
 release=${1:-trixie}
 [ $# -eq 0 ] || shift
-targets=${*:-demo test coverage}
+targets=${*:-demo test coverage test-npm static}
 folder=$PWD/build/debian/$release
 root=$folder/root
 
@@ -38,7 +39,9 @@ mkdir -p "$root/tree"
 cp /etc/hosts /etc/resolv.conf "$root/etc"
 for target in $targets; do
     for compiler in gcc clang; do
-        [ "$compiler $target" != "clang coverage" ] || continue # gcc measures coverage, whatever CC is
+        case "$compiler $target" in
+        "clang coverage" | "clang test-npm" | "clang static") continue ;; # these targets choose their own compiler
+        esac
         echo "debian.sh: $release, $compiler: make $target"
         run "$compiler" "$target" || fail "$release, $compiler: make $target failed"
     done

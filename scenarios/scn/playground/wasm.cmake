@@ -2,7 +2,10 @@
 add_compile_options(-w) # gcc has warned already
 add_library(PkgConfig::EVENT INTERFACE IMPORTED)
 
-add_library(hiredis_reader STATIC ${HIREDIS_SOURCE}/hiredis/read.c ${HIREDIS_SOURCE}/hiredis/sds.c)
+add_library(hiredis_reader STATIC)
+foreach(file alloc read sds)
+    target_sources(hiredis_reader PRIVATE ${HIREDIS_SOURCE}/hiredis/${file}.c)
+endforeach()
 target_include_directories(hiredis_reader SYSTEM PUBLIC ${HIREDIS_SOURCE})
 add_library(PkgConfig::HIREDIS ALIAS hiredis_reader)
 

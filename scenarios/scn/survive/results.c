@@ -204,7 +204,8 @@ static void write_case(const struct search *search, struct files *found, int fat
 {
     static const struct output_kind kind = {"^# A job is (lost|delivered twice|delivered after its ACKJOB): ",
                                             "the file exists, and is no case of scn survive"};
-    const char *base = basename(search->options.file), *problem;
+    const char *slash = strrchr(search->options.file, '/');
+    const char *base = slash != NULL ? slash + 1 : search->options.file, *problem;
     struct buffer path = {0}, kinds = {0};
     struct output output;
 
