@@ -12,10 +12,14 @@ WORKLOAD ?= read_jobs_counting
 
 # The Debian packages that are needed besides those of mockd.
 BUILD_PACKAGES = libhiredis-dev libcmocka-dev python3
-TEST_PACKAGES = $(BUILD_PACKAGES) g++ valgrind redis-tools redis-server iproute2 python3-redis
+TEST_PACKAGES = $(BUILD_PACKAGES) g++ valgrind redis-tools iproute2 python3-redis
 RELEASE_PACKAGES = python3-pip python3-setuptools python3-wheel
-FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist python3-redis \
+FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist python3-redis redis-tools npm \
 	$$(command -v node >/dev/null || echo nodejs) $$(command -v go >/dev/null || echo golang-go)
+
+# Debian's redis-server package starts a service, so it is not installed. The server is the same binary as redis-check-rdb in
+# redis-tools, and this directory has a symlink to it for machines without another redis-server.
+export PATH := $(PATH):$(CURDIR)/tests/support/bin
 
 .PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm page pictures test-page test-playground test-fixtures test-npm seeds coverage bench overhead profile bench-client \
 	bench-mockd torture fuzz explore guarantees judge defects static image-files npm release test-release test-dockerfile debian test-packages check format clean
@@ -79,7 +83,7 @@ test-page: deps-build
 
 # Test the packages in fixtures/, with the test runners of their languages.
 test-fixtures: deps-build mockd
-	@.ci/deps $(FIXTURE_PACKAGES) redis-server
+	@.ci/deps $(FIXTURE_PACKAGES)
 	@cmake --preset demo >/dev/null && cmake --build --preset demo --target scn
 	@SCN=build/demo/bin/scn /usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
 
@@ -177,13 +181,13 @@ release: static npm page ## put into build/release-files what a release has: pro
 	@.ci/deps $(RELEASE_PACKAGES) && /usr/bin/python3 packaging/release.py
 
 test-release: ## install what `make release` has built and use it, arm64 too; root also runs the pipelines of docs/ci.md with it
-	@.ci/deps $(RELEASE_PACKAGES) python3-pytest python3-yaml qemu-user-static && /usr/bin/python3 tests/release/test_release.py build/release-files
+	@.ci/deps $(FIXTURE_PACKAGES) python3-yaml qemu-user-static && /usr/bin/python3 tests/release/test_release.py build/release-files
 
 # Run the steps of the Dockerfile without Docker, in a fresh Debian; TARGET=files: those of the release; needs root.
 test-dockerfile:
 	@/usr/bin/python3 tests/release/test_dockerfile.py $(TARGET)
 
-# Run demo, test and coverage on another Debian, RELEASE=trixie, with gcc and with clang; needs root.
+# Build and test on another Debian release (RELEASE=trixie), including the WebAssembly and static builds; needs root.
 debian:
 	@tests/debian.sh $(RELEASE)
 

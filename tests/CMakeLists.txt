@@ -107,6 +107,7 @@ endforeach()
 add_script_test(determinism -DSCN=$<TARGET_FILE:scn> -DQUICK=ON)
 add_script_test(determinism_all -DSCN=$<TARGET_FILE:scn>)
 add_script_test(scn_command_line -DSCN=$<TARGET_FILE:scn>)
+add_shell_test(deps)
 add_shell_test(manuals $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_shell_test(survive $<TARGET_FILE:scn> --quick)
 add_shell_test(survive_all $<TARGET_FILE:scn>)
@@ -220,6 +221,10 @@ endif()
 add_subdirectory(torture)
 add_subdirectory(explore)
 add_subdirectory(defects)
+
+# Fall back to the server binary in Debian's redis-tools if redis-server is not installed.
+get_property(tests DIRECTORY PROPERTY TESTS)
+set_property(TEST ${tests} APPEND PROPERTY ENVIRONMENT_MODIFICATION PATH=path_list_append:${CMAKE_CURRENT_SOURCE_DIR}/support/bin)
 
 # `make coverage` leaves out what is slow. These reach many lines that no other test does.
 if(TESTTUBE_COVERAGE)
