@@ -8,6 +8,15 @@
 
 #include <stdlib.h>
 
+static int set_name(struct disq *client, const char *name)
+{
+    disq_writer_begin(&client->setname);
+    disq_writer_add_word(&client->setname, "CLIENT");
+    disq_writer_add_word(&client->setname, "SETNAME");
+    disq_writer_add_word(&client->setname, name);
+    return disq_writer_end(&client->setname);
+}
+
 static int init(struct disq *client, const struct disq_options *given)
 {
     const struct disq_options *options = &client->settings.options;
@@ -15,7 +24,8 @@ static int init(struct disq *client, const struct disq_options *given)
     int rc;
 
     if ((rc = disq_settings_init(&client->settings, given, client->connect_error)) != 0 ||
-        (options->password != NULL && (rc = disq_set_password(client, options->password)) != 0))
+        (options->password != NULL && (rc = disq_set_password(client, options->password)) != 0) ||
+        (options->name != NULL && (rc = set_name(client, options->name)) != 0))
         return rc;
     client->connect_error[0] = '\0';
     client->origins.may_move_at_us = INT64_MIN;
@@ -66,6 +76,7 @@ void disq_free(struct disq *client)
         disq_env_end_lookup(node->lookup);
     disq_list_free(client->nodes);
     disq_writer_fini(&client->auth);
+    disq_writer_fini(&client->setname);
     disq_settings_fini(&client->settings);
     free(client->ready);
     if (client->is_freed != NULL)

@@ -77,8 +77,9 @@ struct disq_origins {
 struct disq {
     bool is_invalid; /* its options are, so all calls fail: connect_error says why */
     struct disq_settings settings;
-    struct disq_writer auth; /* the AUTH command; empty without a password */
-    int64_t now_us;          /* read when the user calls the library, and not again until the next time */
+    struct disq_writer auth;    /* the AUTH command; empty without a password */
+    struct disq_writer setname; /* the CLIENT SETNAME command; empty without a name */
+    int64_t now_us;             /* read when the user calls the library, and not again until the next time */
 
     struct disq_node *nodes; /* oldest first */
     bool knows_nodes;        /* a reply to HELLO has come */

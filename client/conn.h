@@ -13,7 +13,7 @@ struct disq_request;
 /* A reply that is expected on a connection. Replies come in the order of the requests. */
 struct disq_expected {
     struct disq_expected *next;
-    struct disq_request *request; /* NULL for the connection's own AUTH and HELLO */
+    struct disq_request *request; /* NULL for the connection's own AUTH, CLIENT SETNAME and HELLO */
     int64_t deadline_us;          /* DISQ_NEVER: it waits as long as the next one does */
     uint64_t begins_at;           /* position of its request in all bytes ever sent on the connection */
 };
@@ -37,6 +37,7 @@ struct disq_conn {
     struct disq_expected *expected; /* in the order of the requests. Owned by the callers of disq_conn_push */
     struct disq_expected *expected_last;
     struct disq_expected auth;
+    struct disq_expected setname;
     struct disq_expected hello;
 
     int64_t hello_at_us; /* when HELLO was last sent or its reply received */

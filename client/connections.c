@@ -19,8 +19,8 @@ static void set_connect_error(struct disq *client, const char *text)
 
 /* ---- AUTH and HELLO ----
  *
- * Each connection begins with AUTH, if there is a password, and HELLO. The reply to HELLO contains the node's
- * ID and the list of all nodes. */
+ * Each connection begins with AUTH if there is a password, CLIENT SETNAME if there is a name, and HELLO. The
+ * reply to HELLO contains the node's ID and the list of all nodes. The reply to CLIENT SETNAME is ignored. */
 
 int disq_set_password(struct disq *client, const char *password)
 {
@@ -41,11 +41,13 @@ int disq_set_password(struct disq *client, const char *password)
 static int greet(const struct disq *client, struct disq_conn *conn, int64_t deadline_us)
 {
     static const char hello[] = "*1\r\n$5\r\nHELLO\r\n";
-    const struct disq_writer *auth = &client->auth;
+    const struct disq_writer *auth = &client->auth, *name = &client->setname;
 
-    conn->auth.deadline_us = conn->hello.deadline_us = deadline_us;
+    conn->auth.deadline_us = conn->setname.deadline_us = conn->hello.deadline_us = deadline_us;
     if ((conn->needs_auth &&
          disq_conn_push(conn, &conn->auth, auth->buffer + auth->begin, auth->end - auth->begin) != 0) ||
+        (!conn->is_ready && name->end > 0 &&
+         disq_conn_push(conn, &conn->setname, name->buffer + name->begin, name->end - name->begin) != 0) ||
         disq_conn_push(conn, &conn->hello, hello, sizeof(hello) - 1) != 0)
         return DISQ_NO_MEMORY;
     conn->needs_auth = false;
@@ -334,8 +336,8 @@ static int handle_replies(struct disq *client, struct disq_conn *conn)
             rc = disq_request_on_reply(expected->request, conn, reply);
         else if (expected == &conn->hello)
             rc = on_greeted(client, conn, reply);
-        else if (reply->type == DISQ_REPLY_ERROR) /* to AUTH; a node without a password refuses it too */
-            set_connect_error(client, reply->text);
+        else if (expected == &conn->auth && reply->type == DISQ_REPLY_ERROR)
+            set_connect_error(client, reply->text); /* not fatal: a node without a password rejects AUTH */
         if (rc != 0)
             return rc;
     }

@@ -258,13 +258,17 @@ struct disq_options {
     void (*on_event)(void *ctx, const struct disq_event *event);
     void *event_ctx;
 
-    int64_t reserved[8]; /* 0 */
+    /* Sent with CLIENT SETNAME on every connection, including after a reconnect. Identifies the client in
+     * CLIENT LIST and in mockd's faults and reports. Printable ASCII without spaces. Default: no name. */
+    const char *name;
+
+    int64_t reserved[7]; /* 0 */
 };
 
 /* Sets an option by name. Returns 0, DISQ_UNKNOWN if there is no such option, or DISQ_INVALID if it does not
  * accept the value. Strings are not copied and must outlive `options`.
  *
- *     nodes, password                                       a string
+ *     nodes, password, name                                 a string
  *     call_timeout, connect_timeout, backoff_initial,
  *     backoff_max, hello_interval, origin_window,
  *     move_dwell                                            a time: 500ms, 10s, 5m, 1h, 1d; 500 is 500ms

@@ -25,6 +25,7 @@ struct option {
 static const struct option table[] = {
     {"nodes",            TEXT,     {AT(nodes), 0, 0, 0}},
     {"password",         TEXT,     {AT(password), 0, 0, 0}},
+    {"name",             TEXT,     {AT(name), 0, 0, 0}},
     {"call_timeout",     DURATION, {AT(call_timeout_ms), 0, DISQ_TIMEOUT_MAX_MS, 5000}},
     {"connect_timeout",  DURATION, {AT(connect_timeout_ms), 0, DISQ_TIMEOUT_MAX_MS, 5000}},
     {"backoff_initial",  DURATION, {AT(backoff_initial_ms), 0, DISQ_TIMEOUT_MAX_MS, 100}},
@@ -242,6 +243,11 @@ static int parse_options(struct disq_settings *settings, char *why)
     if (!DISQ_CHECK_RESERVED(why, options) || !DISQ_CHECK_RESERVED(why, &settings->env) ||
         !complete_numbers(options, why) || check_addresses(options->nodes, options->env == NULL, why) != 0)
         return DISQ_INVALID;
+    for (const char *c = options->name; c != NULL && *c != '\0'; c++)
+        if (*c < '!' || *c > '~')
+            return disq_explain(why, DISQ_INVALID,
+                                "name: expected printable ASCII without spaces, got \"%.60s\"",
+                                options->name);
     if (!is_complete(&settings->env))
         return disq_explain(why, DISQ_INVALID, "env: only resolve and recv_until may be NULL");
     return 0;

@@ -13,8 +13,8 @@
 #define DISQ_TIMEOUT_MAX_MS INT64_C(1000000000000)
 
 struct disq_settings {
-    struct disq_options options; /* .nodes is a list of addresses. .env is NULL. .password is not
-                                    copied: disq_new writes it into the AUTH command */
+    struct disq_options options; /* .nodes is a list of addresses. .env is NULL. .password and .name
+                                    are not copied: disq_new formats them into commands */
     char *text;                  /* .nodes, and the password in a URL */
     struct disq_env env;
 };

@@ -11,7 +11,7 @@ static bool is_asked(const struct disq_node *node)
 {
     const struct disq_conn *conn = node->conn;
 
-    return conn != NULL && (conn->expected == &conn->auth || conn->expected == &conn->hello);
+    return conn != NULL && conn->expected != NULL && conn->expected->request == NULL;
 }
 
 /* True if the node can be asked now. On a busy connection the reply could come late. */

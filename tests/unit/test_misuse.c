@@ -254,7 +254,7 @@ TEST(structs_that_programs_create_keep_their_size)
         size_t last, expected_last; /* where the field before `reserved` is, if there is one */
     } rows[] = {
         {sizeof(struct disq_env), 120, offsetof(struct disq_env, no_loop), 80},
-        {sizeof(struct disq_options), 232, offsetof(struct disq_options, event_ctx), 160},
+        {sizeof(struct disq_options), 232, offsetof(struct disq_options, name), 168},
         {sizeof(struct disq_addjob_options), 104, offsetof(struct disq_addjob_options, may_repeat), 65},
         {sizeof(struct disq_getjob_options), 80, offsetof(struct disq_getjob_options, withcounters), 41},
         {sizeof(struct disq_qscan_options), 72, offsetof(struct disq_qscan_options, all_at_once), 32},
@@ -391,7 +391,9 @@ TEST(invalid_options_make_no_handle)
         {.move_min_jobs = -1},
         {.move_margin_percent = 40000},
         {.move_dwell_ms = -2},
-        {.reserved = {[7] = 1}},
+        {.name = "two words"},
+        {.name = "caf\xc3\xa9"},
+        {.reserved = {[6] = 1}},
     };
     char address[DISQ_ADDRESS_SIZE + 1];
 
