@@ -29,7 +29,6 @@ add_library(disq STATIC
     worker_calls.c
     writer.c
 )
-add_library(disq::disq ALIAS disq)
 set_target_properties(disq PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library contains it
 target_link_libraries(disq PRIVATE house PkgConfig::HIREDIS)
 target_compile_options(disq PRIVATE ${whole_program})

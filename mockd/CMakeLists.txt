@@ -108,7 +108,6 @@ if(NOT EMSCRIPTEN)
     )
 endif()
 add_library(mockd STATIC ${core} ${server})
-add_library(mockd::mockd ALIAS mockd)
 set_target_properties(mockd PROPERTIES POSITION_INDEPENDENT_CODE ON) # a shared one is made of it too
 target_link_libraries(mockd PRIVATE house PkgConfig::EVENT Threads::Threads)
 target_compile_options(mockd PRIVATE ${whole_program})

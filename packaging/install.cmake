@@ -1,10 +1,16 @@
 # What `cmake --install` puts where: headers under their library's name, each library shared and static, both with
-# nothing but the API visible, and what find_package and pkg-config look for.
+# nothing but the API visible, and what find_package and pkg-config look for. Projects that embed this one with
+# add_subdirectory or FetchContent get the same targets and headers from the build directory.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
 set(packaging ${CMAKE_CURRENT_LIST_DIR})
 set(installed ${PROJECT_BINARY_DIR}/installed)
+
+# Create the manifest now, so that `sudo cmake --install` does not leave a file owned by root in the build directory.
+if(PROJECT_IS_TOP_LEVEL AND NOT EXISTS ${PROJECT_BINARY_DIR}/install_manifest.txt)
+    file(TOUCH ${PROJECT_BINARY_DIR}/install_manifest.txt)
+endif()
 
 file(MAKE_DIRECTORY ${installed})
 file(CREATE_LINK mockd ${installed}/disque-server SYMBOLIC)
@@ -16,9 +22,9 @@ if(TESTTUBE_ONLY_MOCKD)
 endif()
 install(TARGETS scn RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES scenarios/scn/runner/scn.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
-install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd)
-install(DIRECTORY scenarios/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd/examples FILES_MATCHING PATTERN *.scn
-        PATTERN scn EXCLUDE) # the program
+install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd MESSAGE_NEVER)
+install(DIRECTORY scenarios/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd/examples MESSAGE_NEVER
+        FILES_MATCHING PATTERN *.scn PATTERN scn EXCLUDE) # the program
 
 # In this tree headers are included by their path from its root, in others by that of the installed ones.
 function(install_source source folder)
@@ -27,7 +33,9 @@ function(install_source source folder)
     string(REPLACE "\"client/disq.h\"" "<disq/disq.h>" text "${text}")
     string(REPLACE "\"client/adapters/" "\"disq/" text "${text}")
     string(REGEX REPLACE "\"(mockd/[a-z]+.h)\"" "<\\1>" text "${text}")
-    file(WRITE ${installed}/${folder}/${name} "${text}")
+    file(WRITE ${installed}/staged "${text}")
+    file(MAKE_DIRECTORY ${installed}/${folder})
+    file(COPY_FILE ${installed}/staged ${installed}/${folder}/${name} ONLY_IF_DIFFERENT) # avoids needless rebuilds
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${source})
     install(FILES ${installed}/${folder}/${name} DESTINATION ${folder})
 endfunction()
@@ -41,14 +49,16 @@ function(add_shared library name package)
                           VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR})
     target_link_libraries(${library}_shared PRIVATE $<BUILD_INTERFACE:house> ${ARGN})
     target_link_options(${library}_shared PRIVATE ${whole_program} LINKER:--as-needed)
-    target_include_directories(${library}_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+    target_include_directories(${library}_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
+                               $<BUILD_INTERFACE:${installed}/${CMAKE_INSTALL_INCLUDEDIR}>)
+    add_library(${package}::${library} ALIAS ${library}_shared)
     install(TARGETS ${library}_shared EXPORT ${package}Targets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
     add_dependencies(libraries ${library}_shared)
 endfunction()
 
 # The static one: all objects in one, in which what is hidden is local. What compilers leave for optimizing whole
-# programs is for single objects only.
-function(add_static library name)
+# programs is for single objects only. Defines PACKAGE::LIBRARY_static, which links the remaining arguments.
+function(add_static library name package)
     set(object ${installed}/${name}.o)
     set(archive ${installed}/lib${name}.a)
     add_custom_command(OUTPUT ${archive}
@@ -62,6 +72,13 @@ function(add_static library name)
     add_custom_target(${library}_static ALL DEPENDS ${archive})
     install(FILES ${archive} DESTINATION ${CMAKE_INSTALL_LIBDIR})
     add_dependencies(libraries ${library}_static)
+
+    set(target ${package}::${library}_static)
+    add_library(${target} STATIC IMPORTED GLOBAL)
+    set_target_properties(${target} PROPERTIES IMPORTED_LOCATION ${archive})
+    target_include_directories(${target} INTERFACE ${installed}/${CMAKE_INSTALL_INCLUDEDIR})
+    target_link_libraries(${target} INTERFACE ${ARGN})
+    add_dependencies(${target} ${library}_static)
 endfunction()
 
 function(install_package package)
@@ -85,7 +102,7 @@ function(install_pkgconfig name)
 endfunction()
 
 add_shared(disq disq disq PkgConfig::HIREDIS)
-add_static(disq disq)
+add_static(disq disq disq PkgConfig::HIREDIS)
 install_source(client/disq.h ${CMAKE_INSTALL_INCLUDEDIR}/disq)
 install_source(client/adapters/libevent.h ${CMAKE_INSTALL_INCLUDEDIR}/disq)
 foreach(example hello producer worker events test_shop)
@@ -95,12 +112,14 @@ install_package(disq)
 install_pkgconfig(disq)
 
 add_shared(mockd mockd mockd PkgConfig::EVENT Threads::Threads)
-add_shared(lab mockd-lab mockd disq_shared mockd_shared)
+add_shared(lab mockd-lab mockd)
+target_link_libraries(lab_shared PUBLIC mockd_shared disq_shared)
 set_target_properties(lab_shared PROPERTIES INSTALL_RPATH "$ORIGIN") # it finds the other two beside it
 add_shared(clock mockd-clock mockd)
-add_static(mockd mockd)
-add_static(lab mockd-lab)
-add_static(clock mockd-clock)
+target_link_libraries(clock_shared INTERFACE mockd_shared)
+add_static(mockd mockd mockd PkgConfig::EVENT Threads::Threads)
+add_static(lab mockd-lab mockd mockd::mockd_static disq::disq_static)
+add_static(clock mockd-clock mockd mockd::mockd_static)
 install_source(mockd/mockd.h ${CMAKE_INSTALL_INCLUDEDIR}/mockd)
 install_source(mockd/serve.h ${CMAKE_INSTALL_INCLUDEDIR}/mockd)
 install_source(mockd/clock.h ${CMAKE_INSTALL_INCLUDEDIR}/mockd)

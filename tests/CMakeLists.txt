@@ -108,6 +108,7 @@ add_script_test(determinism -DSCN=$<TARGET_FILE:scn> -DQUICK=ON)
 add_script_test(determinism_all -DSCN=$<TARGET_FILE:scn>)
 add_script_test(scn_command_line -DSCN=$<TARGET_FILE:scn>)
 add_shell_test(deps)
+add_shell_test(coverage_recipe)
 add_shell_test(manuals $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_shell_test(survive $<TARGET_FILE:scn> --quick)
 add_shell_test(survive_all $<TARGET_FILE:scn>)
@@ -157,7 +158,8 @@ endif()
 add_script_test(install -DNM=${CMAKE_NM} -DOBJDUMP=${CMAKE_OBJDUMP} -DCC=${CMAKE_C_COMPILER} -DCXX=${CXX}
                 "-DFLAGS=${outside_flags}")
 add_script_test(only_mockd -DCC=${CMAKE_C_COMPILER})
-mark_slow(system/install system/only_mockd)
+add_script_test(embedded -DCC=${CMAKE_C_COMPILER})
+mark_slow(system/install system/only_mockd system/embedded)
 
 # The cluster does no I/O: its library links with libc alone, of which it uses nothing for that.
 add_executable(core_alone EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/system/outside/core.c)

@@ -1,6 +1,5 @@
 # Connects libdisq to a simulated cluster in the same process.
 add_library(lab STATIC lab/lab.c)
-add_library(lab::lab ALIAS lab)
 set_target_properties(lab PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
 target_link_libraries(lab PUBLIC mockd disq PRIVATE house)
 target_include_directories(lab PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)

@@ -45,6 +45,7 @@ RUN_ELSEWHERE = {
     "make coverage": "likewise",
     "make npm": "make test-npm",
     "sudo apt-get": "packages of the machine",
+    "sudo ldconfig": "the libraries are installed in DESTDIR",
     "scn sweep --quick --spawn 'redis-server --port {port} --save \"\"' -- node orders.js safe": "tests/system/queues.sh",
     "npm install": "make test-npm",
     "make test": "this is a part of make test-all",
@@ -53,6 +54,7 @@ RUN_ELSEWHERE = {
 SHORT_SWEEP = "--quick --only GETJOB,closed -- python3 tests/system/shop.py {nodes}"
 # What the reader puts in, and what would take too long.
 REPLACED = {
+    "sudo cmake": "cmake",
     "-- COMMAND": SHORT_SWEEP,
     "-- pytest tests/test_shop.py -k orders": SHORT_SWEEP,
     "-- pytest tests/test_shop.py": SHORT_SWEEP,

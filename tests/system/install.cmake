@@ -7,6 +7,9 @@ file(REMOVE_RECURSE ${prefix} ${project})
 include(${SOURCE}/tests/support/run.cmake)
 
 run("cannot install" ${CMAKE_COMMAND} --install ${BINARY} --prefix ${prefix})
+if(output MATCHES "\\.scn\n")
+    message(SEND_ERROR "cmake --install lists every example scenario:\n${output}")
+endif()
 file(GLOB_RECURSE library ${prefix}/libdisq.so)
 cmake_path(GET library PARENT_PATH libraries)
 

@@ -1,6 +1,6 @@
 # With no library but libevent, mockd and disque-server can be built, installed and started.
 set(folder ${BINARY}/only_mockd)
-file(REMOVE_RECURSE ${folder}/installed ${folder}/pkgconfig)
+file(REMOVE_RECURSE ${folder}/installed ${folder}/pkgconfig ${folder}/install_manifest.txt)
 
 include(${SOURCE}/tests/support/run.cmake)
 
@@ -12,6 +12,9 @@ set(ENV{PKG_CONFIG_LIBDIR} ${folder}/pkgconfig)
 
 run("cannot configure" ${CMAKE_COMMAND} -S ${SOURCE} -B ${folder} -G Ninja -DTESTTUBE_ONLY_MOCKD=ON
     -DCMAKE_C_COMPILER=${CC})
+if(NOT EXISTS ${folder}/install_manifest.txt)
+    message(SEND_ERROR "install_manifest.txt does not exist yet, so sudo cmake --install would create it as root")
+endif()
 run("cannot build" ${CMAKE_COMMAND} --build ${folder})
 run("cannot install" ${CMAKE_COMMAND} --install ${folder} --prefix ${folder}/installed)
 run("mockd does not start" ${folder}/installed/bin/mockd --version)
