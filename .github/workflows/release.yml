@@ -1,12 +1,12 @@
-# A tag such as v0.1.0 publishes that version. A run that stopped half way can be repeated.
+# Pushing a tag such as v0.1.0 runs the tests and publishes that version. Each registry has its own job, so one that is not set up
+# blocks neither the GitHub release nor the other registries. Failed jobs can be rerun.
 #
-# No password is stored. Instead, set this up before the first tag:
-# - PyPI: this workflow is the trusted publisher of pytest-mockd.
-# - The variable IMAGE of this repository: the name of the container image, with a registry that accepts GITHUB_TOKEN. Without
-#   it, no image is published.
-# - Pages of this repository: their source is GitHub Actions, and the environment github-pages accepts tags.
-# After the first tag the step for npm fails, as npm trusts workflows only for packages that it has. Publish mockd-0.1.0.tgz from
-# the release by hand, `npm publish FILE`, and make this workflow its trusted publisher.
+# No credentials are stored. The registries need this setup:
+# - PyPI: make this workflow the trusted publisher of pytest-disque-mockd.
+# - npm: trusted publishing requires an existing package, so the first run fails. Publish disque-mockd-0.1.0.tgz from the GitHub
+#   release with `npm publish FILE`, then make this workflow its trusted publisher.
+# - Container image: set the repository variable IMAGE to the image name, including a registry that accepts GITHUB_TOKEN.
+# - Playground: set the source of GitHub Pages to GitHub Actions, and allow tags in the github-pages environment.
 name: release
 on:
   push:
@@ -16,6 +16,25 @@ permissions:
   contents: read
 
 jobs:
+  test:
+    runs-on: ubuntu-latest
+    container:
+      image: debian:bookworm
+      options: --privileged --init # the tests create namespaces and check that processes have exited
+    timeout-minutes: 180
+    defaults:
+      run:
+        shell: bash # enables pipefail
+    steps:
+      - run: apt-get update && apt-get install --yes git make
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - run: make deps
+      - run: .ci/run 2>&1 | tee "$RUNNER_TEMP/log"
+      - name: Fail if a test was skipped for lack of a tool
+        run: | # Debian 12 does not package RQ 2
+          if grep -E '^Skipped: .*(is not installed|cannot run)|^OK \(skipped=' "$RUNNER_TEMP/log" | grep -v 'RQ 2'; then exit 1; fi
+
   build:
     runs-on: ubuntu-latest
     container:
@@ -34,12 +53,60 @@ jobs:
           path: build/release-files
           overwrite: true
 
-  publish:
-    needs: build
+  github:
+    needs: [test, build]
     runs-on: ubuntu-latest
     permissions:
       contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      IMAGE: ${{ vars.IMAGE }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: release-files
+          path: build/release-files
+      - run: packaging/publish.sh release "$GITHUB_REF_NAME"
+
+  pypi:
+    needs: github
+    runs-on: ubuntu-latest
+    permissions:
       id-token: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release-files
+          path: build/release-files
+      - run: mkdir dist && cp build/release-files/*.whl dist
+      - uses: pypa/gh-action-pypi-publish@release/v1
+        with:
+          skip-existing: true
+
+  npm:
+    needs: github
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
+      id-token: write
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: release-files
+          path: build/release-files
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24 # its npm supports trusted publishing
+      - run: packaging/publish.sh npm "$GITHUB_REF_NAME"
+
+  image:
+    needs: github
+    if: vars.IMAGE != ''
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
       packages: write
     env:
       GH_TOKEN: ${{ github.token }}
@@ -50,22 +117,12 @@ jobs:
         with:
           name: release-files
           path: build/release-files
-      - run: mkdir dist && cp build/release-files/*.whl dist
-      - uses: pypa/gh-action-pypi-publish@release/v1
-        with:
-          skip-existing: true
-      - if: env.IMAGE != ''
-        run: |
+      - run: |
           podman login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE%%/*}" <<<"$GH_TOKEN"
           packaging/publish.sh image "$GITHUB_REF_NAME"
-      - run: packaging/publish.sh release "$GITHUB_REF_NAME"
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 24 # its npm needs no password
-      - run: packaging/publish.sh npm "$GITHUB_REF_NAME"
 
   playground:
-    needs: build
+    needs: github
     runs-on: ubuntu-latest
     permissions:
       id-token: write
