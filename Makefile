@@ -24,9 +24,10 @@ export PATH := $(PATH):$(CURDIR)/tests/support/bin
 .PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm page pictures test-page test-playground test-fixtures test-npm seeds coverage bench overhead profile bench-client \
 	bench-mockd torture fuzz explore guarantees judge defects static image-files npm release test-release test-dockerfile debian test-packages check format clean
 
-# Install the Debian packages that are missing for any of these.
+# Install the Debian packages for all tests, including those that are skipped when a language or library is missing.
 deps:
-	@.ci/deps $(TEST_PACKAGES) lcov clang libclang-rt-dev clang-format
+	@.ci/deps $(TEST_PACKAGES) $(FIXTURE_PACKAGES) lcov clang libclang-rt-dev clang-format \
+		golang-github-gomodule-redigo-dev php-cli php-predis ruby ruby-redis python3-celery
 
 deps-build:
 	@.ci/deps $(BUILD_PACKAGES)
@@ -63,7 +64,7 @@ wasm:
 page: wasm
 	@.ci/build build/wasm --target playground
 
-# Build the npm package, build/npm/mockd-VERSION.tgz: mockd where only Node is installed.
+# Build the npm package, build/npm/disque-mockd-VERSION.tgz: mockd where only Node is installed.
 npm: wasm
 	@command -v npm >/dev/null || .ci/deps npm
 	@.ci/build build/wasm --target mockd-js && packaging/npm.sh build/wasm/bin build/npm

@@ -6,7 +6,7 @@ core=$1 out=$2
 
 rm -rf "$out"
 mkdir -p "$out/source"
-cp -r fixtures/node/. LICENSE "$core/core.wasm" "$out/source"
+cp -r fixtures/node/. docs LICENSE "$core/core.wasm" "$out/source"
 sed -E '/^ *(\/\/|$)/d; s/^ +//' "$core/core.js" >"$out/source/core.js" # without comments
 {
     echo "core.js and core.wasm have parts of Emscripten, Copyright 2010-2022 The Emscripten Authors, whose licence has the"
@@ -16,6 +16,6 @@ sed -E '/^ *(\/\/|$)/d; s/^ +//' "$core/core.js" >"$out/source/core.js" # withou
 } >"$out/source/LICENSE.core"
 chmod -R a+rX "$out/source" # whatever the umask is
 (cd "$out/source" && npm pack --pack-destination .. --ignore-scripts --loglevel error >/dev/null)
-tar -xzf "$out"/mockd-*.tgz -C "$out"
+tar -xzf "$out"/disque-mockd-*.tgz -C "$out"
 mv "$out/package" "$out/mockd"
 rm -r "$out/source"

@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../build/release-files"
 case $1 in
 npm)
     # To sign where the package was built, npm demands the address of the repository in package.json.
-    [ -n "$(npm view "mockd@$version" version 2>/dev/null)" ] || npm publish --provenance=false "./mockd-$version.tgz"
+    [ -n "$(npm view "disque-mockd@$version" version 2>/dev/null)" ] || npm publish --provenance=false "./disque-mockd-$version.tgz"
     ;;
 image) # its name, with the registry, is in $IMAGE
     podman manifest rm mockd >/dev/null 2>&1 || true

@@ -41,6 +41,12 @@ def programs(processor):
     return {name: (BUILD / "static" / processor / "bin" / name).read_bytes() for name in ("mockd", "scn")}
 
 
+def docs():
+    """Returns the documentation, which `scn --help` refers to, keyed by its path in the source tree."""
+    return {str(path.relative_to(SOURCE)): path.read_bytes() for path in sorted((SOURCE / "docs").rglob("*"))
+            if path.is_file() and "__pycache__" not in path.parts}
+
+
 # ---- Archives ----
 
 def mode_of(content):
@@ -70,7 +76,7 @@ def pack(files, folders=()):
 def write_programs(processor):
     """The programs for any Linux, with the fixtures for bash and Go, which use the mockd beside them."""
     fixtures = [SOURCE / "fixtures" / name for name in ("shell/mockd.sh", "go/go.mod", "go/mockd.go", "go/server.go")]
-    files = {**programs(processor), "disque-server": "mockd", "LICENSES.txt": licences(),
+    files = {**programs(processor), "disque-server": "mockd", "LICENSES.txt": licences(), **docs(),
              **{path.name: path.read_bytes() for path in fixtures}}
     archive = pack({f"mockd-{VERSION}/{name}": file for name, file in files.items()})
     (OUT / f"mockd-{VERSION}-linux-{processor}.tar.gz").write_bytes(gzip.compress(archive, mtime=BUILT_AT))
@@ -80,7 +86,7 @@ def write_programs(processor):
 
 def pack_image(processor):
     files = {**{f"bin/{name}": program for name, program in programs(processor).items()}, "bin/disque-server": "mockd",
-             "LICENSES.txt": licences()}
+             "LICENSES.txt": licences(), **docs()}
     return pack(files, folders=("bin", "tmp"))
 
 
@@ -115,7 +121,7 @@ def write_image(processor):
 
 def write_npm_package():
     """Adds scn to the package of `make npm`, which has its own mockd."""
-    built = BUILD / f"npm/mockd-{VERSION}.tgz"
+    built = BUILD / f"npm/disque-mockd-{VERSION}.tgz"
     with tarfile.open(built) as package:
         files = {entry.name: package.extractfile(entry).read() for entry in package}
     files["package/LICENSES.txt"] = licences()
@@ -154,7 +160,7 @@ def write_wheel(plugin, brought, tags):
     record = files.pop(f"{info}/RECORD", None) and f"{info}/RECORD"
     hashes = {name: urlsafe_b64encode(hashlib.sha256(content).digest()).decode().rstrip("=") for name, content in files.items()}
     files[record] = "".join([*(f"{name},sha256={hashes[name]},{len(files[name])}\n" for name in files), f"{record},,\n"]).encode()
-    with zipfile.ZipFile(OUT / f"pytest_mockd-{VERSION}-py3-none-{'.'.join(tags)}.whl", "w", zipfile.ZIP_DEFLATED) as wheel:
+    with zipfile.ZipFile(OUT / f"pytest_disque_mockd-{VERSION}-py3-none-{'.'.join(tags)}.whl", "w", zipfile.ZIP_DEFLATED) as wheel:
         for name, content in files.items():
             entry = zipfile.ZipInfo(name, time.gmtime(BUILT_AT)[:6])
             entry.compress_type, entry.external_attr = zipfile.ZIP_DEFLATED, (0o100000 | mode_of(content)) << 16
@@ -164,13 +170,14 @@ def write_wheel(plugin, brought, tags):
 def write_wheels():
     with tempfile.TemporaryDirectory() as folder:
         plugin = build_plugin(Path(folder))
+    plugin.update({f"pytest_mockd/{name}": content for name, content in docs().items()})
     for processor in PROCESSORS:
         brought = {f"pytest_mockd/bin/{name}": program for name, program in programs(processor).items()}
-        brought[f"pytest_mockd-{VERSION}.data/scripts/scn"] = SCN_COMMAND
+        brought[f"pytest_disque_mockd-{VERSION}.data/scripts/scn"] = SCN_COMMAND
         write_wheel(plugin, brought,
                     [f"manylinux2014_{processor}", f"manylinux_2_17_{processor}", f"musllinux_1_1_{processor}"])
     node = BUILD / "npm/mockd"
-    files = [path for path in sorted(node.rglob("*")) if path.is_file()]
+    files = [path for path in sorted(node.rglob("*")) if path.is_file() and not path.is_relative_to(node / "docs")]
     write_wheel(plugin, {f"pytest_mockd/node/{path.relative_to(node)}": path.read_bytes() for path in files}, ["any"])
 
 

@@ -1,6 +1,6 @@
 // BullMQ loses an order that a failover forgets, unless the program looks for it. usage: npx jest orders.test.js
 const { Queue } = require("bullmq");
-const { withRedisServer } = require("mockd");
+const { withRedisServer } = require("disque-mockd");
 
 const add = (queue, order) => queue.add("order", { order });
 

@@ -15,6 +15,7 @@ import tarfile
 import tempfile
 import time
 import unittest
+import zipfile
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -46,7 +47,7 @@ func TestAdd(t *testing.T) {
 }
 """
 DISQUE_TEST = """
-const { withDisque } = require("mockd");
+const { withDisque } = require("disque-mockd");
 require("node:test")("a job arrives", withDisque(async (disque) => {
     await disque.command("A", "ADDJOB", "mail", "hello", 0);
 }));
@@ -123,12 +124,13 @@ class Release(unittest.TestCase):
         return folder
 
     def test_pytest_passes_after_pip_install(self):
-        folder = self.assert_pytest_passes("--find-links", FILES, "pytest-mockd")
+        folder = self.assert_pytest_passes("--find-links", FILES, "pytest-disque-mockd")
+        self.assert_help_locates_docs(folder / "venv/bin/scn")
         self.assert_sweeps(folder, ["venv/bin/scn"], ["venv/bin/python", "-m", "pytest", "-p", "no:cacheprovider", "test_mail.py"])
 
     @unittest.skipUnless(shutil.which("node", path="/usr/bin"), "needs Node")
     def test_pytest_passes_with_the_wheel_for_other_systems(self):
-        self.assert_pytest_passes(find_file("pytest_mockd-*-any.whl"))
+        self.assert_pytest_passes(find_file("pytest_disque_mockd-*-any.whl"))
 
     def assert_sweeps(self, folder, scn, test):
         """The test adds a job once. In a sweep it must fail if the connection closes before."""
@@ -137,17 +139,30 @@ class Release(unittest.TestCase):
         self.assertEqual(done.returncode, 1, done.stdout)
         self.assertIn("closed at ADDJOB 1", done.stdout)
 
+    def assert_help_locates_docs(self, scn):
+        output = subprocess.run([scn, "sweep", "--help"], check=True, stdout=subprocess.PIPE, text=True).stdout
+        docs = Path(output.splitlines()[-1].strip())
+        self.assertTrue((docs / "sweep.md").is_file(), docs)
+
+    def test_wheels_have_description(self):
+        for path in FILES.glob("*.whl"):
+            with zipfile.ZipFile(path) as wheel:
+                [metadata] = (name for name in wheel.namelist() if name.endswith("/METADATA"))
+                self.assertIn((SOURCE / "fixtures/pytest/README.md").read_bytes(), wheel.read(metadata))
+
     def make_npm_project(self, test):
         """Returns the folder of a project that has the npm package, and this test."""
         folder = self.folder()
         (folder / "package.json").write_text('{"scripts": {"test": "node test.js"}}')
         (folder / "test.js").write_text(test)
-        subprocess.run(["npm", "install", "--save-dev", "--offline", "--silent", find_file("mockd-*.tgz")], cwd=folder, check=True)
+        subprocess.run(["npm", "install", "--save-dev", "--offline", "--silent", find_file("disque-mockd-*.tgz")], cwd=folder, check=True)
         return folder
 
     @unittest.skipUnless(shutil.which("npm"), "needs npm")
     def test_npx_runs_the_scn_of_the_npm_package(self):
-        self.assert_sweeps(self.make_npm_project(DISQUE_TEST), ["npx", "--no", "scn"], ["npm", "test"])
+        folder = self.make_npm_project(DISQUE_TEST)
+        self.assert_help_locates_docs(folder / "node_modules/.bin/scn")
+        self.assert_sweeps(folder, ["npx", "--no", "scn"], ["npm", "test"])
 
     @unittest.skipUnless(shutil.which("npm") and shutil.which("redis-server"), "needs npm and redis-server")
     def test_the_job_for_bullmq_keeps_its_reports(self):
@@ -169,6 +184,7 @@ class Release(unittest.TestCase):
     def test_bash_and_go_use_the_mockd_beside_their_fixtures(self):
         folder = self.folder()
         name = self.unpack(folder, platform.machine())
+        self.assert_help_locates_docs(folder / name / "scn")
         subprocess.run(["bash", "-ec", f". {name}/mockd.sh; disque command A ADDJOB mail hello 0"], cwd=folder, env=WITHOUT_MOCKD, check=True,
                        stdout=subprocess.DEVNULL)
         if shutil.which("go") is None:
@@ -217,9 +233,18 @@ class Release(unittest.TestCase):
 
 
     def test_a_tag_must_fit_the_sources_and_the_changelog(self):
-        version = find_file("mockd-*.tgz").stem.removeprefix("mockd-")
-        for tag, fits in ((f"v{version}", True), (f"v1{version}", False), ("v9.9.9", False)):
-            done = subprocess.run([SOURCE / "packaging/notes.sh", tag], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        version = find_file("disque-mockd-*.tgz").stem.removeprefix("disque-mockd-")
+        tree = self.folder()
+        for name in "packaging", "fixtures", "docs":
+            shutil.copytree(SOURCE / name, tree / name)
+        for name in "CMakeLists.txt", "CHANGELOG.md", "README.md":
+            shutil.copy(SOURCE / name, tree)
+        for page in tree.rglob("*.md"):
+            page.write_text(page.read_text().replace("<!-- unreleased", ""))
+        for tag, notice, fits in ((f"v{version}", "", True), (f"v1{version}", "", False), ("v9.9.9", "", False),
+                                  (f"v{version}", "<!-- unreleased -->\n", False)):
+            (tree / "docs/notice.md").write_text(notice)
+            done = subprocess.run([tree / "packaging/notes.sh", tag], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
             self.assertEqual((done.returncode == 0, done.stdout != b""), (fits, fits), tag)
 
     @unittest.skipUnless(os.geteuid() == 0, "needs root, to start a fresh Debian")

@@ -1,11 +1,12 @@
 #!/bin/sh
-# The manual of each program names all of its options, and the words that they take. No line of --help is longer than 80 columns.
+# The manual of each program names all of its options, and the words that they take. No line of --help is longer than 80 columns,
+# except for the path of the documentation.
 # usage: manuals.sh MOCKD SCN
 set -eu
 
 # check PROGRAM MANUAL [COMMAND]
 check() {
-    if "$1" ${3:-} --help | grep -E '.{81}'; then
+    if "$1" ${3:-} --help | grep -v '^  /' | grep -E '.{81}'; then
         echo "these lines of --help are too long"
         exit 1
     fi

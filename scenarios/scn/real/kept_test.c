@@ -20,7 +20,7 @@ static void write_for_jest(struct buffer *out, const char *title, struct bytes f
     buffer_add_text(out, "test(");
     buffer_add_json(out, bytes_of(title));
     buffer_add_text(out,
-                    ", require(\"mockd\").withRedisServer(async (server) => {\n"
+                    ", require(\"disque-mockd\").withRedisServer(async (server) => {\n"
                     "    if (\"DISQUE_FAULT\" in process.env) return; // the command may run this test too\n"
                     "    const env = { ...process.env, REDIS_URL: server.url, DISQUE_FAULT: ");
     buffer_add_json(out, bytes_of(title));

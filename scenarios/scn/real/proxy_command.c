@@ -36,6 +36,7 @@ static int print_help(void)
           "\n",
           stdout);
     cli_print_options(&cli, stdout);
+    options_print_docs_dir(stdout);
     return EXIT_PASSED;
 }
 

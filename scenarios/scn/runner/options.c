@@ -149,6 +149,28 @@ static void print_usage(const char *usage, FILE *out)
     buffer_fini(&text);
 }
 
+void options_print_docs_dir(FILE *out)
+{
+    /* Relative to the executable: release archive; wheel, npm package or image; cmake --install; build tree.
+     */
+    static const char *const dirs[] = {"docs", "../docs", "../share/doc/mockd", "../../../docs"};
+    char *self = realpath("/proc/self/exe", NULL), *found = NULL;
+
+    for (size_t i = 0; self != NULL && found == NULL && i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+        struct buffer path = {0};
+
+        buffer_printf(&path, "%.*s/%s/scenarios.md", (int)(strrchr(self, '/') - self), self, dirs[i]);
+        found = realpath(path.data, NULL);
+        buffer_fini(&path);
+    }
+    if (found != NULL)
+        fprintf(out, "\nThe docs/ files are in:\n  %.*s\n", (int)(strrchr(found, '/') - found), found);
+    else
+        fputs("\nThe docs/ files are included in the source tree and the release packages.\n", out);
+    free(found);
+    free(self);
+}
+
 void options_help(FILE *out)
 {
     fputs("usage: scn run [OPTION ...] FILE|FOLDER ...\n"
@@ -174,4 +196,5 @@ void options_help(FILE *out)
     fputs("\nSteps of a scenario:\n\n", out);
     for (int i = 0; line_usage(i) != NULL; i++)
         print_usage(line_usage(i), out);
+    options_print_docs_dir(out);
 }

@@ -67,4 +67,7 @@ bool options_parse(struct options *options, char **argv, FILE *errors);
 /* Prints the help, which lists all options and steps. */
 void options_help(FILE *out);
 
+/* Prints the location of the documentation that was installed or packaged with this executable. */
+void options_print_docs_dir(FILE *out);
+
 #endif

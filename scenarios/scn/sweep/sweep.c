@@ -293,6 +293,7 @@ static int print_help(void)
     }
     fputs(faults.data, stdout);
     buffer_fini(&faults);
+    options_print_docs_dir(stdout);
     return EXIT_PASSED;
 }
 
