@@ -47,7 +47,8 @@ endif()
 
 # Inlining across files is worth a third of what mockd takes, and a seventh of what the client does. Fat objects:
 # a library may be linked by whoever knows nothing of that.
-set(whole_program "$<$<AND:$<C_COMPILER_ID:GNU>,$<CONFIG:RelWithDebInfo>>:-flto=auto;-ffat-lto-objects>")
+set(lto_flags "$<$<C_COMPILER_ID:GNU>:-flto=auto;-ffat-lto-objects>")
+set(whole_program "$<$<CONFIG:RelWithDebInfo>:${lto_flags}>")
 
 add_library(house INTERFACE)
 target_link_libraries(house INTERFACE plain)

@@ -9,6 +9,8 @@ FOR ?= 10m
 FROM ?= 1
 INTO ?= build/overhead
 WORKLOAD ?= read_jobs_counting
+SOURCE ?= client/counter.c
+BASELINE ?= tests/bench/figures
 
 # The Debian packages that are needed besides those of mockd.
 BUILD_PACKAGES = libhiredis-dev libcmocka-dev python3
@@ -21,7 +23,7 @@ FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist pytho
 # redis-tools, and this directory has a symlink to it for machines without another redis-server.
 export PATH := $(PATH):$(CURDIR)/tests/support/bin
 
-.PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm page pictures test-page test-playground test-fixtures test-npm seeds coverage bench overhead profile bench-client \
+.PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm page pictures test-page test-playground test-fixtures test-npm seeds coverage bench bench-update overhead profile bench-client \
 	bench-mockd torture fuzz explore guarantees judge defects static image-files npm release test-release test-dockerfile debian test-packages check format clean
 
 # Install the Debian packages for all tests, including those that are skipped when a language or library is missing.
@@ -43,7 +45,7 @@ mockd: ## build only mockd and disque-server, with no library but libevent: buil
 
 build: deps-build ## build all but the tests, optimized: build/release/bin has mockd and scn
 	@cmake --preset release >/dev/null
-	@.ci/build build/release --target client/all mockd/all scenarios/scn/all libraries bench-loads
+	@.ci/build build/release --target client/all mockd/all scenarios/scn/all libraries
 
 # Freed memory that is used again sooner makes the tests a quarter faster.
 test: export ASAN_OPTIONS ?= quarantine_size_mb=8
@@ -110,24 +112,23 @@ coverage: ## report which lines, functions and branches the tests reach, in HTML
 	@.ci/deps $(TEST_PACKAGES) lcov libjson-xs-perl && cmake --preset coverage >/dev/null && .ci/build build/coverage
 	@ctest --preset coverage && cmake --build --preset report
 
-bench: deps-test ## count what counting job origins costs; others measure: profile bench-client bench-mockd
-	@cmake --preset release >/dev/null && cmake --build --preset release --target bench
+bench: deps-test ## verify the counter, measure the client, and compare the results with the baseline
+	@cmake --preset release >/dev/null && .ci/build build/release --target lockstep-ours
+	@build/release/tests/lockstep-ours 300000 1
+	@build/release/tools/bench --compare "$(BASELINE)"
+
+bench-update: deps-test ## record the baseline for `make bench` in BASELINE=tests/bench/figures
+	@cmake --preset release >/dev/null && build/release/tools/bench --update "$(BASELINE)"
 
 overhead: deps-test ## report what counting costs, to the instruction; INTO=docs: for the page there
-	@cmake --preset release >/dev/null && cmake --build --preset release --target bench-loads
-	@build/release/tools/overhead --into $(INTO)
+	@cmake --preset release >/dev/null && build/release/tools/overhead --into $(INTO)
 
-# What each function and line costs under WORKLOAD=read_jobs_counting, in instructions.
-profile: deps-test
-	@cmake --preset release -B build/profile -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O1 -fno-inline -g -DNDEBUG" >/dev/null
-	@cmake --build build/profile --target loads-ours
-	@valgrind --quiet --tool=callgrind --callgrind-out-file=build/profile/out --toggle-collect=measured '--toggle-collect=outside_*' \
-		--dump-after=measured build/profile/tests/loads-ours $(WORKLOAD) >/dev/null
-	@callgrind_annotate build/profile/out.1
+profile: deps-test ## list the hottest functions of WORKLOAD=read_jobs_counting and the hottest lines in SOURCE=client/counter.c
+	@cmake --preset release >/dev/null && build/release/tools/hotspots --source "$(SOURCE)" $(WORKLOAD)
 
 # What a job costs a client over TCP: hiredis alone, disq, its worker.
 bench-client: deps-test
-	@cmake --preset release >/dev/null && cmake --build --preset release --target peers
+	@cmake --preset release >/dev/null && build/release/tools/peers
 
 # What mockd takes in time and memory, beside the real Disque.
 bench-mockd: deps-test
@@ -198,7 +199,7 @@ format: ## lay out all C files as .clang-format says
 clean: ## forget everything that was built
 	@rm -rf build
 
-help: listed = demo|mockd|build|test|coverage|overhead|explore|release|help-all
+help: listed = demo|mockd|build|test|coverage|bench|overhead|explore|release|help-all
 help-all: listed = [a-z-]+
 help-all: ## list every target
 help help-all:

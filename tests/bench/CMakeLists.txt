@@ -23,6 +23,11 @@ add_plain_copy(mockd PkgConfig::EVENT)
 add_plain_copy(disq ${hiredis})
 add_plain_copy(lab)
 
+# Compile the client like the shared library, with link-time optimization (LTO). The workloads are compiled without it, so
+# the client is not inlined into them.
+set_target_properties(bench-disq PROPERTIES POSITION_INDEPENDENT_CODE ON)
+target_compile_options(bench-disq PRIVATE ${lto_flags})
+
 # Counters to compare ours with: the same interface, so that a program linked with one never takes ours from the
 # library. Each is tried in lockstep with a plain list; `lockstep-ours 10000000 SEED` goes on for longer.
 set(dict_counter counters/dict_counter.c)
@@ -50,14 +55,22 @@ target_link_libraries(lockstep-sanitized PRIVATE house disq)
 add_test(NAME bench/lockstep-sanitized COMMAND lockstep-sanitized 10000 2)
 label_test(bench/lockstep-sanitized bench)
 
-# The workloads, once for each counter: build/PRESET/tests/loads-COUNTER.
+# Two workload programs per counter: loads-COUNTER measures the client, and counter-loads-COUNTER the counter alone. They
+# are separate because a second caller of the counter would stop the compiler from inlining it into the client.
 foreach(counter ${counters})
-    add_executable(loads-${counter} loads.c load.c job_loads.c counter_load.c tally.c ${counter_${counter}})
-    target_link_libraries(loads-${counter} PRIVATE plain bench-lab bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
-    target_compile_options(loads-${counter} PRIVATE ${release_flags})
-    target_link_options(loads-${counter} PRIVATE LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
-    list(APPEND all_loads loads-${counter})
-    string(APPEND loads_json ",\n    \"${counter}\": \"$<TARGET_FILE:loads-${counter}>\"")
+    set_source_files_properties(${counter_${counter}} PROPERTIES COMPILE_OPTIONS "${lto_flags}")
+    add_executable(loads-${counter} loads.c job_loads.c)
+    add_executable(counter-loads-${counter} counter_load.c)
+    foreach(program loads-${counter} counter-loads-${counter})
+        target_sources(${program} PRIVATE load.c tally.c ${counter_${counter}})
+        target_link_libraries(${program} PRIVATE plain bench-lab bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
+        target_compile_options(${program} PRIVATE ${release_flags})
+        target_link_options(${program} PRIVATE ${lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
+        list(APPEND all_loads ${program})
+    endforeach()
+    set_target_properties(loads-${counter} PROPERTIES ENABLE_EXPORTS ON) # keeps the public API, as a shared library does
+    string(APPEND loads_json
+           ",\n    \"${counter}\": [\"$<TARGET_FILE:loads-${counter}>\", \"$<TARGET_FILE:counter-loads-${counter}>\"]")
 endforeach()
 
 # The same job by hiredis alone and by disq, which is compiled as the shared library is: all of it at once.

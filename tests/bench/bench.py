@@ -3,7 +3,6 @@
 
 import argparse
 import concurrent.futures
-import functools
 import json
 import os
 import pathlib
@@ -20,7 +19,7 @@ EXIT_FAILED, EXIT_WORSE, EXIT_NO_FIGURES = 1, 3, 4
 EPILOG = """exit status: 0 all is well; 1 something could not be measured or compared; 2 usage; 3 a figure rose by more
 than %g %%; 4 there are no figures of this toolchain to compare with.""" % LIMIT
 
-COLUMNS = (("instructions", "instr", "%.1f"), ("in_counter", "counter", "%.1f"), ("allocations", "allocs", "%.3f"),
+COLUMNS = (("instructions", "instr", "%.1f"), ("allocations", "allocs", "%.3f"),
            ("sends", "sends", "%.2f"), ("receives", "receives", "%.2f"), ("waits", "waits", "%.2f"),
            ("clock_reads", "clock", "%.2f"), ("held_bytes", "held bytes", "%d"))
 
@@ -36,18 +35,17 @@ def arguments(argv):
     return parser.parse_args(argv)
 
 
-def choose(wanted, build):
-    names = list(build.workloads())
-    for name in wanted:
-        if name not in names:
-            raise Failure("there is no workload %s; there are: %s" % (name, ", ".join(names)))
-    return wanted or [name for name in names if name != "counter_large"]
+def choose(options, build):
+    """Maps each selected workload to its program."""
+    names = options.workloads or [name for name in build.workloads(options.counter) if name != "counter_large"]
+    return {name: build.program(options.counter, name) for name in names}
 
 
-def measure_all(program, names):
+def measure_all(programs):
     figures = {}
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for found in pool.map(functools.partial(measure.count, program), names):
+        for name, found in zip(programs, pool.map(measure.count, programs.values(), programs)):
+            print("bench: measured %s" % name, file=sys.stderr)
             figures.update(found)
     return figures
 
@@ -62,8 +60,8 @@ def load(path, toolchain):
 
 
 def update(path, figures, toolchain):
-    """Saves the figures. Those of workloads that were not chosen stay."""
-    if path.exists():
+    """Saves the figures. Those of workloads that were not chosen stay, unless the compiler flags changed."""
+    if path.exists() and json.loads(path.read_text())["toolchain"] == toolchain:
         figures = load(path, toolchain) | figures
     lines = ",\n".join("  %s: %s" % (json.dumps(name), json.dumps(row)) for name, row in figures.items())
     path.write_text('{\n "toolchain": %s,\n "figures": {\n%s\n }\n}\n' % (json.dumps(toolchain), lines))
@@ -74,6 +72,9 @@ def compare(old, new):
     """Prints old, new and change. How many figures rose beyond the limit?"""
     rows, worse = [], 0
     for name in new:
+        if name not in old:
+            rows.append([name, "instructions", "", "%.10g" % new[name]["instructions"], "new"])
+            continue
         for key in measure.EXACT:
             before, now = old[name][key], new[name][key]
             is_worse = now > before * (1 + LIMIT / 100)
@@ -84,24 +85,28 @@ def compare(old, new):
     print(tables.text(["", "per unit", "old", "new", "change"], rows))
     if worse:
         print("\n%d figures rose by more than %g %%: marked with !. If that is meant, say why in the commit, and record it:\n"
-              "build/release/tools/bench --update tests/bench/figures" % (worse, LIMIT))
+              "make bench-update" % (worse, LIMIT))
     return worse
 
 
 def main(argv):
     options = arguments(argv)
     build = measure.Build(options.build)
-    names = choose(options.workloads, build)
+    programs = choose(options, build)
     toolchain = build.toolchain()
     file = measure.toolchain_name(toolchain) + ".json"
     if options.compare and not options.compare.joinpath(file).exists():
-        print("bench: %s has no figures of this toolchain; `bench --update %s` records them" % ((options.compare,) * 2))
+        print("bench: %s has no baseline for this toolchain; record one before changing the code, with `make bench-update` "
+              "or `bench --update %s`" % ((options.compare,) * 2))
         return EXIT_NO_FIGURES
-    figures = measure_all(build.program(options.counter), names)
+    baseline = load(options.compare / file, toolchain) if options.compare else None
+    if options.update:
+        options.update.mkdir(parents=True, exist_ok=True)
+    figures = measure_all(programs)
     if options.update:
         update(options.update / file, figures, toolchain)
     if options.compare:
-        return EXIT_WORSE if compare(load(options.compare / file, toolchain), figures) else 0
+        return EXIT_WORSE if compare(baseline, figures) else 0
     print("%s\n\nThe client's work per job, call or event, exact:\n" % tables.head(toolchain))
     print(tables.text([""] + [label for _, label, _ in COLUMNS],
                       [[name] + [form % row[key] for key, _, form in COLUMNS] for name, row in figures.items()]))

@@ -25,10 +25,12 @@ class Profile:
         self.total = 0
         self.calls = collections.Counter()  # (caller, callee): how often
         self.called = collections.Counter()  # (caller, callee): cost, with what the callee called
+        self.functions = collections.Counter()  # function: cost, excluding calls
+        self.lines = collections.Counter()  # (file, line number): cost, including calls
 
-    def inclusive_of(self, is_wanted):
-        """The cost of all calls from other functions into those that are wanted."""
-        return sum(cost for (caller, callee), cost in self.called.items() if is_wanted(callee) and not is_wanted(caller))
+    def inclusive_of(self, function):
+        """Returns the cost of all calls to the function, including its callees."""
+        return sum(cost for (caller, callee), cost in self.called.items() if callee == function != caller)
 
     def calls_of(self, function):
         return sum(count for (_, callee), count in self.calls.items() if callee == function)
@@ -37,11 +39,13 @@ class Profile:
 def read(text):
     """Reads callgrind's format as `run` asks for it, with nothing abbreviated. The line after calls= has their cost."""
     profile = Profile()
-    function = callee = None
-    count = 0
+    file = function = callee = None
+    count = None  # from the preceding calls= line; 0 for a call that started before the measurement
     for line in text.splitlines():
         key, _, value = line.partition("=")
-        if key == "fn":
+        if key in ("fl", "fi", "fe"):  # fi and fe enter and leave inlined code
+            file = value
+        elif key == "fn":
             function = value
         elif key == "cfn":
             callee = value
@@ -49,10 +53,15 @@ def read(text):
             count = int(value.split()[0])
         elif line.startswith("totals:"):
             profile.total = int(line.split()[1])
-        elif count > 0:
-            profile.calls[function, callee] += count
-            profile.called[function, callee] += int(line.split()[1])
-            count = 0
+        elif line[:1].isdigit():
+            number, cost = map(int, (line + " 0").split()[:2])  # a zero cost may be omitted
+            profile.lines[file, number] += cost
+            if count is not None:
+                profile.calls[function, callee] += count
+                profile.called[function, callee] += cost
+            else:
+                profile.functions[function] += cost
+            count = None
     return profile
 
 

@@ -14,7 +14,7 @@ text { font: 13px system-ui, -apple-system, 'Segoe UI', 'DejaVu Sans', sans-seri
 .title { font-size: 16px; font-weight: 600 } .muted, .tick { fill: var(--muted) } .tick { font-size: 12px }
 .end { text-anchor: end } .middle { text-anchor: middle }
 .screen { fill: var(--screen) } .grid { stroke: var(--grid) } .base { fill: var(--base) }
-.line { fill: none; stroke-width: 2 } .caller { fill-opacity: .45 }
+.line { fill: none; stroke-width: 2 }
 %s
 svg { --screen: #ffffff; --ink: #1f2328; --muted: #59636e; --grid: #d1d9e0; --base: #c8d1da;
       --ours: #0969da; --no_expiry: #59636e; --append_list: #b35900; --sorted_list: #8250df }
@@ -49,16 +49,16 @@ def bars(document):
     most = max(row["read_jobs_counting"]["instructions"] for _, row in rows)
     scale = (WIDTH - MARGIN - 170 - BARS_X) / most
     parts = [label(MARGIN, 36, "What counting adds to a job: instructions of the client per GETJOB and ACKJOB", "title"),
-             label(MARGIN, 58, "grey: without counting; full colour: in the counter; pale: what that causes in its caller",
+             label(MARGIN, 58, "grey: without counting; colour: added by counting, for a client that stays on one node",
                    "muted"),
              label(BARS_X - 10, BARS_AT + 15, overhead_report.OFF, "end"),
              box(BARS_X, BARS_AT, off * scale, BAR_HEIGHT, "base"),
              label(BARS_X + off * scale + 8, BARS_AT + 15, "{:,.0f}".format(off))]
     for i, (counter, row) in enumerate(rows, 1):
         y = BARS_AT + i * BAR_PITCH
-        total, counting = row["read_jobs_counting"]["instructions"], row["read_jobs_counting"]["in_counter"]
-        edges = [BARS_X + value * scale for value in (0, off, off + counting, max(total, off + counting))]
-        for left, right, kind in zip(edges, edges[1:], ("base", "fill-" + counter, "caller fill-" + counter)):
+        total = row["read_jobs_counting"]["instructions"]
+        edges = [BARS_X + value * scale for value in (0, off, total)]
+        for left, right, kind in zip(edges, edges[1:], ("base", "fill-" + counter)):
             parts.append(box(left, y, right - left, BAR_HEIGHT, kind))
         parts.append(label(BARS_X - 10, y + 15, overhead_report.LABELS[counter], "end"))
         parts.append(label(edges[-1] + 8, y + 15, "{:,.0f}  (+{:,.0f}, {:.1f} %)".format(

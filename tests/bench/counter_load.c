@@ -71,12 +71,12 @@ static void measure_windows(int from, int to, int64_t units)
     }
 }
 
-void load_counter(int64_t units)
+static void load_counter(int64_t units)
 {
     measure_windows(100, 10000, units);
 }
 
-void load_counter_large(int64_t units)
+static void load_counter_large(int64_t units)
 {
     measure_windows(100000, 1000000, units);
 }
@@ -108,7 +108,7 @@ static size_t counter_bytes(void *ctx)
     return disq_counter_size_bytes(ctx);
 }
 
-void load_count_incoming(int64_t units)
+static void load_count_incoming(int64_t units)
 {
     for (int i = 0; i < 2; i++, units *= 3) {
         struct disq_counter *counter = disq_counter_new(WINDOW_US);
@@ -117,4 +117,16 @@ void load_count_incoming(int64_t units)
         load_measure("count_incoming", count_incoming, counter, units, counter_bytes);
         disq_counter_free(counter);
     }
+}
+
+static const struct load loads[] = {
+    {"count_incoming", load_count_incoming, 10000, "an event of ten keys in turn, till all have expired"},
+    {"counter", load_counter, 3000, "one add and max in windows of 10^2 to 10^4 events, 1 to 100 keys"},
+    {"counter_large", load_counter_large, 3000, "the same in windows of 10^5 and 10^6 events"},
+    {0},
+};
+
+int main(int argc, char **argv)
+{
+    return load_main(loads, argc, argv);
 }

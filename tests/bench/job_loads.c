@@ -13,11 +13,12 @@ enum { NODES = 3, BODY_SIZE = 100, MISSES_MAX = 1000, WARM_UP_JOBS = 30 };
 /* Jobs come as fast as they can, as in the study, or a millisecond apart, so that some leave the window all
  * the time. */
 struct pace {
-    int64_t window_ms; /* short enough to be full soon */
+    int64_t window_ms; /* 0 for the client's default */
     int64_t job_takes_us;
 };
 
-static const struct pace at_once = {.window_ms = 10}, apart = {.window_ms = 200, .job_takes_us = 1000};
+/* at_once uses the same window as scenarios/bench/read-jobs.scn, so their results are comparable. */
+static const struct pace at_once = {0}, apart = {.window_ms = 200, .job_takes_us = 1000};
 
 struct bench {
     struct lab *lab;

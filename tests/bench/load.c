@@ -6,6 +6,7 @@
 #include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 /* A function that callgrind has to see as one, whatever the compiler would make of it. */
@@ -64,4 +65,18 @@ void load_on_new_page(load_fn *run, int64_t units)
     page[0] = 'x';
     run(units);
     load_need(page[0] == 'x', "the page is gone"); /* so that it is there */
+}
+
+int load_main(const struct load *loads, int argc, char **argv)
+{
+    for (const struct load *load = loads; load->name != NULL; load++) {
+        if (argc < 2) {
+            printf("{\"name\": \"%s\", \"what\": \"%s\"}\n", load->name, load->what);
+        } else if (strcmp(argv[1], load->name) == 0) {
+            load_on_new_page(load->run, argc > 2 ? atoll(argv[2]) : load->units);
+            return 0;
+        }
+    }
+    load_need(argc < 2, "no such workload");
+    return 0;
 }

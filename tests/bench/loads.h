@@ -10,9 +10,17 @@
 /* Measures a workload at that many units, and at three times as many: what differs is what units cost. */
 typedef void load_fn(int64_t units);
 
-load_fn load_count_incoming;
-load_fn load_counter;
-load_fn load_counter_large;
+struct load {
+    const char *name;
+    load_fn *run;
+    int64_t units; /* default size */
+    const char *what;
+};
+
+/* Implements `PROGRAM [WORKLOAD [UNITS]]`: runs one workload, or lists them all if none is named. `loads`
+ * ends with a zeroed entry. Returns the exit status. */
+int load_main(const struct load *loads, int argc, char **argv);
+
 load_fn load_read_jobs;
 load_fn load_read_jobs_counting;
 load_fn load_read_jobs_apart;

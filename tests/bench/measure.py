@@ -14,7 +14,7 @@ from callgrind import Failure
 
 # What a workload tells of itself; instructions are callgrind's.
 TOLD = ("allocations", "sends", "receives", "waits", "clock_reads")
-EXACT = ("instructions", "in_counter") + TOLD + ("held_bytes",)
+EXACT = ("instructions",) + TOLD + ("held_bytes",)
 
 
 class Build:
@@ -29,18 +29,23 @@ class Build:
         self.programs = told.pop("programs")
         self.made_with = told
 
-    def program(self, counter):
+    def workloads(self, counter):
+        """Maps each workload's name to the program that runs it with this counter."""
         if counter not in self.loads:
             raise Failure("there is no counter %s; there are: %s" % (counter, ", ".join(self.loads)))
-        program = self.loads[counter]
-        if not os.access(program, os.X_OK):
-            raise Failure("%s is not built: cmake --build --preset release --target bench-loads" % program)
-        return program
+        programs = {}
+        for program in self.loads[counter]:
+            if not os.access(program, os.X_OK):
+                raise Failure("%s is not built: cmake --build --preset release --target bench-loads" % program)
+            listing = subprocess.run([program], stdout=subprocess.PIPE, text=True, check=True).stdout
+            programs.update((json.loads(line)["name"], program) for line in listing.splitlines())
+        return programs
 
-    def workloads(self):
-        """Their names, and what they are."""
-        told = subprocess.run([self.program("ours")], stdout=subprocess.PIPE, text=True, check=True).stdout
-        return {row["name"]: row["what"] for row in map(json.loads, told.splitlines())}
+    def program(self, counter, workload):
+        programs = self.workloads(counter)
+        if workload not in programs:
+            raise Failure("there is no workload %s; there are: %s" % (workload, ", ".join(programs)))
+        return programs[workload]
 
     def toolchain(self):
         """Whatever figures depend on. Valgrind shows a program one of a few processors, whatever the real one."""
@@ -66,10 +71,6 @@ def toolchain_name(toolchain):
     return re.sub(r"[^\w.]+", "-", " ".join(words))
 
 
-def is_counter(function):
-    return function.startswith("disq_counter_")
-
-
 def pairs(rows):
     """The measurements at N and at 3 N of each name."""
     return [(rows[i], rows[i + 1]) for i in range(0, len(rows), 2)]
@@ -88,9 +89,9 @@ def rows_of(program, workload, units=None, functions=()):
         raise Failure("valgrind wrote %d counts of %d measurements: %s" % (len(profiles), len(rows), " ".join(command)))
     for row, profile in zip(rows, profiles):
         row["instructions"] = profile.total
-        row["in_counter"] = profile.inclusive_of(is_counter)
+        row["profile"] = profile
         for name in functions:
-            row[name] = profile.inclusive_of(lambda function, name=name: function == name)
+            row[name] = profile.inclusive_of(name)
             row[name + " calls"] = profile.calls_of(name)
     return rows
 

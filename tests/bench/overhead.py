@@ -15,7 +15,7 @@ from measure import Failure
 
 COUNTERS = ("ours", "no_expiry", "append_list", "sorted_list")
 OFF, ON = ("read_jobs", "read_jobs_apart"), ("read_jobs_counting", "read_jobs_apart_counting")
-CALLS = ("disq_getjob", "disq_ackjob", "disq_job_free", "disq_counter_add", "disq_counter_max")
+CALLS = ("disq_getjob", "disq_ackjob", "disq_job_free", "disq_counter_add")
 
 # A list of 1,000,000 events takes 750,000 instructions for each: a few units of it have to do.
 LIST_UNITS = 100
@@ -24,7 +24,6 @@ LIST_UNITS = 100
 def arguments(argv):
     parser = argparse.ArgumentParser(prog="overhead", description=__doc__)
     parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # given by the program in build/PRESET/bin
-    parser.add_argument("--brief", action="store_true", help="only say in a sentence what it adds to a job")
     parser.add_argument("--into", type=pathlib.Path, metavar="FOLDER",
                         help="write overhead.md and overhead.svg there")
     return parser.parse_args(argv)
@@ -57,17 +56,11 @@ def measure_all(build):
     wanted = runs()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         def run(what):
-            return measure.rows_of(build.program(what[0]), *what[1:], functions=CALLS)
+            return measure.rows_of(build.program(*what[:2]), *what[1:], functions=CALLS)
         for (counter, _, _), rows in zip(wanted, pool.map(run, wanted)):
             for low, high in measure.pairs(rows):
                 found[counter][low["name"]] = figures_of(low, high)
     return found
-
-
-def brief(build):
-    off, on = (measure.count(build.program("ours"), name)[name]["instructions"] for name in (OFF[0], ON[0]))
-    return "Counting takes %.0f instructions more for each job, %.1f %% of the %s that the client takes without." % (
-        on - off, 100 * (on - off) / off, format(round(off), ","))
 
 
 def write(folder, document):
@@ -80,9 +73,6 @@ def write(folder, document):
 def main(argv):
     options = arguments(argv)
     build = measure.Build(options.build)
-    if options.brief:
-        print(brief(build))
-        return 0
     document = {"toolchain": build.toolchain(), "counters": measure_all(build)}
     if options.into:
         write(options.into, document)

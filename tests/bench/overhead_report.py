@@ -36,12 +36,10 @@ def per_job(document, title, workload):
         added = row["instructions"] - off["instructions"]
         rows.append([label, number(row["instructions"]), number(added) if label != OFF else "",
                      "%.1f %%" % (100 * added / off["instructions"]) if label != OFF else "",
-                     number(row["in_counter"]), number(added - row["in_counter"]), "%.3f" % row["allocations"],
+                     "%.3f" % row["allocations"],
                      "%.2f" % system_calls(row), "%.2f" % row["clock_reads"], "{:,}".format(row["held_bytes"])])
-    return Section(title, "Instructions in the client. Counting adds some in the counter itself, and some in the code that "
-                   "calls it.",
-                   ["per job", "instr", "added", "", "counter", "caller", "allocations", "system calls", "clock reads",
-                    "bytes held"], rows)
+    return Section(title, "Instructions in a client that stays on one node.",
+                   ["per job", "instr", "added", "", "allocations", "system calls", "clock reads", "bytes held"], rows)
 
 
 def of_call(row, call):
@@ -53,7 +51,7 @@ def per_call(document):
     off, on = found["ours"]["read_jobs"], found["ours"]["read_jobs_counting"]
     others = [counter for counter in found if counter != "ours"]
     rows = []
-    for call in ("disq_getjob", "disq_ackjob", "disq_job_free", "disq_counter_add", "disq_counter_max"):
+    for call in ("disq_getjob", "disq_ackjob", "disq_job_free"):
         without = of_call(off, call)
         rows.append([call, "%.2f" % on[call + " calls"], number(without) if without else "", number(of_call(on, call)),
                      number(of_call(on, call) - without) if without else ""] +

@@ -12,11 +12,12 @@ execute_process(COMMAND ${CMAKE_C_COMPILER} --version OUTPUT_VARIABLE compiler)
 string(REGEX REPLACE "\n.*" "" compiler "${compiler}")
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # it says what it was called: cc, or gcc-12
     string(REGEX REPLACE "^[^ ]+" "gcc" compiler "${compiler}")
+    set(lto_named " -flto")
 endif()
 string(SUBSTRING "${loads_json}" 1 -1 loads_json)
 file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/build.json CONTENT "{
   \"compiler\": \"${compiler}\",
-  \"flags\": \"${CMAKE_C_FLAGS_RELWITHDEBINFO}\",
+  \"flags\": \"${CMAKE_C_FLAGS_RELWITHDEBINFO}${lto_named}\",
   \"hiredis\": \"${hiredis_named}\",
   \"programs\": {\"peers\": \"$<TARGET_FILE:bench-peers>\", \"mockd\": \"$<TARGET_FILE:mockd-server>\"},
   \"loads\": {${loads_json}
@@ -24,22 +25,22 @@ file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/build.json CONTENT "{
 }
 ")
 
-# A program in tools/ that is Python here, and knows this build.
+# Generates tools/NAME, which rebuilds the given targets and then runs NAME.py, so that it never measures stale programs.
+# Tests use ${NAME_command} instead, because parallel tests must not start builds.
 function(add_python_program name)
+    set(script ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py)
+    list(JOIN ARGN " " targets)
     file(GENERATE OUTPUT ${PROJECT_BINARY_DIR}/tools/${name} CONTENT "#!/bin/sh
-exec '${python}' '${CMAKE_CURRENT_SOURCE_DIR}/${name}.py' --build '${CMAKE_CURRENT_BINARY_DIR}' \"$@\"
+'${CMAKE_COMMAND}' --build '${PROJECT_BINARY_DIR}' --target ${targets} >&2 || exit 1
+exec '${python}' '${script}' --build '${CMAKE_CURRENT_BINARY_DIR}' \"$@\"
 " FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+    set(${name}_command ${python} ${script} --build ${CMAKE_CURRENT_BINARY_DIR} PARENT_SCOPE)
 endfunction()
-add_python_program(bench)
-add_python_program(overhead)
-add_python_program(peers)
-
 add_custom_target(bench-loads DEPENDS ${all_loads})
-add_custom_target(bench COMMAND ${PROJECT_BINARY_DIR}/tools/bench USES_TERMINAL VERBATIM)
-add_dependencies(bench bench-loads)
-
-add_custom_target(peers COMMAND ${PROJECT_BINARY_DIR}/tools/peers USES_TERMINAL VERBATIM)
-add_dependencies(peers bench-peers mockd-server)
+add_python_program(bench loads-ours counter-loads-ours)
+add_python_program(hotspots loads-ours counter-loads-ours)
+add_python_program(overhead bench-loads)
+add_python_program(peers bench-peers mockd-server)
 
 function(add_bench_test name)
     add_test(NAME bench/${name} COMMAND ${ARGN})
@@ -47,8 +48,8 @@ function(add_bench_test name)
 endfunction()
 
 # The figures in the tree are those of the last commit: what rises has to be meant.
-add_bench_test(gate ${PROJECT_BINARY_DIR}/tools/bench --compare ${CMAKE_CURRENT_SOURCE_DIR}/figures)
+add_bench_test(gate ${bench_command} --compare ${CMAKE_CURRENT_SOURCE_DIR}/figures)
 set_tests_properties(bench/gate PROPERTIES SKIP_RETURN_CODE 4)
-add_bench_test(bench ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py ${PROJECT_BINARY_DIR}/tools/bench)
-add_bench_test(peers ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_peers.py ${PROJECT_BINARY_DIR}/tools/peers)
+add_bench_test(bench ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py ${CMAKE_CURRENT_BINARY_DIR})
+add_bench_test(peers ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_peers.py ${peers_command})
 set_tests_properties(bench/peers PROPERTIES RUN_SERIAL ON) # on a busy machine a client waits once more for a reply

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""bench as its users meet it: python3 test_bench.py BENCH runs that program."""
+"""Tests bench.py and hotspots.py. usage: test_bench.py BUILD_DIR"""
 
 import os
 import pathlib
@@ -8,12 +8,17 @@ import sys
 import tempfile
 import unittest
 
-BENCH = None
+BUILD = None
+
+
+def run(tool, *arguments):
+    script = pathlib.Path(__file__).resolve().with_name(tool + ".py")
+    return subprocess.run([sys.executable, script, "--build", BUILD, *arguments], text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, cwd="/", check=False)
 
 
 def bench(*arguments):
-    return subprocess.run([BENCH, "count_incoming", *arguments], text=True, stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, cwd="/", check=False)
+    return run("bench", "count_incoming", *arguments)
 
 
 class Bench(unittest.TestCase):
@@ -35,6 +40,23 @@ class Bench(unittest.TestCase):
         self.assertEqual(done.returncode, 3, done.stdout + done.stderr)
         self.assertRegex(done.stdout, r"count_incoming +instructions .*\+[\d.]+ % !")
 
+    def test_update_creates_missing_directory(self):
+        self.assertEqual(bench("--update", self.folder / "new" / "baseline").returncode, 0)
+        self.assertEqual(len(list(self.folder.glob("new/baseline/*.json"))), 1)
+
+    def test_profile_lists_added_line(self):
+        done = run("hotspots", "count_incoming", "--counter", "slowed_down", "--source", "tests/bench/counters")
+        self.assertRegex(done.stdout, r"slowed_down\.c:\d+ +disq_counter_count\(", done.stderr)
+
+    def test_profile_does_not_charge_callers(self):
+        done = run("hotspots", "count_incoming", "--top", "1")
+        self.assertRegex(done.stdout, r"excluding calls\n.* disq_counter_add\n", done.stderr)
+
+    def test_profile_excludes_cluster(self):
+        profile = run("hotspots", "read_jobs", "--source", "mockd")
+        self.assertEqual(profile.returncode, 0, profile.stderr)
+        self.assertNotRegex(profile.stdout, r"mockd/\S+:\d+")
+
     def test_figures_of_another_toolchain_are_not_compared(self):
         done = bench("--compare", self.folder)
         self.assertEqual(done.returncode, 4)
@@ -47,5 +69,5 @@ class Bench(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    BENCH = os.path.abspath(sys.argv.pop(1))
+    BUILD = os.path.abspath(sys.argv.pop(1))
     unittest.main()

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""peers as its users meet it: python3 test_peers.py PEERS runs that program."""
+"""Tests peers.py. usage: test_peers.py COMMAND..."""
 
 import json
-import os
 import subprocess
 import sys
 import unittest
@@ -12,12 +11,12 @@ PEERS = None
 
 class Peers(unittest.TestCase):
     def test_allocations_and_system_calls_are_those_of_the_docs(self):
-        done = subprocess.run([PEERS, "--repeat", "0", "--json"], text=True, stdout=subprocess.PIPE, cwd="/", check=True)
+        done = subprocess.run([*PEERS, "--repeat", "0", "--json"], text=True, stdout=subprocess.PIPE, cwd="/", check=True)
         figures = {name: (row["allocations"], row["system_calls"]) for name, row in json.loads(done.stdout)["figures"].items()}
         self.assertEqual(figures, {"redisCommand": (35, 4), "redisCommandArgv": (19, 4), "disq": (0, 4), "disq_counting": (0, 4),
                                    "worker": (0, 2), "worker_counting": (0, 2), "worker_16": (0, 2 / 16)})
 
 
 if __name__ == "__main__":
-    PEERS = os.path.abspath(sys.argv.pop(1))
-    unittest.main()
+    PEERS = sys.argv[1:]
+    unittest.main(argv=sys.argv[:1])
