@@ -49,6 +49,18 @@ static bool reject(const struct cli *cli, const char *arg, FILE *errors)
     return false;
 }
 
+/* Stores the option that getopt_long matched with `arg`. getopt_long also matches any unambiguous prefix,
+ * which is rejected here: --del must not mean --delete-jobs. */
+static bool set_matched(const struct cli *cli, int code, const char *arg, const char *value, void *values,
+                        FILE *errors)
+{
+    const struct cli_option *option = &cli->options[code - FIRST_ROW];
+
+    if (strcspn(arg, "=") != strlen(option->name))
+        return reject(cli, arg, errors);
+    return cli_set(cli, option, value, values, errors);
+}
+
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
 {
     /* With a leading + or -, getopt_long neither permutes argv nor consults POSIXLY_CORRECT. */
@@ -76,11 +88,11 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
         else if (code == '?')
             ok = reject(cli, argv[at], errors);
         else if (code == ':')
-            ok = cli_set(cli, &cli->options[optopt - FIRST_ROW], NULL, values, errors);
+            ok = set_matched(cli, optopt, argv[at], NULL, values, errors);
         else if (code == 'h')
             ok = cli_set(cli, cli_find(cli, "--help"), NULL, values, errors);
         else
-            ok = cli_set(cli, &cli->options[code - FIRST_ROW], optarg, values, errors);
+            ok = set_matched(cli, code, argv[at], optarg, values, errors);
     }
     if (ok && cli->operands == CLI_NO_OPERANDS && optind < argc)
         ok = reject(cli, argv[optind], errors);

@@ -30,9 +30,10 @@ struct cli {
     enum cli_operands operands;
 };
 
-/* Parses the NULL-terminated `args`, which exclude the program name, into `values`. -h is an alias for
- * --help. Moves the operands to the front of `args`, NULL-terminated, and returns their count. On failure,
- * prints an error and returns -1. Not thread-safe. */
+/* Parses the NULL-terminated `args`, which exclude the program name, into `values`. Accepts
+ * "--name value", "--name=value" and -h for --help, but not abbreviations. Moves the operands to the front of
+ * `args`, NULL-terminated, and returns their count. On failure, prints an error and returns -1. Not
+ * thread-safe. */
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors);
 
 /* Returns the option with exactly this name, or NULL. */
