@@ -44,7 +44,18 @@ add_library(scn_runner STATIC
 )
 target_link_libraries(scn_runner PUBLIC disq PRIVATE house lab)
 if(TESTTUBE_SANITIZE OR TESTTUBE_COVERAGE)
-    set_source_files_properties(runner/meter.c PROPERTIES COMPILE_DEFINITIONS SCN_INSTRUMENTED)
+    set_property(SOURCE runner/meter.c APPEND PROPERTY COMPILE_DEFINITIONS SCN_INSTRUMENTED)
+endif()
+
+# `scn bench` requires two self-contained headers from valgrind. They are copied because a musl build must not have
+# /usr/include, which holds glibc's headers, on its include path.
+find_path(VALGRIND_INCLUDE_DIR valgrind/callgrind.h PATHS /usr/include)
+if(EXISTS ${VALGRIND_INCLUDE_DIR}/valgrind/callgrind.h AND NOT EMSCRIPTEN)
+    foreach(header callgrind.h valgrind.h)
+        configure_file(${VALGRIND_INCLUDE_DIR}/valgrind/${header} include/valgrind/${header} COPYONLY)
+    endforeach()
+    set_property(SOURCE runner/meter.c APPEND PROPERTY COMPILE_DEFINITIONS SCN_HAVE_VALGRIND)
+    set_property(SOURCE runner/meter.c APPEND PROPERTY COMPILE_OPTIONS -isystem ${CMAKE_CURRENT_BINARY_DIR}/include)
 endif()
 
 # `scn survive`.
@@ -97,4 +108,4 @@ target_link_libraries(scn_bench PUBLIC scn_runner PRIVATE house)
 
 add_executable(scn runner/main.c)
 target_compile_definitions(scn PRIVATE SCN_VERSION="${PROJECT_VERSION}")
-target_link_libraries(scn PRIVATE house page scn_survive $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:scn_sweep$<SEMICOLON>scn_bench>)
+target_link_libraries(scn PRIVATE house page scn_survive scn_bench $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:scn_sweep>)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* `scn bench`: prints a scenario with the cost of each line in the client library. */
+#include "mockd/server/output_file.h"
 #include "scenarios/scn/bench/measure.h"
 #include "scenarios/scn/runner/files.h"
-#include "scenarios/scn/runner/meter.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -18,10 +18,17 @@ static bool read_client_option(const char *value, void *field)
     return cli_read_text(value, field) && run_set_client_option(&(struct disq_options){0}, value);
 }
 
+static bool read_profile(const char *value, void *field)
+{
+    static const struct output_kind profile = {"^# callgrind format\n", "file exists and is not a profile"};
+
+    return cli_read_text(value, field) && output_obstacle(value, &profile) == NULL;
+}
+
 /* clang-format off */
 static const struct cli_option table[] = {
     {"--compare",  "OPTION=VALUE", "an option of the `client` step, such as count_origins=yes", "measure again with this option set on every client, and show the difference", read_client_option, offsetof(struct bench_options, compare)},
-    {"--profile",  "FILE",         "a file", "keep the profile of the last run, for callgrind_annotate or KCachegrind", cli_read_text, offsetof(struct bench_options, measure.profile)},
+    {"--profile",  "FILE",         "a new file or an existing callgrind profile", "save the profile of the last run, for callgrind_annotate or KCachegrind", read_profile, offsetof(struct bench_options, measure.profile)},
     {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_read_transport, offsetof(struct bench_options, measure.uses_libevent)},
     {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, shows_help)},
     {0},
@@ -36,7 +43,7 @@ static int print_help(void)
          "\n"
          "Counts the instructions that the C client library executes for each line of a\n"
          "scenario. The cluster, the transport and scn itself are not counted. The same\n"
-         "build gives the same counts on every run. Needs valgrind.\n"
+         "build gives the same counts on every run. Requires valgrind.\n"
          "\n"
          "Exit status: 0 on success; 1 if a scenario failed; 2 if it cannot be measured.\n"
          "\n"
@@ -50,8 +57,8 @@ static double ratio(int64_t a, int64_t b)
     return (double)a / (double)b;
 }
 
-/* Prints the figures of one row. `after` is the count with the compared option, or NULL. */
-static void print_figures(int64_t hits, int64_t count, const int64_t *after, int64_t total)
+/* Prints the counts of one row. `after` is the count with the compared option, or NULL. */
+static void print_counts(int64_t hits, int64_t count, const int64_t *after, int64_t total)
 {
     printf(" %6" PRId64, hits);
     if (count == 0 && (after == NULL || *after == 0))
@@ -63,66 +70,77 @@ static void print_figures(int64_t hits, int64_t count, const int64_t *after, int
                ratio(*after - count, hits));
 }
 
-/* `with` is the measurement with the compared option, or NULL. */
+/* `compared` is the measurement with the compared option, or NULL. */
 static void print_table(const struct scenario *scenario, const struct measurement *base,
-                        const struct measurement *with)
+                        const struct measurement *compared)
 {
     int last_line = scenario->steps[scenario->step_count - 1].line;
     struct bytes source = scenario->source;
 
     printf("Line   Hits %s  Line contents\n",
-           with == NULL ? "Instructions   Per hit      %" : "       Off         On Difference  Per hit");
+           compared == NULL ? "Instructions   Per hit      %" : "       Off         On Difference  Per hit");
     for (int line = 1; source.size > 0; line++) {
         struct bytes text = bytes_cut(&source, '\n');
 
         printf("%4d", line);
         if (line <= last_line && base->lines[line].hits > 0)
-            print_figures(base->lines[line].hits, base->lines[line].instructions,
-                          with != NULL ? &with->lines[line].instructions : NULL, base->instructions);
+            print_counts(base->lines[line].hits, base->lines[line].instructions,
+                         compared != NULL ? &compared->lines[line].instructions : NULL, base->instructions);
         else if (text.size > 0)
-            printf("%*s", with == NULL ? 37 : 49, "");
+            printf("%*s", compared == NULL ? 37 : 49, "");
         fputs(text.size > 0 ? "  " : "", stdout);
         text_print(text, stdout);
         putchar('\n');
     }
 }
 
-static void print_totals(const struct measurement *base, const struct measurement *with)
+static void print_totals(const struct measurement *base, const struct measurement *compared)
 {
-    int64_t off = base->instructions, on = with != NULL ? with->instructions : 0;
+    int64_t off = base->instructions, on = compared != NULL ? compared->instructions : 0;
+    struct buffer time = {0};
 
     printf("\nTotal:   %" PRId64 " instructions", off);
-    if (with != NULL)
+    if (compared != NULL)
         printf(" off, %" PRId64 " on, %+" PRId64 " (%+.2f %%)", on, on - off, 100 * ratio(on - off, off));
     if (base->jobs > 0)
         printf("\nPer job: %.1f instructions", ratio(off, base->jobs));
-    if (base->jobs > 0 && with != NULL && with->jobs > 0)
-        printf(" off, %.1f on, %+.1f", ratio(on, with->jobs), ratio(on, with->jobs) - ratio(off, base->jobs));
+    if (base->jobs > 0 && compared != NULL && compared->jobs > 0)
+        printf(" off, %.1f on, %+.1f", ratio(on, compared->jobs),
+               ratio(on, compared->jobs) - ratio(off, base->jobs));
     if (base->jobs > 0)
         printf(" (%" PRId64 " job%s)", base->jobs, base->jobs == 1 ? "" : "s");
-    puts("\n");
+    text_add_duration(&time, base->cluster_us);
+    buffer_add_text(&time, " of cluster time");
+    if (compared != NULL) {
+        buffer_add_text(&time, " off, ");
+        text_add_duration(&time, compared->cluster_us);
+        buffer_add_text(&time, " on");
+    }
+    printf("\nElapsed: %s\n\n", time.data);
+    buffer_fini(&time);
 }
 
 static int bench_file(const struct bench_options *options, const char *path)
 {
     struct scenario *scenario = load_scenario(path);
-    struct measurement base = {0}, compared = {0}, *with = options->compare != NULL ? &compared : NULL;
-    struct measure_options changed = options->measure;
+    struct measurement base = {0}, second = {0}, *compared = options->compare != NULL ? &second : NULL;
+    struct measure_options compare_options = options->measure;
     int code = measure(&base, scenario, &options->measure);
 
-    changed.client_option = options->compare;
-    if (code == EXIT_PASSED && with != NULL)
-        code = measure(with, scenario, &changed);
+    compare_options.client_option = options->compare;
+    if (code == EXIT_PASSED && compared != NULL)
+        code = measure(compared, scenario, &compare_options);
     if (code == EXIT_PASSED) {
         printf("File: %s\nUnit: instructions in the client library\n", path);
-        if (with != NULL)
+        if (compared != NULL)
             printf("Off:  as written\nOn:   with %s\n", options->compare);
         putchar('\n');
-        print_table(scenario, &base, with);
-        print_totals(&base, with);
+        print_table(scenario, &base, compared);
+        print_totals(&base, compared);
+        fflush(stdout);
     }
     free(base.lines);
-    free(compared.lines);
+    free(second.lines);
     scenario_free(scenario);
     return code;
 }
@@ -130,7 +148,6 @@ static int bench_file(const struct bench_options *options, const char *path)
 int bench(char **argv)
 {
     struct bench_options options = {.measure = {.client_option = "", .profile = "/dev/null"}};
-    const char *problem = meter_obstacle();
     int count, code = EXIT_PASSED;
 
     if (argv[1] != NULL && strcmp(argv[1], MEASURE_CHILD) == 0 && argv[2] != NULL && argv[3] != NULL)
@@ -139,10 +156,8 @@ int bench(char **argv)
         return EXIT_INVALID;
     if (options.shows_help)
         return print_help();
-    if (count == 0)
-        problem = "expected a scenario; see scn bench --help";
-    if (problem != NULL) {
-        fprintf(stderr, "scn: %s\n", problem);
+    if (count == 0) {
+        fputs("scn: expected a scenario file; see scn bench --help\n", stderr);
         return EXIT_INVALID;
     }
     for (int i = 0; i < count && code == EXIT_PASSED; i++)

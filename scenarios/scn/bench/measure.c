@@ -4,23 +4,24 @@
  * input, which keeps the path off the heap. */
 #include "scenarios/scn/bench/measure.h"
 
+#include "scenarios/scn/runner/client_steps.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/meter.h"
+#include "scenarios/scn/runner/steps.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <spawn.h>
 #include <stdalign.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { EXIT_NOT_FOUND = 127 };
-
 struct bench_run {
     struct run run; /* must be first: on_step casts the pointer */
     struct line_cost *lines;
-    int line; /* of the step in progress */
+    int line; /* line of the current step */
 };
 
 static void on_step(struct run *run, const struct step *step)
@@ -32,7 +33,8 @@ static void on_step(struct run *run, const struct step *step)
     bench->lines[step->line].hits++;
 }
 
-/* Runs the scenario and fills in hits and jobs. Reports a failure as `scn run` does. */
+/* Runs the scenario and fills in everything but the instruction counts. Reports a failure as `scn run` does.
+ */
 static bool run_once(struct measurement *result, const struct scenario *scenario,
                      const struct measure_options *options)
 {
@@ -41,7 +43,7 @@ static bool run_once(struct measurement *result, const struct scenario *scenario
     struct mockd_options cluster = scenario->cluster;
     struct buffer error = {0};
     struct target *target = NULL;
-    bool has_passed = false;
+    bool passed = false;
 
     cluster.seed = cluster.seed > 0 ? cluster.seed : 1;
     report_start(&report, scenario, cluster.seed);
@@ -53,9 +55,11 @@ static bool run_once(struct measurement *result, const struct scenario *scenario
     } else {
         bench.lines =
             xcalloc((size_t)scenario->steps[scenario->step_count - 1].line + 1, sizeof(*bench.lines));
-        has_passed = run_scenario(&bench.run, scenario, target);
+        passed = run_scenario(&bench.run, scenario, target);
         result->lines = bench.lines;
-        result->jobs = bench.run.jobs_got > bench.run.jobs_added ? bench.run.jobs_got : bench.run.jobs_added;
+        result->jobs =
+            bench.run.jobs_received > bench.run.jobs_added ? bench.run.jobs_received : bench.run.jobs_added;
+        result->cluster_us = run_now_us(&bench.run) - bench.run.start_us;
         meter_report(bench.line);
         report_run(&report, &bench.run);
         run_fini(&bench.run);
@@ -63,7 +67,7 @@ static bool run_once(struct measurement *result, const struct scenario *scenario
     target_free(target);
     buffer_fini(&report.hint);
     buffer_fini(&error);
-    return has_passed;
+    return passed;
 }
 
 int measure_child(const char *transport, const char *option)
@@ -79,36 +83,40 @@ int measure_child(const char *transport, const char *option)
     return run_once(&unused, load_scenario("/dev/stdin"), &options) ? EXIT_PASSED : EXIT_FAILED;
 }
 
-/* In a forked process: replaces it with this program under callgrind. All output goes to `log_fd`. */
-static void exec_child(const struct scenario *scenario, const struct measure_options *options, int log_fd)
+/* Starts this program under callgrind, with all output going to `log_fd`. Returns 0 or an errno. */
+static int spawn_child(pid_t *pid, const struct measure_options *options, char *self, int source_fd,
+                       int log_fd)
 {
     /* Bind symbols at startup, and make glibc choose the same string functions on every x86-64. */
-    char *environment[] = {"LD_BIND_NOW=1",
-                           "GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load", NULL};
-    char *self = realpath("/proc/self/exe", NULL);
-    FILE *source = tmpfile();
+    char *environment[5] = {"LD_BIND_NOW=1",
+                            "GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load"};
+    posix_spawn_file_actions_t actions;
     struct buffer out_file = {0};
+    int count = 2, rc;
 
+    /* Inherit only what scn and valgrind may need in order to start. */
+    for (char **variable = environ; *variable != NULL; variable++)
+        if (count < 4 && (bytes_begin(bytes_of(*variable), "LD_LIBRARY_PATH=") ||
+                          bytes_begin(bytes_of(*variable), "VALGRIND_LIB=")))
+            environment[count++] = *variable;
     buffer_printf(&out_file, "--callgrind-out-file=%s", options->profile);
-    dup2(log_fd, STDOUT_FILENO);
-    dup2(log_fd, STDERR_FILENO);
-    if (self == NULL || source == NULL ||
-        fwrite(scenario->source.data, scenario->source.size, 1, source) != 1 || fflush(source) != 0 ||
-        dup2(fileno(source), STDIN_FILENO) < 0) {
-        perror("scn");
-        _exit(EXIT_INVALID);
-    }
-    execvpe("valgrind",
-            (char *[]){"valgrind", "--tool=callgrind", "--command-line-only=yes", "--quiet", "--vgdb=no",
-                       "--collect-atstart=no", out_file.data, self, "bench", MEASURE_CHILD,
-                       options->uses_libevent ? "libevent" : "memory",
-                       (char *)(uintptr_t)options->client_option, NULL},
-            environment);
-    _exit(EXIT_NOT_FOUND);
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, source_fd, STDIN_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, log_fd, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, log_fd, STDERR_FILENO);
+    rc = posix_spawnp(pid, "valgrind", &actions, NULL,
+                      (char *[]){"valgrind", "--tool=callgrind", "--command-line-only=yes", "--quiet",
+                                 "--vgdb=no", "--collect-atstart=no", out_file.data, self, "bench",
+                                 MEASURE_CHILD, options->uses_libevent ? "libevent" : "memory",
+                                 (char *)(uintptr_t)options->client_option, NULL},
+                      environment);
+    posix_spawn_file_actions_destroy(&actions);
+    buffer_fini(&out_file);
+    return rc;
 }
 
-/* Reads what meter_report wrote, and subtracts the cost of the probes. The last lines of the log are kept in
- * `tail`, in case the child fails. */
+/* Parses the output of meter_report and subtracts the cost of the probes. Collects all output since the last
+ * report in `tail`, for the error message if the child fails. */
 static void read_log(FILE *log, struct measurement *result, int last_line, struct buffer *tail)
 {
     char text[1000];
@@ -128,37 +136,76 @@ static void read_log(FILE *log, struct measurement *result, int last_line, struc
     }
 }
 
+/* Runs the scenario under callgrind and fills in the instruction counts. Sets `error` on failure. */
+static void count_instructions(struct measurement *result, const struct scenario *scenario,
+                               const struct measure_options *options, struct buffer *error)
+{
+    char *self = realpath("/proc/self/exe", NULL);
+    FILE *source = tmpfile(), *log = NULL;
+    struct buffer tail = {0};
+    int fds[2], rc, status = -1;
+    pid_t pid;
+
+    if (self == NULL || source == NULL ||
+        fwrite(scenario->source.data, scenario->source.size, 1, source) != 1 ||
+        fseek(source, 0, SEEK_SET) != 0 || pipe2(fds, O_CLOEXEC) != 0 ||
+        (log = fdopen(fds[0], "r")) == NULL) {
+        buffer_printf(error, "failed to prepare the run under valgrind: %s", strerror(errno));
+        goto done;
+    }
+    rc = spawn_child(&pid, options, self, fileno(source), fds[1]);
+    close(fds[1]);
+    if (rc != 0) {
+        buffer_printf(error, "failed to start valgrind: %s; install it and make sure that it is in PATH",
+                      strerror(rc));
+        goto done;
+    }
+    read_log(log, result, scenario->steps[scenario->step_count - 1].line, &tail);
+    waitpid(pid, &status, 0);
+    if (status != 0 || result->instructions <= 0) {
+        buffer_add_text(error,
+                        status != 0 ? "the run under valgrind failed:\n" : "valgrind reported no counts:\n");
+        text_add_lines(error, buffer_bytes(&tail), 10, "    ");
+    }
+done:
+    if (log != NULL)
+        fclose(log);
+    if (source != NULL)
+        fclose(source);
+    free(self);
+    buffer_fini(&tail);
+}
+
+static bool has_client_step(const struct scenario *scenario)
+{
+    for (size_t i = 0; i < scenario->step_count; i++)
+        if (scenario->steps[i].kind->run == client_run)
+            return true;
+    return false;
+}
+
 int measure(struct measurement *result, const struct scenario *scenario,
             const struct measure_options *options)
 {
-    struct buffer tail = {0}, shown = {0};
-    int ends[2], status = -1;
-    FILE *log;
-    pid_t pid;
+    struct buffer error = {0};
+    int code = EXIT_INVALID;
 
-    if (!run_once(result, scenario, options))
-        return EXIT_FAILED;
-    fflush(stdout);
-    if (pipe2(ends, O_CLOEXEC) != 0 || (log = fdopen(ends[0], "r")) == NULL || (pid = fork()) < 0) {
-        perror("scn");
-        return EXIT_INVALID;
+    if (scenario->error.size == 0 && !has_client_step(scenario)) {
+        buffer_add_text(
+            &error, "the scenario has no `client` step, and only calls into the client library are counted");
+    } else if (!run_once(result, scenario, options)) {
+        buffer_printf(&error, "the scenario failed%s%s", options->client_option[0] != '\0' ? " with " : "",
+                      options->client_option);
+        code = EXIT_FAILED;
+    } else if (meter_check() != NULL) {
+        buffer_add_text(&error, meter_check());
+    } else {
+        count_instructions(result, scenario, options, &error);
     }
-    if (pid == 0)
-        exec_child(scenario, options, ends[1]);
-    close(ends[1]);
-    read_log(log, result, scenario->steps[scenario->step_count - 1].line, &tail);
-    fclose(log);
-    waitpid(pid, &status, 0);
-    text_add_lines(&shown, buffer_bytes(&tail), 10, "    ");
-    if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_NOT_FOUND)
-        fputs("scn: bench needs valgrind, which is not in PATH. Install it: apt-get install valgrind\n",
-              stderr);
-    else if (status != 0)
-        fprintf(stderr, "scn: valgrind failed on %s:\n%s\n", scenario->path, buffer_bytes(&shown).data);
-    else if (result->instructions == 0)
-        fprintf(stderr, "scn: nothing was counted in %s: only `client` steps and their calls are measured\n",
-                scenario->path);
-    buffer_fini(&tail);
-    buffer_fini(&shown);
-    return status == 0 && result->instructions > 0 ? EXIT_PASSED : EXIT_INVALID;
+    if (error.size == 0)
+        return EXIT_PASSED;
+    fflush(stdout); /* the failure report comes first */
+    fprintf(stderr, "scn: cannot measure %s: %s\n", scenario->path, error.data);
+    buffer_fini(&error);
+    return code;
 }

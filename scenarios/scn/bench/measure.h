@@ -6,13 +6,16 @@
 
 #include "scenarios/scn/runner/options.h"
 
-struct measurement {
-    struct line_cost {
-        int64_t hits;
-        int64_t instructions;
-    } * lines; /* indexed by line number; the caller frees it */
+struct line_cost {
+    int64_t hits;
     int64_t instructions;
-    int64_t jobs; /* received by the library's clients, or added by them, whichever is more */
+};
+
+struct measurement {
+    struct line_cost *lines; /* indexed by line number, up to the line of the last step */
+    int64_t instructions;
+    int64_t jobs;       /* received or added through the library, whichever is greater */
+    int64_t cluster_us; /* elapsed cluster time */
 };
 
 struct measure_options {
@@ -21,12 +24,13 @@ struct measure_options {
     bool uses_libevent;
 };
 
-/* Runs the scenario natively to verify it, then again under callgrind. Prints any error and returns the exit
- * status. */
+/* Runs the scenario natively to verify it, then again under callgrind. Prints any error and returns an
+ * exit_code. `result` must be zero-initialized; the caller frees result->lines, even on failure. */
 int measure(struct measurement *result, const struct scenario *scenario,
             const struct measure_options *options);
 
-/* The process that measure() starts under callgrind, as `scn bench MEASURE_CHILD TRANSPORT OPTION`. */
+/* Entry point of the process that measure() starts under callgrind, as
+ * `scn bench MEASURE_CHILD TRANSPORT OPTION`. Reads the scenario from standard input. */
 #define MEASURE_CHILD "--under-callgrind"
 int measure_child(const char *transport, const char *option);
 

@@ -466,7 +466,7 @@ struct value call_finish(struct run *run, struct run_client *client)
     }
     run->jobs_added += rc == 0 && client->call->start_args == addjob_start;
     if (rc == 0 && (work != NULL || client->call->start_args == getjob_start))
-        run->jobs_got += (int64_t)result.count;
+        run->jobs_received += (int64_t)result.count;
     client->call = NULL;
     client->blocked = NULL;
     return rc == 0 ? result : value_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/meter.h"
 
-#if __has_include(<valgrind/callgrind.h>)
+#ifdef SCN_HAVE_VALGRIND
 #include <valgrind/callgrind.h>
 #else
 #define CALLGRIND_TOGGLE_COLLECT
@@ -12,12 +12,15 @@
 static bool is_counting;
 static long switches; /* since the last report */
 
-const char *meter_obstacle(void)
+const char *meter_check(void)
 {
-#if defined(SCN_INSTRUMENTED)
-    return "this scn was built with sanitizers or coverage; use an optimized build (make build)";
-#elif !__has_include(<valgrind/callgrind.h>)
-    return "this scn was built without valgrind's headers; install valgrind and rebuild it";
+#if defined(__EMSCRIPTEN__)
+    return "measuring is unsupported in the WebAssembly build; use a native scn";
+#elif defined(SCN_INSTRUMENTED)
+    return "measuring is unsupported with sanitizers or coverage; use a release build (make build)";
+#elif !defined(SCN_HAVE_VALGRIND)
+    return "measuring is unsupported because scn was built without valgrind's headers; install valgrind and "
+           "rebuild";
 #else
     return NULL;
 #endif

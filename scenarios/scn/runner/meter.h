@@ -20,12 +20,12 @@
 bool meter_switch(bool is_on); /* returns the previous state */
 void meter_restore(const bool *was_on);
 
-/* Returns why this build cannot be measured, or NULL. */
-const char *meter_obstacle(void);
+/* Returns an error message if this build cannot measure, otherwise NULL. */
+const char *meter_check(void);
 
 /* Writes "line N probes P" to valgrind's log, followed by callgrind's status, in which "events-1: COUNT" is
- * the running total. P is how often counting was switched on since the last report; if never, nothing is
- * written. */
+ * the running total. P is the number of on/off pairs (probes) since the last report. Writes nothing if P is
+ * 0. */
 void meter_report(int line);
 
 /* Returns an environment that forwards to `inner` with counting off. */

@@ -52,13 +52,13 @@ bool option_read_html(const char *value, void *field);      /* const char *, whe
 bool option_read_junit(const char *value, void *field);     /* bool: junit, or plain */
 bool option_read_transport(const char *value, void *field); /* bool: libevent, or memory */
 
-/* The commands `scn survive`, `scn sweep` and `scn proxy`: survive/survive.c, sweep/sweep.c,
- * real/proxy_command.c. argv[0] is their name, and `run` does what `scn run` does. Return the exit status of
- * scn. */
+/* The commands `scn survive`, `scn sweep`, `scn proxy` and `scn bench`: survive/survive.c, sweep/sweep.c,
+ * real/proxy_command.c, bench/bench.c. argv[0] is their name, and `run` does what `scn run` does. Return the
+ * exit status of scn. */
 int survive(char **argv, int (*run)(const struct options *options));
 int sweep(char **argv);
 int proxy(char **argv);
-int bench(char **argv); /* `scn bench`: bench/bench.c */
+int bench(char **argv);
 
 /* Parses the command line of `scn run`; reorders argv. Returns false and prints an error if
  * it is invalid. */

@@ -65,9 +65,9 @@ struct run {
     struct run_client *clients; /* one for each of scenario->clients */
     struct run_fault *faults;   /* the oldest first */
     size_t fault_count;
-    const struct step *step;      /* the present one; NULL after the last */
-    struct buffer notes;          /* messages of steps that passed, one a line */
-    int64_t jobs_added, jobs_got; /* by clients of the library */
+    const struct step *step;           /* the present one; NULL after the last */
+    struct buffer notes;               /* messages of steps that passed, one a line */
+    int64_t jobs_added, jobs_received; /* through the client library */
     bool has_failed;
     bool is_stuck; /* it failed because the cluster does not come to rest */
     struct failure failure;
