@@ -23,3 +23,4 @@ check "$2" scenarios/scn/runner/scn.1
 check "$2" scenarios/scn/runner/scn.1 survive
 check "$2" scenarios/scn/runner/scn.1 sweep
 check "$2" scenarios/scn/runner/scn.1 proxy
+check "$2" scenarios/scn/runner/scn.1 bench

@@ -1,0 +1,100 @@
+# `scn bench`. With QUICK, checks the errors that do not require valgrind. Otherwise measures, which requires an scn
+# without instrumentation: if INSTRUMENTED is set, the test builds one.
+set(dir ${BINARY}/scn_bench${QUICK})
+file(REMOVE_RECURSE ${dir})
+file(MAKE_DIRECTORY "${dir}/a much longer path")
+
+include(${SOURCE}/tests/support/run.cmake)
+
+# Runs `scn bench` with the variables in `environment`, checks its exit status and output, and sets `output`.
+function(expect status pattern)
+    execute_process(COMMAND ${CMAKE_COMMAND} -E env ${environment} ${SCN} bench ${ARGN} WORKING_DIRECTORY ${dir}
+                    OUTPUT_VARIABLE output ERROR_VARIABLE output RESULT_VARIABLE result)
+    if(NOT result EQUAL status OR NOT output MATCHES "${pattern}")
+        message(SEND_ERROR "scn bench ${ARGN}\nexpected status ${status} and ${pattern}, got ${result}:\n${output}")
+    endif()
+    set(output "${output}" PARENT_SCOPE)
+endfunction()
+
+file(WRITE ${dir}/jobs.scn [[
+cluster 2
+client w nodes=A
+repeat 20
+B> ADDJOB q hello 0 REPLICATE 1
+w: getjob q
+end
+]])
+
+if(QUICK)
+    file(WRITE ${dir}/failing.scn "cluster 1\nclient w nodes=A\nw: qlen q\n  1\n")
+    file(WRITE ${dir}/invalid.scn "cluster 1\nexplode A\n")
+    file(WRITE ${dir}/raw.scn "cluster 1\nA> PING\n")
+
+    expect(2 "expected a scenario")
+    expect(1 "missing\\.scn: No such file" missing.scn)
+    expect(1 "invalid\\.scn:2:1: " invalid.scn)
+    expect(1 "failing\\.scn:3: .*cannot measure failing\\.scn" failing.scn)
+    expect(2 "raw\\.scn: .*`client` step" raw.scn)
+    expect(2 "--compare .*'colour=red'" --compare colour=red jobs.scn)
+    expect(2 "--compare .*'count_origins'" --compare=count_origins jobs.scn)
+    expect(2 "--transport .*'tcp'" --transport tcp jobs.scn)
+    expect(2 "--profile .*'raw\\.scn'" --profile raw.scn jobs.scn)
+
+    # This scenario passes only on socket pairs, which report a reset as a close.
+    file(WRITE ${dir}/reset.scn "cluster 1\nclient w nodes=A\nfault A on PING : reset\nA> PING\n  closed\n")
+    set(environment PATH=${dir})
+    expect(1 "reset\\.scn:4: " reset.scn)
+    if(INSTRUMENTED)
+        expect(2 "unsupported .*sanitizers" --transport libevent reset.scn)
+    else()
+        expect(2 "valgrind" --transport libevent reset.scn)
+    endif()
+    return()
+endif()
+
+find_program(VALGRIND valgrind)
+if(NOT VALGRIND)
+    message("skipped: valgrind is not installed")
+    return()
+endif()
+if(INSTRUMENTED)
+    set(build ${BINARY}/scn_bench_build)
+    run("cannot configure" ${CMAKE_COMMAND} -S ${SOURCE} -B ${build} -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo
+        -DTESTTUBE_TESTS=OFF -DCMAKE_C_COMPILER=${CC})
+    run("cannot build" ${CMAKE_COMMAND} --build ${build} --target scn)
+    set(SCN ${build}/bin/scn)
+endif()
+
+# Counts do not depend on the path or the environment. The raw command on line 4 costs the library nothing.
+file(COPY ${dir}/jobs.scn DESTINATION "${dir}/a much longer path")
+string(REPEAT x 1001 padding)
+set(table "\n +4 +20 +B> ADDJOB[^\n]*\n +5 +20 +[1-9][0-9]+ [^\n]* w: getjob q\n.*\\(20 jobs\\)")
+foreach(transport memory libevent)
+    set(environment)
+    expect(0 "${table}" --transport ${transport} jobs.scn)
+    set(first "${output}")
+    set(environment PADDING=${padding} MALLOC_PERTURB_=1)
+    expect(0 "${table}" --transport ${transport} --profile profile.out "a much longer path/jobs.scn")
+    string(REPLACE "a much longer path/" "" second "${output}")
+    if(NOT first STREQUAL second)
+        message(SEND_ERROR "counts differ between runs with --transport ${transport}:\n${first}\n${second}")
+    endif()
+endforeach()
+
+file(READ ${dir}/profile.out profile)
+if(NOT profile MATCHES "disq_process")
+    message(SEND_ERROR "profile.out does not contain the client library")
+endif()
+
+# Counting origins costs instructions when the client is created, and saves cluster time once it has moved.
+expect(0 "\\+[1-9][0-9.]* +client w.* 0\\.040 s of cluster time off, 0\\.010 s on" --compare count_origins=yes jobs.scn)
+
+file(WRITE ${dir}/stays.scn "cluster 1\nclient w nodes=A\nA> ADDJOB q hello 0\nw: getjob q\nw? origins\n  []\n")
+expect(1 "stays\\.scn:5: .*failed with count_origins=yes" --compare count_origins=yes stays.scn)
+
+set(environment PATH=${dir})
+expect(2 "valgrind: No such file.*PATH" jobs.scn)
+
+file(WRITE ${dir}/valgrind "#!/bin/sh\necho out of order\nexit 127\n")
+file(CHMOD ${dir}/valgrind PERMISSIONS OWNER_READ OWNER_EXECUTE)
+expect(2 "valgrind failed.*out of order" jobs.scn)
