@@ -12,10 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PATIENCE_MS = 300000, WORDS_MAX = 24 };
+enum { PATIENCE_MS = 30000, WORDS_MAX = 24 };
 
 int daemon_setup(void **state)
 {
@@ -100,7 +101,8 @@ void wait_for(int fd, short events)
 {
     struct pollfd poll_fd = {.fd = fd, .events = events};
 
-    assert_int_equal(poll(&poll_fd, 1, PATIENCE_MS), 1);
+    if (poll(&poll_fd, 1, PATIENCE_MS) != 1)
+        fail_msg("descriptor %d was not ready within %d ms", fd, PATIENCE_MS);
 }
 
 void read_until(int fd, const char *text, char *got, size_t got_size)
@@ -166,7 +168,10 @@ int end_of(struct world *world, char *err, size_t err_size)
 
     read_until(world->out, NULL, rest, sizeof(rest));
     read_until(world->err, NULL, err, err_size);
-    waitpid(world->pid, &status, 0);
+    for (int waited_ms = 0; waitpid(world->pid, &status, WNOHANG) == 0; waited_ms++) {
+        assert_true(waited_ms < PATIENCE_MS);
+        poll(NULL, 0, 1);
+    }
     world->pid = 0;
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
@@ -185,11 +190,13 @@ void assert_ends_well(struct world *world, int number)
 
 int connect_to(struct world *world, const struct sockaddr *address, socklen_t size)
 {
+    struct timeval timeout = {.tv_sec = PATIENCE_MS / 1000}; /* for connect and send */
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     assert_true(fd >= 0);
     assert_true(world->client_count < CLIENTS_MAX);
     world->clients[world->client_count++] = fd;
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)), 0);
     assert_int_equal(connect(fd, address, size), 0);
     return fd;
 }

@@ -11,8 +11,20 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+/* SIGALRM ends this process if a test, including its teardown, takes longer than this. The code under test
+ * may then be unable to kill its children, so they also exit unaided: `sleep 40` just outlasts the timeout,
+ * and BUSY_LOOP stops when this process is gone. */
+enum { TIMEOUT_S = 30 };
+
+#define BUSY_LOOP "while kill -0 $TEST_PID; do :; done"
+
 static int set_up(void **state)
 {
+    char pid[16];
+
+    snprintf(pid, sizeof(pid), "%d", (int)getpid());
+    setenv("TEST_PID", pid, 1);
+    alarm(TIMEOUT_S);
     *state = xcalloc(1, sizeof(struct program));
     return 0;
 }
@@ -21,6 +33,7 @@ static int tear_down(void **state)
 {
     program_fini(*state);
     free(*state);
+    alarm(0);
     return 0;
 }
 
@@ -55,6 +68,7 @@ TEST(a_command_begins_afresh, struct program *program)
 
     dup2(other, STDIN_FILENO);
     sigfillset(&blocked);
+    sigdelset(&blocked, SIGALRM);
     sigprocmask(SIG_BLOCK, &blocked, &earlier);
     signal(SIGUSR1, SIG_IGN);
     run(program, (char *[]){"sh", "-c", "readlink /proc/self/fd/0; kill -TERM $$; echo blocked", NULL});
@@ -73,7 +87,7 @@ TEST(a_command_begins_afresh, struct program *program)
 /* Scripts end their children with `kill 0`. */
 TEST(a_command_that_kills_its_group_does_not_end_others, struct program *program)
 {
-    run(program, (char *[]){"sh", "-c", "trap '' TERM; sleep 1000 & kill 0; echo alive", NULL});
+    run(program, (char *[]){"sh", "-c", "trap '' TERM; sleep 40 & kill 0; echo alive", NULL});
     assert_string_equal(program->output.data, "alive\n");
 }
 
@@ -88,7 +102,7 @@ TEST(a_command_has_only_the_files_that_are_for_it, struct program *program)
     snprintf(line, sizeof(line), "[ -e /proc/self/fd/%d ] && [ ! -e /proc/self/fd/%d ]", given, ends[1]);
     run(program, (char *[]){"sh", "-c", line, NULL});
     assert_int_equal(program->ending->status, 0);
-    assert_int_equal(program_start(program, (char *[]){"sleep", "1000", NULL}, true), 0);
+    assert_int_equal(program_start(program, (char *[]){"sleep", "40", NULL}, true), 0);
     close(ends[1]);
     assert_int_equal(read(ends[0], &byte, 1), 0);
     program_kill(program);
@@ -105,9 +119,10 @@ TEST(a_command_ends_with_who_has_started_it, struct program *program)
     pid_t starter;
 
     assert_int_equal(pipe(ends), 0);
-    snprintf(line, sizeof(line), "echo >/proc/self/fd/%d; sleep 1000", ends[1]);
+    snprintf(line, sizeof(line), "echo >/proc/self/fd/%d; sleep 40", ends[1]);
     starter = fork();
     if (starter == 0) {
+        alarm(TIMEOUT_S + 10); /* in case the test ends before it kills this process */
         program_start(program, (char *[]){"sh", "-c", line, NULL}, true);
         for (;;)
             pause();
@@ -126,7 +141,7 @@ TEST(a_command_whose_supervisor_is_killed_has_not_succeeded, struct program *pro
     char line[64];
 
     assert_int_equal(pipe(ends), 0);
-    snprintf(line, sizeof(line), "echo $$ >/proc/self/fd/%d; exec sleep 1000", ends[1]);
+    snprintf(line, sizeof(line), "echo $$ >/proc/self/fd/%d; exec sleep 40", ends[1]);
     assert_int_equal(program_start(program, (char *[]){"sh", "-c", line, NULL}, false), 0);
     memset(line, 0, sizeof(line));
     assert_true(read(ends[0], line, sizeof(line) - 1) > 0);
@@ -160,21 +175,21 @@ static void await_activity(struct program *program, const char *line, int64_t ra
 TEST(a_command_that_works_is_told_from_one_that_waits)
 {
     static const char *const busy[] = {
-        "printf 'a b' >/proc/self/comm; while :; do :; done", /* the name of a program may have blanks */
-        "sleep 1000 & sh -c 'sh -c \"while :; do :; done\" & wait' & wait",
+        "printf 'a b' >/proc/self/comm; " BUSY_LOOP, /* the name of a program may have blanks */
+        "sleep 40 & sh -c 'sh -c \"" BUSY_LOOP "\" & wait' & wait",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(busy); i++)
         await_activity(*state, busy[i], 50000, true);
-    await_activity(*state, "i=0; while [ $i -lt 300000 ]; do i=$((i + 1)); done; sleep 1000 & sleep 1000",
-                   50000, false);
+    await_activity(*state, "i=0; while [ $i -lt 300000 ]; do i=$((i + 1)); done; sleep 40 & sleep 40", 50000,
+                   false);
 }
 
 TEST(what_a_command_leaves_behind_is_ended, struct program *program)
 {
     pid_t left;
 
-    run(program, (char *[]){"sh", "-c", "trap '' TERM; sleep 1000 & echo $!", NULL});
+    run(program, (char *[]){"sh", "-c", "trap '' TERM; sleep 40 & echo $!", NULL});
     left = atoi(program->output.data);
     assert_true(left > 0);
     assert_int_equal(kill(left, 0), -1);
