@@ -27,6 +27,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 struct stage {
@@ -406,14 +408,23 @@ static void run_line(struct stage *stage, char *line)
 
 /* ---- Files ---- */
 
+/* The script line being executed, in memory shared with the parent process (see main). */
+static struct position {
+    char path[256]; /* empty between scripts */
+    int line;
+} * position;
+
 /* Each play begins after an empty line. Returns the file as it must be. */
-static char *play_file(FILE *file)
+static char *play_file(const char *path, FILE *file)
 {
     char line[1024], *text;
     size_t size;
     struct stage stage = {.out = open_memstream(&text, &size)};
 
+    snprintf(position->path, sizeof(position->path), "%s", path);
+    position->line = 0;
     while (fgets(line, sizeof(line), file) != NULL) {
+        position->line++;
         if (line[0] == ' ')
             continue;
         fputs(line, stage.out);
@@ -430,6 +441,7 @@ static char *play_file(FILE *file)
     }
     if (stage.play != NULL)
         play_teardown((void **)&stage.play);
+    position->path[0] = '\0';
     fclose(stage.out);
     return text;
 }
@@ -442,7 +454,7 @@ TEST_ALONE(the_client_does_what_the_plays_say)
     assert_int_equal(glob("tests/plays/*.txt", 0, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
         FILE *file = fopen(files.gl_pathv[i], "r+"), *diff;
-        char *text = play_file(file), command[300];
+        char *text = play_file(files.gl_pathv[i], file), command[300];
 
         snprintf(command, sizeof(command), "diff -U2 %s -", files.gl_pathv[i]);
         diff = popen(command, "w");
@@ -460,4 +472,22 @@ TEST_ALONE(the_client_does_what_the_plays_say)
     assert_int_equal(wrong, 0);
 }
 
-RUN_TESTS
+/* Runs the test in a child process, so that the parent can report the script and line however the child ends:
+ * a failed assertion, a signal or a sanitizer report. In gdb, use `set follow-fork-mode child`. */
+int main(void)
+{
+    int status;
+    pid_t child;
+
+    position = mmap(NULL, sizeof(*position), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    child = position != MAP_FAILED ? fork() : -1;
+    if (child == 0)
+        return cmocka_run_group_tests(test_list, NULL, NULL);
+    if (child < 0 || waitpid(child, &status, 0) != child) {
+        perror("test_plays");
+        return 1;
+    }
+    if (position->path[0] != '\0')
+        fprintf(stderr, "%s:%d: the script aborted at this line\n", position->path, position->line);
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
