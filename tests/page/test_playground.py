@@ -2,6 +2,7 @@
 """What people do in the playground, in a real browser. usage: test_playground.py PAGE, which `make page` builds"""
 import json
 import os
+import re
 import sys
 import tempfile
 import unittest
@@ -40,12 +41,75 @@ class PlaygroundTest(BrowserTest):
         self.assertIn("REPLJOB", self.text(".rows"))
         self.assertLess(os.path.getsize(PAGE), SIZE_MAX)
 
-    def test_every_example_of_the_tour_passes(self):
-        for i in range(self.browser.run("TOUR.length")):
-            self.browser.run(f"playground.open(TOUR[{i}][0])")
+    def test_every_lesson_does_what_it_says(self):
+        checks = [self.check_replication, self.check_requeue, self.check_federation, self.check_partition,
+                  self.check_leaving, self.check_lost_ack]
+        self.assertEqual(self.browser.run("TOUR.length"), len(checks))
+        for check in checks:
+            with self.subTest(check.__name__):
+                self.assertIn("passed", self.text(".story .result"))
+                self.assertNotEqual(self.text(".lesson"), "")
+                check()
+            self.click(".next")
             self.browser.wait("playground.worker === undefined")
-            self.assertIn("passed", self.text(".story .result"))
-            self.assertNotEqual(self.text(".lesson"), "")
+
+    def event_times(self, pattern):
+        """Returns the times, in milliseconds, of the diagram rows whose events start with the regular expression."""
+        events = self.browser.run("page.view.chart.panes[0].place.rows.map(({us, text}) => [us, text])")
+        return [us / 1000 for us, text in events if re.match(pattern, text)]
+
+    def assert_events(self, *patterns):
+        """Asserts that the diagram shows matching events in this order."""
+        events = iter(self.browser.run("page.view.chart.panes[0].place.rows.map(({text}) => text)"))
+        for pattern in patterns:
+            self.assertTrue(any(re.match(pattern, text) for text in events), f"missing or out of order: {pattern}")
+
+    def apply_suggested_edit(self, old, new):
+        self.assertRegex(self.text(".lesson"), f"{old}.*{new}")
+        source = self.browser.run("playground.text.value")
+        self.assertEqual(source.count(old), 1)
+        self.run_scenario(source.replace(old, new))
+        self.assertIn("passed", self.text(".story .result"))
+
+    def check_replication(self):
+        for node in "BC":
+            self.assert_events(f"A->{node} REPLJOB", f"{node}=>A GOTJOB", r"A\S* < \+D-")
+        self.apply_suggested_edit("REPLICATE 3", "REPLICATE 1")
+        self.assertNotIn("REPLJOB", self.text(".rows"))
+        [sent], [replied] = self.event_times(r'A\S* > "ADDJOB"'), self.event_times(r"A\S* < \+D-")
+        self.assertEqual(sent, replied)
+
+    def check_requeue(self):
+        self.assert_events(r"B job \S+ active", "A down", r"B job \S+ queued", r"B\S* < \*1 .*D-")
+        [crashed], [queued] = self.event_times("A down"), self.event_times(r"B job \S+ queued")
+        self.assertAlmostEqual(queued - crashed, 10000, delta=100)
+
+    def check_federation(self):
+        self.assert_events(r"A job \S+ queued", "B->A NEEDJOBS", "A->B YOURJOBS", r"B\S* < \*1 .*D-")
+
+    def check_partition(self):
+        for node in "AB":
+            self.assert_events(r"fault \d+ begins partition", rf"{node} job \S+ queued")
+        self.run_scenario(self.browser.run("playground.text.value") +
+                          "".join(f'{node}> GETJOB NOHANG FROM q\n  [["q", $job, "body"]]\n' for node in "AB"))
+        self.assertIn("passed", self.text(".story .result"))
+
+    def check_leaving(self):
+        self.assert_events(r'A\S* > "CLUSTER" "LEAVING"', r"A job \S+ queued", r"A\S* < \*1 .*D-", r"A job \S+ gone .*ACKJOB")
+
+    def check_lost_ack(self):
+        self.assert_events("A->B SETACK", "A->B lost", "A=>B SETACK", r"B job \S+ gone")
+        self.assert_events("A=>B SETACK", r"A job \S+ gone")
+        first, second = self.event_times("A->B SETACK")
+        self.assertAlmostEqual(second - first, 1000, delta=10)
+
+    def test_failed_line_is_scrolled_into_view(self):
+        self.run_scenario("cluster 1\nA> PING\n  +PANG\n" + "A> PING\n  +PONG\n" * 50)  # the cursor is at the end
+
+        line, editor = (self.browser.run(f"document.querySelector('{each}').getBoundingClientRect().toJSON()")
+                        for each in (".editor .failed", ".editor"))
+        self.assertGreaterEqual(line["top"], editor["top"])
+        self.assertLessEqual(line["bottom"], editor["bottom"])
 
     def test_ctrl_enter_runs_what_was_written(self):
         self.write("# Mine.\ncluster 1\nA> PING\n  +PONG\n")

@@ -4,17 +4,19 @@
  * The page holds the runner's program in the element #program, and an element .example for each scenario. Each run has a
  * worker of its own, so that a scenario without an end cannot stop the page: Stop ends the worker. */
 
+/* tests/page/test_playground.py performs each lesson and checks what its text promises. */
 const TOUR = [
-    ['replication/an-answer-waits-for-every-copy.scn', 'Replication', 'A producer gets its answer once three nodes hold the job. ' +
-        'Look for REPLJOB, the copy, and GOTJOB, its receipt. Then ask for one copy: change REPLICATE 3 to REPLICATE 1, and press Run.'],
+    ['replication/addjob-replies-after-replication.scn', 'Replication', 'A producer gets its answer once three nodes hold the job. ' +
+        'Look for REPLJOB, the copy, and GOTJOB, its receipt. Then change REPLICATE 3 to REPLICATE 1 and press Run: ' +
+        'A sends no REPLJOB and replies immediately.'],
     ['requeue/a-copy-takes-over-when-the-owner-is-gone.scn', 'Requeue', 'Node A takes a job and crashes. ' +
         'B has a copy: when the retry time of 10 seconds is over, B queues the job and a worker gets it.'],
     ['federation/the-last-job-is-handed-over.scn', 'Federation', 'The job is on A, its consumer on B. ' +
         'B asks the other nodes with NEEDJOBS, and A hands the job over with YOURJOBS.'],
     ['requeue/both-sides-of-a-partition-queue-the-job.scn', 'A partition', 'A and B no longer hear each other. ' +
-        'Neither knows whether the other still works on the job, so both queue it: Disque delivers at least once, and here twice.'],
-    ['leaving/a-leaving-node-goes-on-with-its-jobs.scn', 'A leaving node', 'A node that is about to leave the cluster takes no new jobs, ' +
-        'but still queues, delivers and acknowledges those that it has.'],
+        'Neither knows whether the other still works on the job, so both queue it. Delivery is at least once: a worker on each side could now get the job.'],
+    ['leaving/a-leaving-node-goes-on-with-its-jobs.scn', 'A leaving node', 'Node A is about to leave the cluster, ' +
+        'but it still requeues, delivers and acknowledges the job that it already holds.'],
     ['acks/an-ack-that-is-lost-is-told-again.scn', 'An ack that is lost', 'A worker has acknowledged a job, but the message that tells B is lost. ' +
         'A keeps the job and tells B again a second later. Then both forget it.'],
 ];
@@ -108,6 +110,7 @@ class Playground {
     edit(path, text) {
         this.path = path;
         this.text.value = text;
+        this.find('.editor').scrollTop = 0;
         this.mark([]);
 
         const stage = this.stage();
@@ -167,6 +170,8 @@ class Playground {
     show(run) {
         this.run = run;
         page.showRun(run);
+        if (this.stage() >= 0 && run.result === 'passed')
+            page.view.chart.follow(undefined); // a lesson describes the whole run, not just the cause of a redelivery
         page.followAddressOfEvent();
         this.mark(run.result === 'failed' && run.line !== undefined ? [{line: run.line, what: whyFailed(run)}] : []);
     }
@@ -180,6 +185,7 @@ class Playground {
         this.find('.errors').replaceChildren(...errors.map((error) => element('li', {}, button(
             `${error.line === undefined ? '' : `line ${error.line}${error.column === undefined ? '' : `, column ${error.column}`}: `}${error.what}`,
             () => this.goTo(error)))));
+        this.find('.editor .failed')?.scrollIntoView({block: 'nearest'});
     }
 
     goTo({line = 1, column = 1}) {
