@@ -60,6 +60,24 @@ class PageTest(BrowserTest):
         names = self.browser.run("[...document.querySelectorAll('.client-name')].map((head) => head.textContent)")
         self.assertEqual(names, ["A.1", "A.2–3", "A.worker"])
 
+    def test_sides_of_a_partition_differ_in_color_and_are_separated(self):
+        for step, sides, lines in (("partition A B | C D", "0011", 1), ("partition cut = A C | B | D for 1s", "0102", 3)):
+            self.open_scenario(f"cluster 4\n{step}\nwait 2s\n")
+            colors = self.browser.run("[...document.querySelectorAll('.chart .trouble')]"
+                                      ".sort((a, b) => a.getBBox().x - b.getBBox().x).map((each) => getComputedStyle(each).fill)")
+
+            self.assertEqual([colors.index(color) for color in colors], [sides.index(side) for side in sides])
+            self.assertEqual(self.browser.run("document.querySelectorAll('.chart line.partition').length"), lines)
+
+    def test_notes_are_red_only_if_the_scenario_failed(self):
+        for result in ("passed", "skipped", "failed"):
+            self.open_report(COPY)
+            self.browser.run(f"page.showRun({{...page.view.run, result: '{result}', notes: 'a note'}})")
+            color = self.browser.run("getComputedStyle(document.querySelector('.failure dl')).backgroundColor")
+            red, green, _ = map(int, re.findall(r"\d+", color))
+
+            self.assertEqual(red > green, result == "failed", result)
+
     def test_a_suite_lists_failures_first(self):
         with open(self.path("fails.scn"), "w", encoding="utf-8") as file:
             file.write("# It fails.\ncluster 1\nA> PING\n  +PANG\n")

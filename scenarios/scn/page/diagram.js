@@ -14,6 +14,7 @@ const FOLDED_MIN = 5;
 const REPEATED_MAX = 50; // different messages that repeat together
 const LANES = [7, 4, 2]; // how many copies of jobs a node's column can show beside each other
 const STUB = 62; // how far the line of a message goes that is held back: below its name
+const SIDE_COLORS = 4; // .side-0 to .side-3 in page.css
 const LETTER = 7; // the widest of a label
 
 /* The events that have a row. A message that is sent, or lost, again and again is one row. So is GETJOB of a client that
@@ -363,10 +364,15 @@ class Diagram {
     drawTrouble(trouble, place) {
         const {left} = this.columns.get(place);
         const right = Math.min(...this.allColumns().map((each) => each.left).filter((each) => each > left), this.width);
-        const top = this.top(trouble.begin);
+        const top = this.top(trouble.begin), height = Math.max(ROW, this.top(trouble.end) - top);
+        const sideOf = (node) => trouble.sides?.findIndex((nodes) => nodes.includes(node)) ?? -1, side = sideOf(place);
+        const previous = [...this.columns.keys()].findLast((node) => sideOf(node) >= 0 && this.columns.get(node).left < left);
 
-        return svg('rect', {class: `trouble ${trouble.what}`, x: left, y: top, width: right - left,
-            height: Math.max(ROW, this.top(trouble.end) - top)}, svg('title', {}, trouble.text));
+        /* Each side of a partition has its own color, and a dashed line separates neighbors on different sides. */
+        return [svg('rect', {class: `trouble ${trouble.what}${side < 0 ? '' : ` side-${side % SIDE_COLORS}`}`, x: left, y: top,
+            width: right - left, height}, svg('title', {}, trouble.text)),
+            previous === undefined || sideOf(previous) === side ? null :
+                svg('line', {class: 'partition', x1: left, x2: left, y1: top, y2: top + height})];
     }
 
     /* Where there are too many jobs for all to have a lane, the one that is followed stands in the middle. */

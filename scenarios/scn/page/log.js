@@ -28,7 +28,7 @@ class Log {
         this.jobs = [];   // {id, name, queue, retry, turns}: the first that the log tells of is "job 1"
         this.copies = []; // {job, node, begin, end, states: [{state, begin}]}
         this.queues = []; // {name, node, begin, end}
-        this.troubles = []; // {what, text, places, begin, end}: a node that is down, a fault …
+        this.troubles = []; // {what, text, places, sides: the node groups of a partition, begin, end}: a node that is down, a fault …
         this.messages = new Map(); // by number: {from, to, type, text, sent, ends, delays}
         this.causes = []; // {kind: "twice", "lost", "left" or "note", job: not of a note, text, addresses: see findEvent}
         this.jobCount = 0; // also of those that were forgotten
@@ -264,6 +264,8 @@ const SUBJECTS = {
         const isClient = /^(produce|consume|chaos)\b/.test(text);
         const trouble = {what: 'fault', text, places: isClient ? [] : placesOf(log, text), begin: event.index, end: Infinity};
 
+        if (text.startsWith('partition '))
+            trouble.sides = text.split('|').map((side) => placesOf(log, side));
         log.faults.set(number, trouble);
         log.troubles.push(trouble);
     },

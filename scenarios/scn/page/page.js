@@ -277,6 +277,7 @@ class RunView {
         this.find('h2').append(...run.result ? [element('span', {className: `result ${run.result}`, textContent: SIGNS[run.result]})] : [],
             run.title || run.path || 'A cluster');
         this.find('.facts').textContent = facts.filter((fact) => fact !== '').join(' · ');
+        this.find('.failure').classList.toggle('failed', run.result === 'failed');
         this.find('.failure').append(...this.describeFailure(run));
         this.find('.scenario').hidden = !run.source;
         this.find('.scenario').open = window.innerWidth > 900;
