@@ -263,9 +263,10 @@ const SUBJECTS = {
         }
         const isClient = /^(produce|consume|chaos)\b/.test(text);
         const trouble = {what: 'fault', text, places: isClient ? [] : placesOf(log, text), begin: event.index, end: Infinity};
+        const firstIndex = (side) => log.nodes.findIndex((node) => side.includes(node));
 
-        if (text.startsWith('partition '))
-            trouble.sides = text.split('|').map((side) => placesOf(log, side));
+        if (text.startsWith('partition ')) // sorted, so that "A | B" and "B | A" get the same colors
+            trouble.sides = text.split('|').map((side) => placesOf(log, side)).sort((a, b) => firstIndex(a) - firstIndex(b));
         log.faults.set(number, trouble);
         log.troubles.push(trouble);
     },
