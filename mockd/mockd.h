@@ -11,7 +11,7 @@
  *     mockd_send(conn, "ADDJOB q body 0\r\n", 17);
  *     mockd_advance(cluster, 2000);                        // 2 ms of cluster time
  *     ssize_t n = mockd_recv(conn, bytes, sizeof bytes);   // "+D-...\r\n"
- *     mockd_free(cluster);
+ *     return mockd_free(cluster) != 0;                     // fails if a step is unfinished
  *
  * Time: the cluster has its own clock. Nodes work only during mockd_run, mockd_advance and mockd_step. All
  * times are in microseconds. The same seed and the same calls give the same bytes.
@@ -51,6 +51,13 @@ enum mockd_error {
     MOCKD_FAILED = -6,  /* a step found something other than expected, or a node cannot start */
 };
 
+/* Marks a destructor whose result is the test's verdict. GCC warns even if the call is cast to void, so write
+ * `(void)!mockd_free(cluster)` to discard one result, or compile with -DMOCKD_CHECK_RESULT= to discard all.
+ */
+#ifndef MOCKD_CHECK_RESULT
+#define MOCKD_CHECK_RESULT __attribute__((warn_unused_result))
+#endif
+
 /* ---- Creating a cluster ---- */
 
 /* The cluster's clock starts at this time: microseconds since 1970. */
@@ -75,6 +82,7 @@ struct mockd_options {
     bool checks_delivery;  /* true: records all jobs, which the steps `check delivery` and `drain` need */
     bool is_recorded;      /* true: records requests, replies and steps, which mockd_save needs, and the step
                               `expect` if it has arguments */
+    bool allow_unfinished; /* true: mockd_free succeeds even if a step is unfinished */
     const char *config;    /* the configuration file of each node: lines of NAME VALUE, as CONFIG SET accepts
                               them. NULL: the nodes have no file, and CONFIG REWRITE fails */
 
@@ -168,13 +176,13 @@ const char *mockd_check(const struct mockd_options *options);
  * mockd_check. Free it with mockd_free. */
 struct mockd *mockd_new(const struct mockd_options *options);
 
-/* Frees a cluster with its connections and faults. NULL is fine. Returns 0; or MOCKD_FAILED if a fault was
- * never hit, or the time of a step of `after` has not come. stderr then names it: the test has not tested
- * what it says, and should fail. A fault that need not be hit is `optional`. */
-int mockd_free(struct mockd *cluster);
+/* Frees a cluster with its connections and faults. Does nothing if `cluster` is NULL. Returns 0, or
+ * MOCKD_FAILED if a step is unfinished (see mockd_unfinished) and options.allow_unfinished is not set. The
+ * step is printed to stderr, and the test should fail because it did not exercise what it claims to. */
+MOCKD_CHECK_RESULT int mockd_free(struct mockd *cluster);
 
 /* Ends the event log with the lines that begin with `why`. Later events are not logged. mockd_free calls this
- * too. If you call it first, mockd_free does not report faults that were never hit. */
+ * too. */
 void mockd_end_log(struct mockd *cluster);
 
 /* The syntax of options as text. The first step of a scenario, `new` at the control port and the functions
@@ -255,10 +263,17 @@ void mockd_close(struct mockd_conn *conn);
  * within 5s". Scenarios, the daemon's control port and these functions take the same steps. docs/scenarios.md
  * explains them. */
 
-/* Runs a step, and the cluster for as long as the step takes. Returns 0, MOCKD_INVALID, MOCKD_FAILED or
- * MOCKD_STUCK. An invalid step has changed nothing, and the reason is written to stderr. The compiler warns
- * if the result is not used. */
-__attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const char *line);
+/* Runs a script of one or more steps, one per line; blank lines and # comments are skipped. The cluster runs
+ * for as long as each step takes, and then finishes the work that is due at that instant. Stops at the first
+ * step that fails. A script with a syntax error is rejected before any step runs.
+ *
+ * Returns 0, MOCKD_INVALID, MOCKD_FAILED or MOCKD_STUCK. An invalid step changes nothing and is printed to
+ * stderr with the reason. */
+__attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const char *script);
+
+/* Returns the 1-based line number of the step at which the last mockd_step stopped, or 0 if it had no steps.
+ */
+int mockd_last_line(const struct mockd *cluster);
 
 /* What came of the last step. After a failure mockd_why returns the reason or what was expected, and
  * mockd_got returns what was found instead, or "". After success mockd_why returns the result of a step that
@@ -270,9 +285,10 @@ const char *mockd_got(struct mockd *cluster);
 /* The syntax of step 0, 1 ...; NULL after the last. */
 const char *mockd_step_usage(int index);
 
-/* For the end of a test: returns the oldest step that is not finished, or NULL. That is a fault that was
- * never hit, a background client that is still running, or `chaos` without a `settle`. mockd_why then says
- * which. Valid until the cluster is used again. */
+/* The end-of-run check that scn, mockd_free and `check finished` apply. Returns the text of an unfinished
+ * step, or NULL if there is none: a fault that never triggered and is not `optional`, a running background
+ * client, `chaos` without a `settle`, or a step that `after` has not run yet. mockd_why returns the reason.
+ * The text is valid until the cluster is used again. */
 const char *mockd_unfinished(struct mockd *cluster);
 
 /* ---- Steps in parts, for programs that have their own loop ---- */
@@ -281,6 +297,7 @@ struct mockd_step;
 
 /* The result of reading or running a step. */
 struct mockd_outcome {
+    int line;            /* mockd_server_step: 1-based line number of the step at which the script stopped */
     int word;            /* after MOCKD_INVALID: the index of the wrong word, from 0 */
     int offset;          /* where the error is in that word, if only a part of a value is wrong */
     int64_t again_at_us; /* after MOCKD_AGAIN: the cluster's time at which to run the step again */

@@ -31,8 +31,9 @@ int mockd_save(struct mockd *cluster, const char *path);
  *     struct mockd_serve_options options = {.cluster = {.nodes = 3}};
  *     struct mockd_server *server = mockd_serve(&options, NULL, 0);
  *     redisContext *context = redisConnect("127.0.0.1", mockd_server_port(server, 0));
- *     mockd_server_step(server, "partition A | B C", NULL);
- *     mockd_server_free(server);
+ *     int rc = mockd_server_step(server, "partition A | B C", NULL);
+ *     ...
+ *     return mockd_server_free(server) != 0 || rc != 0;
  *
  * A client that runs in libevent's loop, such as hiredis' async API, needs no thread: set options.base, and
  * the cluster runs in that loop too.
@@ -65,14 +66,14 @@ struct mockd_serve_options {
     void (*set_clock)(int64_t now_us, uint64_t seed);
 };
 
-/* Starts to serve a new cluster. On failure, for instance because a port is in use, returns NULL and writes
- * the reason into `error` if error_size is not 0. */
+/* Starts to serve a new cluster. On failure, for instance because a port is in use or libev overrides
+ * libevent's functions, returns NULL and writes the reason into `error` if error_size is not 0. */
 struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size);
 
 /* Closes all connections, ends the thread and frees the cluster. Returns what mockd_free does: MOCKD_FAILED
- * if a fault was never hit. Calls by other threads that still wait return MOCKD_RESET. Must not be called by
+ * if a step is unfinished. Calls by other threads that still wait return MOCKD_RESET. Must not be called by
  * the serving thread. NULL is fine. */
-int mockd_server_free(struct mockd_server *server);
+MOCKD_CHECK_RESULT int mockd_server_free(struct mockd_server *server);
 
 /* The port of a node at 127.0.0.1, or -1 if there is no such node. */
 int mockd_server_port(const struct mockd_server *server, int node);
@@ -84,8 +85,9 @@ int mockd_server_port(const struct mockd_server *server, int node);
  * With options.base, call them on the thread that runs the base, also in its callbacks. A step that takes
  * time runs the base meanwhile. In a callback of the base, such a step returns MOCKD_INVALID. */
 
-/* Like mockd_step. Fills *outcome. If that is NULL, writes to stderr why a step is invalid. */
-__attribute__((warn_unused_result)) int mockd_server_step(struct mockd_server *server, const char *line,
+/* Runs a script like mockd_step, and stores the line number and result of the last step in *outcome. If
+ * `outcome` is NULL, prints any failure to stderr instead. */
+__attribute__((warn_unused_result)) int mockd_server_step(struct mockd_server *server, const char *script,
                                                           struct mockd_outcome *outcome);
 
 /* Calls fn(cluster, ctx) on the serving thread, and returns 0. fn may use all functions above on the cluster,

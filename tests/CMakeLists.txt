@@ -2,6 +2,9 @@
 # take three minutes: what measures, compiles or takes long has the label `slow` as well, and is left to `make test-all`.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
+# Many tests leave faults unfinished on purpose. The examples, including system/outside, keep the warning.
+add_compile_definitions(MOCKD_CHECK_RESULT=)
+
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 
 # Gives a test its label. A test that takes ten minutes has hung, even on a machine that does much else.

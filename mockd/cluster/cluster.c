@@ -265,6 +265,30 @@ void cluster_end(struct mockd *cluster)
     buffer_fini(&cluster->event_lines);
 }
 
+const char *cluster_unfinished(const struct mockd *cluster, const char **reason)
+{
+    const struct active *entry = active_first_unfinished(&cluster->active);
+
+    if (entry != NULL) {
+        *reason = entry->unfinished;
+        return entry->text;
+    }
+    *reason = "it was scheduled with `after` and has not run yet";
+    LIST_FOR_EACH (const struct later_step, later, &cluster->later_steps, in_list)
+        if (later->text != NULL)
+            return later->text;
+    return NULL;
+}
+
+const char *mockd_unfinished(struct mockd *cluster)
+{
+    const char *reason, *step = cluster_unfinished(cluster, &reason);
+
+    if (step != NULL)
+        snprintf(cluster->outcome.text, sizeof(cluster->outcome.text), "%s", reason);
+    return step;
+}
+
 void cluster_free(struct mockd *cluster)
 {
     cluster_end(cluster);

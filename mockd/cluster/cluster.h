@@ -75,6 +75,10 @@ struct cluster_options {
  * start it is down, and process->problem says why. */
 struct mockd *cluster_new(const struct cluster_options *options);
 
+/* The end-of-run check behind scn, mockd_free and `check finished`. Returns the text of an unfinished step
+ * and sets *reason, or returns NULL if the run may end. */
+const char *cluster_unfinished(const struct mockd *cluster, const char **reason);
+
 /* What mockd_free does once the event log has ended. */
 void cluster_free(struct mockd *cluster);
 

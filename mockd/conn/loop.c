@@ -248,6 +248,11 @@ static bool run_pass(struct loop *loop)
     return moved > 0 || (round > 1 && !clock_is_real(loop->clock));
 }
 
+void loop_serve_instant(struct loop *loop)
+{
+    run_pass(loop);
+}
+
 void loop_start_task(struct loop *loop, struct task *task)
 {
     if (task->run(task) != TASK_OVER)

@@ -82,6 +82,10 @@ int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), vo
  * CLOCK_NEVER. Call it earlier if a client has sent something. First give it all that has arrived. */
 int64_t loop_serve_at(struct loop *loop, int64_t real_us);
 
+/* Serves the sessions and fires the timers that are due now, without advancing the clock or running tasks.
+ * Must not be called while a session is being served. */
+void loop_serve_instant(struct loop *loop);
+
 /* Moves a clock that follows real time to this moment, but not to the next timer: in a replay, timers fire
  * before anything else at their time. Call it before anything that is not done by loop_serve_at. */
 void loop_keep_time(struct loop *loop, int64_t real_us);

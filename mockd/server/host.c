@@ -43,19 +43,31 @@ struct host {
 
 /* ---- Making and freeing ---- */
 
+/* libev's compatibility layer defines event_get_version, which returns libev's version, but not
+ * event_get_version_number. */
+const char *host_check_libevent(void)
+{
+    if (strtoul(event_get_version(), NULL, 10) == event_get_version_number() >> 24)
+        return NULL;
+    return "libev overrides libevent's functions in this program; link libevent first: "
+           "-Wl,--no-as-needed -levent_core -lev";
+}
+
 /* By default libevent's timers are late by up to 4 ms. */
 static struct event_base *new_base(void)
 {
     struct event_config *config = event_config_new();
+    const char *conflict = host_check_libevent();
     struct event_base *base = NULL;
 
-    if (config != NULL && event_config_set_flag(config, EVENT_BASE_FLAG_PRECISE_TIMER) == 0)
+    if (conflict == NULL && config != NULL &&
+        event_config_set_flag(config, EVENT_BASE_FLAG_PRECISE_TIMER) == 0)
         base = event_base_new_with_config(config);
     if (config != NULL)
         event_config_free(config);
     if (base != NULL)
         return base;
-    fputs("mockd: libevent cannot start\n", stderr);
+    fprintf(stderr, "mockd: %s\n", conflict != NULL ? conflict : "libevent cannot start");
     abort();
 }
 

@@ -13,6 +13,9 @@ typedef void host_set_clock(int64_t now_us, uint64_t seed);
  * the first of these functions, so a cluster without sockets makes no system call. */
 struct host;
 
+/* Returns NULL, or an error message if libev's functions of the same names override libevent's. */
+const char *host_check_libevent(void);
+
 /* Returns libevent's base. */
 struct event_base *host_base(struct loop *loop);
 

@@ -26,8 +26,7 @@ struct request {
 
     void (*fn)(struct mockd *cluster, void *ctx); /* what mockd_server_call has to call; or NULL */
     void *ctx;
-    const char *line; /* the step of mockd_server_step */
-    struct mockd_step *step;
+    struct mockd_step *step; /* current step of the script passed to mockd_server_step */
     struct mockd_outcome *outcome;
     int rc;
 };
@@ -58,10 +57,13 @@ static int64_t run(struct mockd *cluster, struct request *request)
         request->fn(cluster, request->ctx);
         return TASK_OVER;
     }
-    if (request->step == NULL)
-        request->step = mockd_step_from(cluster, request->line, request->outcome);
-    request->rc = request->step != NULL ? step_run_with_clients(cluster, request->step, request->outcome)
-                                        : MOCKD_INVALID;
+    for (; request->step != NULL; request->step = request->step->next) {
+        request->rc = step_run_with_clients(cluster, request->step, request->outcome);
+        request->outcome->line = request->step->line;
+        if (request->rc != 0)
+            break;
+        loop_serve_instant(cluster->loop); /* as scn does between steps */
+    }
     return request->rc == MOCKD_AGAIN ? request->outcome->again_at_us : TASK_OVER;
 }
 
@@ -151,24 +153,32 @@ int mockd_server_call(struct mockd_server *server, void (*fn)(struct mockd *clus
     return do_request(server, &(struct request){.fn = fn, .ctx = ctx});
 }
 
-int mockd_server_step(struct mockd_server *server, const char *line, struct mockd_outcome *outcome)
+/* Runs parsed steps on the serving thread. */
+static int run_steps(struct mockd_server *server, struct mockd_step *steps, struct mockd_outcome *outcome)
 {
-    struct mockd_outcome unread;
-    struct request request = {.line = line, .outcome = outcome != NULL ? outcome : &unread};
-    int rc;
+    struct request request = {.step = steps, .outcome = outcome};
+    int rc = do_request(server, &request);
 
-    *request.outcome = (struct mockd_outcome){0};
-    rc = do_request(server, &request);
-    mockd_step_free(request.step);
     if (rc == MOCKD_RESET)
-        step_fail(request.outcome, rc, "the server has ended");
-    else if (rc != 0)
-        step_fail(request.outcome, rc, "the thread that serves cannot wait for itself");
-    else if ((rc = request.rc) == MOCKD_AGAIN)
-        rc = step_fail(request.outcome, MOCKD_INVALID,
-                       "the step takes time, which a callback cannot wait for");
-    if (rc == MOCKD_INVALID && outcome == NULL)
-        fprintf(stderr, "mockd: invalid step: %s: %s\n", line, unread.text);
+        return step_fail(outcome, rc, "the server has ended");
+    if (rc != 0)
+        return step_fail(outcome, rc, "the thread that serves cannot wait for itself");
+    if (request.rc == MOCKD_AGAIN)
+        return step_fail(outcome, MOCKD_INVALID, "the step takes time, which a callback cannot wait for");
+    return request.rc;
+}
+
+int mockd_server_step(struct mockd_server *server, const char *script, struct mockd_outcome *outcome)
+{
+    struct mockd_outcome unread, *result = outcome != NULL ? outcome : &unread;
+    struct mockd_step *steps;
+    int rc = step_parse_script(server->options.cluster.nodes, script, &steps, result);
+
+    if (rc == 0)
+        rc = run_steps(server, steps, result);
+    mockd_step_free(steps);
+    if (rc != 0 && outcome == NULL)
+        step_print_failure(script, rc, result);
     return rc;
 }
 
@@ -272,11 +282,11 @@ static int start_thread(struct mockd_server *server)
 static bool start_server(struct mockd_server *server, char problem[LISTENERS_ERROR_SIZE])
 {
     struct cluster_options all = {.options = server->options.cluster};
-    const char *reason = NULL;
+    const char *reason = host_check_libevent();
     int rc;
 
     server->loop = loop_new();
-    if (server->options.base != NULL)
+    if (reason == NULL && server->options.base != NULL)
         reason = host_attach(server->loop, server->options.base, server->options.set_clock,
                              server->options.cluster.seed);
     if (reason != NULL) {
@@ -312,7 +322,7 @@ struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char
     if (invalid == NULL && start_server(server, problem))
         return server;
     snprintf(error, error_size, "%s", invalid != NULL ? invalid : problem);
-    mockd_server_free(server);
+    (void)!mockd_server_free(server);
     return NULL;
 }
 

@@ -406,9 +406,10 @@ bool service_end(struct service *service)
     http_free(service->web);
     listener_free(service->control_port);
     control_free(service->control);
-    if (service->cluster != NULL)
+    if (service->cluster != NULL) {
         mockd_end_log(service->cluster);
-    mockd_free(service->cluster);
+        cluster_free(service->cluster);
+    }
     listeners_free(service->listeners);
     loop_free(service->loop);
     for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++)

@@ -73,7 +73,6 @@ struct log {
     const int *ports; /* the ports of the nodes, if the system has chosen them; else NULL */
     int port_count;
     bool is_telling;                           /* on_event runs: nothing may change the cluster */
-    bool has_ended;                            /* by mockd_end_log */
     uint64_t messages;                         /* the number of the last message that was logged */
     uint64_t count;                            /* how many events there were so far */
     char *first;                               /* the line of the first event */

@@ -16,7 +16,7 @@ enum {
 
 /* What a client has to do. */
 struct work {
-    bool is_consumer; /* it gets jobs and acknowledges them; else it adds jobs, whose bodies are 1, 2 ... */
+    bool is_consumer; /* it gets jobs and acknowledges them; else it adds jobs */
     bool acks;        /* a consumer acknowledges its jobs */
     int node;
     const char *queue;
@@ -24,6 +24,7 @@ struct work {
     int64_t pause_us; /* producer: time between two ADDJOBs; consumer: time from a job to its ACKJOB; at least
                          1 */
 
+    const char *body;    /* body of every job; NULL numbers the jobs 1, 2 ... */
     int64_t timeout_us;  /* the timeout of ADDJOB */
     const char *options; /* the words after it, as bulk strings */
     size_t option_count; /* how many words `options` has */
@@ -79,7 +80,11 @@ static void write_request(struct background_client *client, struct buffer *reque
     } else {
         reply_array(request, 4 + work->option_count);
         reply_named_bytes(request, "ADDJOB", queue);
-        reply_number_text(request, (int64_t)++client->count);
+        client->count++;
+        if (work->body != NULL)
+            reply_text(request, work->body);
+        else
+            reply_number_text(request, (int64_t)client->count);
         reply_number_text(request, work->timeout_us / 1000);
         buffer_add_text(request, work->options);
         pause_for(client, work->pause_us);
@@ -200,6 +205,8 @@ int step_background_run(struct mockd *cluster, struct mockd_step *step, struct m
     *client = (struct background_client){.cluster = cluster, .work = *work, .timer.fire = on_timer};
     client->work.queue = arena_copy(&client->arena, bytes_of(work->queue)).data;
     client->work.options = arena_copy(&client->arena, bytes_of(work->options)).data;
+    if (work->body != NULL)
+        client->work.body = arena_copy(&client->arena, bytes_of(work->body)).data;
     client->entry =
         active_add(&cluster->active, step->name, step->text,
                    is_endless(client) ? "it runs until `settle` or `unfault`" : "it is still running", client,
@@ -224,6 +231,27 @@ const char *background_running(const struct mockd *cluster)
     return NULL;
 }
 
+const char *background_find_producer(const struct mockd *cluster, const char *const *queues, int count)
+{
+    LIST_FOR_EACH (struct background_client, client, &cluster->background_clients, in_list) {
+        bool matches = count == 0;
+
+        for (int i = 0; i < count; i++)
+            matches |= strcmp(client->work.queue, queues[i]) == 0;
+        if (matches && !client->work.is_consumer)
+            return client->entry->text;
+    }
+    return NULL;
+}
+
+bool background_has_consumer(const struct mockd *cluster, struct bytes queue)
+{
+    LIST_FOR_EACH (struct background_client, client, &cluster->background_clients, in_list)
+        if (client->work.is_consumer && bytes_is(queue, client->work.queue))
+            return true;
+    return false;
+}
+
 /* ---- Reading the steps ---- */
 
 static bool take_producer_option(struct args *args, struct work *work, struct buffer *options)
@@ -231,6 +259,8 @@ static bool take_producer_option(struct args *args, struct work *work, struct bu
     const char *name;
     uint64_t number;
 
+    if (args_take_key(args, "body"))
+        return args_take_text(args, &work->body);
     if (args_take_key(args, "every"))
         return args_take_positive_duration(args, &work->pause_us);
     if (args_take_key(args, "timeout"))
@@ -243,7 +273,8 @@ static bool take_producer_option(struct args *args, struct work *work, struct bu
         work->option_count += 2;
         return args_take_number(args, &number);
     }
-    return args_expected(args, "queue=, count=, every=, timeout=, or an option of ADDJOB such as retry=");
+    return args_expected(args,
+                         "queue=, count=, body=, every=, timeout=, or an option of ADDJOB such as retry=");
 }
 
 static bool take_consumer_option(struct args *args, struct work *work)

@@ -114,6 +114,19 @@ static int run_why(struct mockd *cluster, struct mockd_step *step, struct mockd_
     return rc;
 }
 
+/* ---- check finished: the end-of-run check, on demand ---- */
+
+static int run_finished(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+{
+    const char *reason, *unfinished = cluster_unfinished(cluster, &reason);
+
+    if (unfinished == NULL)
+        return 0;
+    snprintf(outcome->got, sizeof(outcome->got), "%s: %s", unfinished, reason);
+    step_fail(outcome, 0, "no unfinished step");
+    return step_wait(cluster, step, outcome);
+}
+
 bool step_check_read(struct args *args, struct mockd_step *step)
 {
     struct check_step *data = step_data_new(step, sizeof(*data));
@@ -126,10 +139,14 @@ bool step_check_read(struct args *args, struct mockd_step *step)
         data->run = step_converged_run;
         return true;
     }
+    if (args_take(args, "finished")) {
+        data->run = run_finished;
+        return true;
+    }
     data->run = run_why;
     step->is_unlogged = true;
     return args_take(args, "why") ? read_why(args, &data->why)
-                                  : args_expected(args, "delivery, converged or why");
+                                  : args_expected(args, "delivery, converged, finished or why");
 }
 
 int step_check_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

@@ -231,17 +231,6 @@ int step_hits_run(struct mockd *cluster, struct mockd_step *step, struct mockd_o
     return step_wait(cluster, step, outcome);
 }
 
-const char *mockd_unfinished(struct mockd *cluster)
-{
-    const struct active *entry = active_first_unfinished(&cluster->active);
-    struct mockd_outcome *outcome = &cluster->outcome;
-
-    if (entry == NULL)
-        return NULL;
-    snprintf(outcome->text, sizeof(outcome->text), "%s", entry->unfinished);
-    return entry->text;
-}
-
 uint64_t mockd_step_fault(const struct mockd_step *step)
 {
     return step->fault;

@@ -6,6 +6,7 @@
 #include "mockd/conn/loop.h"
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
+#include "mockd/steps/background.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/why.h"
 
@@ -131,10 +132,11 @@ static bool may_return(const struct mockd *cluster)
 }
 
 /* Names the first jobs of these queues that are lost in outcome->got, or if there is none, that are left.
- * Returns how many. */
-static int find_left(struct mockd *cluster, const struct drain_step *drain, bool *is_lost,
+ * Returns how many. Sets step->needs_cluster_time if a background consumer can take one of them. */
+static int find_left(struct mockd *cluster, struct mockd_step *step, bool *is_lost,
                      struct mockd_outcome *outcome)
 {
+    const struct drain_step *drain = step->data;
     size_t size = 0;
     int count = 0;
 
@@ -148,6 +150,7 @@ static int find_left(struct mockd *cluster, const struct drain_step *drain, bool
         now = find_state(cluster, job);
         if (!now.is_left && (now.word == NULL || strcmp(now.word, "lost") != 0))
             continue;
+        step->needs_cluster_time |= background_has_consumer(cluster, buffer_bytes(&job->queue));
         if (now.queued_at_us < cluster->drain_next_us)
             cluster->drain_next_us = now.queued_at_us;
         if (now.is_left && *is_lost)
@@ -184,18 +187,25 @@ static void say_why(const struct mockd *cluster, struct mockd_outcome *outcome)
 int step_drain_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
+    const char *producer = background_find_producer(cluster, drain->queues, drain->count);
     bool is_lost = false;
     int rc;
 
     if (cluster->delivery_check == NULL)
         return step_fail(outcome, MOCKD_INVALID, "drain needs a cluster with check_delivery=yes");
+    step->needs_cluster_time = producer != NULL;
+    if (producer != NULL) {
+        step_fail(outcome, 0, "the end of `%s`", producer);
+        snprintf(outcome->got, sizeof(outcome->got), "it is still running");
+        return step_wait(cluster, step, outcome);
+    }
     snprintf(outcome->got, sizeof(outcome->got), "none");
     if (!had_job(cluster->delivery_check, NULL))
         return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB");
     for (int i = 0; i < drain->count; i++)
         if (!had_job(cluster->delivery_check, drain->queues[i]))
             return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB to queue %s", drain->queues[i]);
-    if (find_left(cluster, drain, &is_lost, outcome) == 0)
+    if (find_left(cluster, step, &is_lost, outcome) == 0)
         return 0;
     step_fail(outcome, 0, "all jobs to be done");
     rc = is_lost && !may_return(cluster) ? MOCKD_FAILED : step_wait(cluster, step, outcome);

@@ -52,7 +52,7 @@ static const struct step_kind kinds[] = {
      "    crash A",
      step_fault_read, step_fault_run, BEGINS_FAULT | HAS_END},
     {"unfault", "unfault NAME", step_unfault_read, step_unfault_run, 0},
-    {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [every=D] [timeout=D]\n"
+    {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [body=TEXT] [every=D] [timeout=D]\n"
      "    [OPTION=N]: an option of ADDJOB, such as retry=5",
      step_background_read, step_background_run, BEGINS_FAULT},
     {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_background_read,
@@ -67,7 +67,7 @@ static const struct step_kind kinds[] = {
     {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_expect_read, step_expect_run,
      WAITS | NEEDS_CLIENTS},
     {"check", "check converged [within D]; check why JOB KIND SENTENCE; check delivery [FINDING=N[..M] ...]\n"
-     "    a FINDING is one of" DELIVERY_WORDS,
+     "    or check finished [within D]; a FINDING is one of" DELIVERY_WORDS,
      step_check_read, step_check_run, WAITS},
     {"hits", "hits NAME [N [within D]]", step_hits_read, step_hits_run, WAITS | NEEDS_CLIENTS},
     /* clang-format on */
@@ -125,6 +125,8 @@ static bool read_step(struct args *args, struct mockd_step *step)
 
     while (kind < end && !args_take(args, kind->name))
         kind++;
+    if (kind == end && args_is_next(args, "advance"))
+        return args_fail(args, "advance is a control port command, not a step; use `wait`, as in `wait 3h`");
     if (kind == end)
         return args_unknown(args, "a step, such as crash A", mockd_step_usage);
     step->kind = kind;
@@ -310,6 +312,8 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
             step->again_at_us = outcome->again_at_us = mockd_now_us(cluster) + CLIENTS_US;
         return rc;
     }
+    if (step->needs_cluster_time)
+        return rc;
     real_now_us = cluster->loop->real_us;
     real_us = is_in_real_time || step->within_us < REAL_MAX_US ? step->within_us : REAL_MAX_US;
     /* Background clients need none: they act when the cluster's clock moves. */
@@ -329,22 +333,81 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     return rc;
 }
 
-int mockd_step(struct mockd *cluster, const char *line)
+int step_parse_script(int nodes, const char *script, struct mockd_step **steps, struct mockd_outcome *outcome)
+{
+    struct mockd_step **next = steps;
+    struct bytes rest = bytes_of(script);
+    struct arena arena = {0};
+    int rc = 0;
+
+    *steps = NULL;
+    *outcome = (struct mockd_outcome){0};
+    for (int line = 1; rest.size > 0 && rc == 0; line++) {
+        struct bytes text = bytes_trim(bytes_cut(&rest, '\n'));
+
+        if (text.size == 0 || text.data[0] == '#')
+            continue;
+        *next = step_from_line(nodes, arena_copy(&arena, text).data, outcome);
+        if (*next == NULL) {
+            outcome->line = line;
+            rc = MOCKD_INVALID;
+        } else {
+            (*next)->line = line;
+            next = &(*next)->next;
+        }
+    }
+    arena_fini(&arena);
+    return rc;
+}
+
+void step_print_failure(const char *script, int rc, const struct mockd_outcome *outcome)
+{
+    struct bytes rest = bytes_of(script), text = rest;
+    bool has_actual = rc == MOCKD_FAILED && outcome->got[0] != '\0';
+    char where[32] = "";
+
+    for (int line = 1; line <= outcome->line; line++)
+        text = bytes_trim(bytes_cut(&rest, '\n'));
+    if (outcome->line > 1 || (outcome->line == 1 && rest.size > 0))
+        snprintf(where, sizeof(where), "line %d: ", outcome->line);
+    fprintf(stderr, "mockd: %s%s step: %.*s: %s%s%s%s\n", where, rc == MOCKD_INVALID ? "invalid" : "failed",
+            BYTES_ARG(text), has_actual ? "expected " : "", outcome->text, has_actual ? ", got " : "",
+            has_actual ? outcome->got : "");
+}
+
+/* Like scn, finishes the work that is due at the current instant before the next step can observe it. */
+static int run_to_completion(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+{
+    int rc;
+
+    while ((rc = mockd_step_run(cluster, step, outcome)) == MOCKD_AGAIN)
+        if ((rc = mockd_run(cluster, outcome->again_at_us, NULL, NULL)) != 0)
+            return rc;
+    return rc == 0 ? mockd_advance(cluster, 0) : rc;
+}
+
+int mockd_step(struct mockd *cluster, const char *script)
 {
     struct mockd_outcome *outcome = &cluster->outcome;
-    struct mockd_step *step;
-    int rc = MOCKD_INVALID;
+    struct mockd_step *steps;
+    int rc;
 
     if (cluster->log.is_telling) /* the outcome belongs to the step that runs */
-        return rc;
-    step = mockd_step_from(cluster, line, outcome);
-    while (step != NULL && (rc = mockd_step_run(cluster, step, outcome)) == MOCKD_AGAIN)
-        if ((rc = mockd_run(cluster, outcome->again_at_us, NULL, NULL)) != 0)
-            break;
-    mockd_step_free(step);
+        return MOCKD_INVALID;
+    rc = step_parse_script(mockd_node_count(cluster), script, &steps, outcome);
+    for (struct mockd_step *step = steps; step != NULL && rc == 0; step = step->next) {
+        rc = run_to_completion(cluster, step, outcome);
+        outcome->line = step->line;
+    }
+    mockd_step_free(steps);
     if (rc == MOCKD_INVALID)
-        fprintf(stderr, "mockd: invalid step: %s: %s\n", line, outcome->text);
+        step_print_failure(script, rc, outcome);
     return rc;
+}
+
+int mockd_last_line(const struct mockd *cluster)
+{
+    return cluster->outcome.line;
 }
 
 const char *mockd_why(struct mockd *cluster)

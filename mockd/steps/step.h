@@ -49,14 +49,16 @@ struct mockd_step {
     bool is_by_chaos; /* the step `chaos` runs it */
 
     /* Of steps that wait for something. */
-    int64_t within_us;     /* how long they may wait */
-    int64_t deadline_us;   /* 0 until they begin to wait */
-    int64_t real_until_us; /* the end of the real time that clients get; 0 until it begins */
-    int64_t again_at_us;   /* step_run_with_clients runs them again then */
+    int64_t within_us;       /* how long they may wait */
+    int64_t deadline_us;     /* 0 until they begin to wait */
+    int64_t real_until_us;   /* the end of the real time that clients get; 0 until it begins */
+    int64_t again_at_us;     /* step_run_with_clients runs them again then */
+    bool needs_cluster_time; /* waiting for background clients, which act only when the clock advances */
 
     int64_t for_us; /* after this time the step is undone; 0: never. In `after`: its delay */
 
-    struct mockd_step *next; /* the next step of a sequence that the control port runs; or NULL */
+    struct mockd_step *next; /* next step of a script or a `then` sequence, or NULL */
+    int line;                /* 1-based line number in a script */
 
     void *data; /* what only its kind knows; see step_data_new */
 };
@@ -78,6 +80,15 @@ const char *step_join(int argc, const char *const *argv, struct arena *arena);
 
 /* Like mockd_step_from, for a cluster of that many nodes. */
 struct mockd_step *step_from_line(int nodes, const char *line, struct mockd_outcome *outcome);
+
+/* Parses a script with one step per line, skipping blank lines and comments. Sets *steps to the first step
+ * (NULL if there is none), which the caller frees even on error. Returns 0, or MOCKD_INVALID with the error
+ * in `outcome`. */
+int step_parse_script(int nodes, const char *script, struct mockd_step **steps,
+                      struct mockd_outcome *outcome);
+
+/* Prints the failed line of a script and the reason to stderr. */
+void step_print_failure(const char *script, int rc, const struct mockd_outcome *outcome);
 
 /* True if this is the name of a step that does something to nodes or links at once. */
 bool step_is_on_cluster(const char *name);

@@ -146,7 +146,6 @@ void mockd_end_log(struct mockd *cluster)
     struct buffer why = {0};
 
     assert(!cluster->log.is_telling);
-    cluster->log.has_ended = true;
     if (!log_is_on(&cluster->log))
         return;
     why_tell_all(&cluster->log, &why);
@@ -162,21 +161,16 @@ void mockd_end_log(struct mockd *cluster)
 
 int mockd_free(struct mockd *cluster)
 {
+    const char *step, *reason;
     int rc = 0;
 
     if (cluster == NULL)
         return 0;
-    LIST_FOR_EACH (const struct active, entry, &cluster->active.entries, in_list)
-        if (entry->unfinished != NULL && strcmp(entry->unfinished, ACTIVE_NEVER_HIT) == 0 &&
-            !cluster->log.has_ended) {
-            fprintf(stderr, "mockd: this fault was never hit: %s\n", entry->text);
-            rc = MOCKD_FAILED;
-        }
-    LIST_FOR_EACH (const struct later_step, later, &cluster->later_steps, in_list)
-        if (later->text != NULL && !cluster->log.has_ended) {
-            fprintf(stderr, "mockd: the test ended before this step of `after`: %s\n", later->text);
-            rc = MOCKD_FAILED;
-        }
+    step = cluster_unfinished(cluster, &reason);
+    if (step != NULL && !cluster->options.allow_unfinished) {
+        fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
+        rc = MOCKD_FAILED;
+    }
     mockd_end_log(cluster);
     cluster_free(cluster);
     return rc;

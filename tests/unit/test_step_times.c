@@ -98,11 +98,11 @@ TEST_ALONE(clients_in_the_background_send_their_commands_in_time)
         {{"produce A queue=q count=2 replicate=1", "consume A queue=q count=2 work=30ms"},
          5000,
          "0 fault 1 begins produce A queue=q count=2 replicate=1\n"
-         "0 fault 2 begins consume A queue=q count=2 work=30ms\n"
          "0 A.producer connected\n"
-         "0 A.consumer connected\n"
          "0 A.producer > \"ADDJOB\" \"q\" \"1\" \"1000\" \"replicate\" \"1\"\n"
          "0 A.producer < +$\n"
+         "0 fault 2 begins consume A queue=q count=2 work=30ms\n"
+         "0 A.consumer connected\n"
          "0 A.consumer > \"GETJOB\" \"FROM\" \"q\"\n"
          "0 A.consumer < *1 *3 $1 q $40 $ $1 1\n"
          "1 A.producer > \"ADDJOB\" \"q\" \"2\" \"1000\" \"replicate\" \"1\"\n"
@@ -144,11 +144,11 @@ TEST_ALONE(clients_in_the_background_send_their_commands_in_time)
          5000,
          "0 fault 1 begins fault A on GETJOB : cut 20\n"
          "0 fault 2 begins produce A queue=q count=2 replicate=1\n"
-         "0 fault 3 begins consume A queue=q count=1\n"
          "0 A.producer connected\n"
-         "0 A.consumer connected\n"
          "0 A.producer > \"ADDJOB\" \"q\" \"1\" \"1000\" \"replicate\" \"1\"\n"
          "0 A.producer < +$\n"
+         "0 fault 3 begins consume A queue=q count=1\n"
+         "0 A.consumer connected\n"
          "0 A.consumer > \"GETJOB\" \"FROM\" \"q\"\n"
          "0 A.consumer fault cut by fault 1\n"
          "0 fault 1 ends\n"

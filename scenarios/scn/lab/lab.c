@@ -297,7 +297,7 @@ static struct lab *make(const struct mockd_options *options, struct disq_env env
     logged.event_ctx = state;
     unnamed = lab_env(&state->lab, "");
     if (unnamed == NULL || (state->lab.cluster = mockd_new(&logged)) == NULL) {
-        lab_free(&state->lab);
+        (void)!lab_free(&state->lab);
         return NULL;
     }
     state->lab.env = *unnamed;

@@ -48,8 +48,8 @@ struct lab *lab_new_on_sockets(const struct mockd_options *options);
 const struct disq_env *lab_env(struct lab *lab, const char *name);
 
 /* Frees the lab and its cluster. Free the clients first, or call only disq_free and disq_worker_free on them
- * afterwards. `lab` may be NULL. Returns what mockd_free does: MOCKD_FAILED if a fault was never hit. */
-int lab_free(struct lab *lab);
+ * afterwards. `lab` may be NULL. Returns what mockd_free does: MOCKD_FAILED if a step is unfinished. */
+MOCKD_CHECK_RESULT int lab_free(struct lab *lab);
 
 #pragma GCC visibility pop
 

@@ -78,11 +78,19 @@ bool mock_step_run(struct run *run, const struct step *step)
 
 bool faults_check_end(struct run *run)
 {
-    for (size_t i = 0; i < run->fault_count && !run->scenario->has_open_end; i++) {
-        const char *lack = mockd_fault_unfinished(run->target->mock, run->faults[i].fault);
+    const struct scenario *scenario = run->scenario;
+    struct mockd *cluster = run->target->mock;
+    const char *unfinished = cluster != NULL && !scenario->has_open_end ? mockd_unfinished(cluster) : NULL;
 
-        if (lack != NULL)
-            return run_error(run, run->faults[i].step, "%s", lack);
+    if (unfinished == NULL)
+        return true;
+    for (size_t i = 0; i < run->fault_count; i++) {
+        const char *reason = mockd_fault_unfinished(cluster, run->faults[i].fault);
+
+        if (reason != NULL)
+            return run_error(run, run->faults[i].step, "%s", reason);
     }
-    return true;
+    /* A step that `after` or a fault runs has no line of its own. */
+    return run_error(run, &scenario->steps[scenario->step_count - 1], "unfinished step: %s: %s", unfinished,
+                     mockd_why(cluster));
 }

@@ -10,8 +10,7 @@
 
 static void free_target(struct target *target)
 {
-    mockd_end_log(target->mock); /* scn itself reports faults that were never hit */
-    lab_free(target->impl);
+    (void)!lab_free(target->impl);
     free(target->nodes);
     free(target);
 }
@@ -20,11 +19,13 @@ struct target *target_mock_new(const struct mockd_options *options, bool is_on_s
 {
     const char *problem = mockd_check(options);
     int64_t link_us = options->link_delay_us == 0 ? LINK_DELAY_US : options->link_delay_us;
+    struct mockd_options cluster = *options;
     struct lab *lab = NULL;
     struct target *target;
 
+    cluster.allow_unfinished = true; /* faults_check_end reports these, with a line number */
     if (problem == NULL)
-        lab = is_on_sockets ? lab_new_on_sockets(options) : lab_new(options);
+        lab = is_on_sockets ? lab_new_on_sockets(&cluster) : lab_new(&cluster);
     if (lab == NULL) {
         buffer_add_text(error, problem != NULL ? problem : "out of memory");
         return NULL;

@@ -330,6 +330,17 @@ static void die(struct attempt *attempt, const struct strike *strike)
     client_close(client);
 }
 
+/* Applies a step that takes no time, without running the cluster. Ignores a step that is impossible now. */
+static void apply_step(struct mockd *cluster, const char *line)
+{
+    struct mockd_outcome outcome;
+    struct mockd_step *step = mockd_step_from(cluster, line, &outcome);
+
+    if (step != NULL)
+        mockd_step_run(cluster, step, &outcome);
+    mockd_step_free(step);
+}
+
 static void strike(struct attempt *attempt, int step)
 {
     for (size_t i = 0; i < attempt->strike_count; i++) {
@@ -345,7 +356,7 @@ static void strike(struct attempt *attempt, int step)
             continue;
         }
         strike_write(strike, attempt->subject->scenario->cluster.nodes, &line);
-        (void)!mockd_step(attempt->run.target->mock, line.data); /* it may not be possible now */
+        apply_step(attempt->run.target->mock, line.data);
         buffer_fini(&line);
     }
 }
@@ -475,7 +486,7 @@ static void repair(struct attempt *attempt)
     struct mockd *mock = attempt->run.target->mock;
     struct mockd_node node;
 
-    (void)!mockd_step(mock, "heal");
+    apply_step(mock, "heal");
     for (int i = 0; i < mockd_node_count(mock); i++) {
         char line[24];
 
@@ -483,7 +494,7 @@ static void repair(struct attempt *attempt)
         if (node.is_up && !node.is_frozen)
             continue;
         snprintf(line, sizeof(line), "%s %s", node.is_up ? "thaw" : "restart", mockd_node_name(mock, i));
-        (void)!mockd_step(mock, line);
+        apply_step(mock, line);
     }
     run_wait(&attempt->run, attempt->run.target->probe_us, NULL, NULL);
 }

@@ -40,13 +40,15 @@ static void on_added(redisAsyncContext *client, void *reply, void *ctx)
 
 int main(void)
 {
+    int rc;
+
     base = event_base_new();
     server = mockd_serve(
         &(struct mockd_serve_options){.cluster = {.nodes = 3}, .base = base, .set_clock = mockd_set_clock},
         NULL, 0);
     redisAsyncCommand(dial(0), on_added, NULL, "ADDJOB mail hello 0 RETRY 3600");
     event_base_dispatch(base);
-    mockd_server_free(server);
+    rc = mockd_server_free(server);
     event_base_free(base);
-    return 0;
+    return rc != 0;
 }

@@ -15,6 +15,5 @@ int main(void)
     mockd_advance(cluster, 10000000);
     mockd_recv(conns[1], reply, sizeof(reply) - 1);
     puts(reply);
-    mockd_free(cluster);
-    return 0;
+    return mockd_free(cluster) != 0;
 }

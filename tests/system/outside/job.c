@@ -9,8 +9,7 @@ static int serve(void)
     struct mockd_server *server = mockd_serve(NULL, NULL, 0);
     int rc = server != NULL ? mockd_server_step(server, "crash A", NULL) : MOCKD_FAILED;
 
-    mockd_server_free(server);
-    return rc;
+    return mockd_server_free(server) != 0 || rc != 0;
 }
 
 int main(void)
@@ -27,6 +26,5 @@ int main(void)
     puts(rc == 0 ? job->body : disq_strerror(rc));
     disq_job_free(client, job);
     disq_free(client);
-    lab_free(lab);
-    return rc != 0 || serve() != 0;
+    return lab_free(lab) != 0 || rc != 0 || serve() != 0;
 }

@@ -23,6 +23,5 @@ int main()
     std::puts(rc == 0 ? job->body : disq_strerror(rc));
     disq_job_free(client, job);
     disq_free(client);
-    lab_free(lab);
-    return rc != 0;
+    return lab_free(lab) != 0 || rc != 0;
 }

@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the same steps through scn, mockd_step, mockd_server_step and the control port. */
+#include "mockd/clock.h"
+#include "mockd/cluster/cluster.h"
+#include "mockd/conn/loop.h"
+#include "mockd/steps/control.h"
+#include "scenarios/scn/runner/run.h"
+#include "tests/support/test.h"
+
+#include <event2/event.h>
+
+/* A verdict is one of these, or the 1-based line number of the step that failed. */
+enum { PASSES = 0, UNFINISHED = -1 };
+
+static const struct {
+    int nodes;
+    const char *script;
+    int verdict;
+} cases[] = {
+    /* drain */
+    {3, "produce B queue=q count=10 every=10ms\nconsume A queue=q count=10\ndrain q", PASSES},
+    {1, "produce p = A queue=q count=9 every=1s\nconsume A queue=q count=9\nwait 10ms\ndrain\nhits p 9",
+     PASSES},
+    {1, "produce A queue=q count=9 every=10ms\nconsume A queue=q count=1\nwait 2ms\ndrain q within 90ms", 4},
+    {1, "produce A queue=q count=9 every=1s\nconsume A queue=q\ndrain q within 3s", 3},
+    {1, "produce A queue=q delay=5\nconsume A queue=q count=1\ndrain q within 9s", PASSES},
+    {1,
+     "produce p = A queue=r count=9 every=1h\nproduce A queue=q\nconsume A queue=q count=1\ndrain q\nunfault "
+     "p",
+     PASSES},
+    {1, "produce A queue=q\ndrain r", 2},
+    /* A step sees everything that the previous step caused at the same instant. */
+    {1, "produce p = A queue=q\nhits p 1", PASSES},
+    {1, "produce A queue=q\nexpect A ADDJOB", PASSES},
+    {1, "after 0s crash A", PASSES},
+    /* The end-of-run check */
+    {1, "fault A on ADDJOB : close", UNFINISHED},
+    {1, "fault A on ADDJOB optional : close", PASSES},
+    {1, "produce A queue=q count=2 every=1s", UNFINISHED},
+    {1, "consume A queue=q", UNFINISHED},
+    {1, "consume A queue=q\nsettle", PASSES},
+    {2, "chaos for 1s crash=1/1s", UNFINISHED},
+    {2, "chaos for 1s crash=1/1s\nsettle", PASSES},
+    {1, "after 1s crash A", UNFINISHED},
+    {1, "after 1s crash A\nwait 2s", PASSES},
+    {2, "after 1s drop A->B SETACK\nwait 2s", UNFINISHED},
+    {1, "crash A for 1s", PASSES},
+    {1, "after 1s crash A\ncheck finished\nwait 2s", 2},
+    {1, "after 1s crash A\ncheck finished within 2s", PASSES},
+};
+
+static int run_scn(const struct mockd_options *options, const char *script)
+{
+    struct buffer text = {0}, error = {0};
+    struct scenario *scenario;
+    struct target *target;
+    struct run run = {0};
+    int verdict = PASSES;
+
+    buffer_printf(&text, "cluster %d\n%s\n", options->nodes, script);
+    scenario = parse_scenario("verdict.scn", text.data, text.size);
+    assert_int_equal(scenario->error.size, 0);
+    target = target_mock_new(&scenario->cluster, false, &error);
+    if (!run_scenario(&run, scenario, target))
+        verdict = run.step == NULL ? UNFINISHED : run.failure.step->line - 1;
+    run_fini(&run);
+    target_free(target);
+    scenario_free(scenario);
+    buffer_fini(&text);
+    return verdict;
+}
+
+static int verdict_of(int step_rc, int line, int free_rc)
+{
+    assert_true(step_rc == 0 || step_rc == MOCKD_FAILED);
+    return step_rc != 0 ? line : free_rc != 0 ? UNFINISHED : PASSES;
+}
+
+static int run_mockd_step(const struct mockd_options *options, const char *script)
+{
+    struct mockd *cluster = mockd_new(options);
+    int rc = mockd_step(cluster, script), line = mockd_last_line(cluster);
+
+    return verdict_of(rc, line, mockd_free(cluster));
+}
+
+static int run_server(const struct mockd_serve_options *options, const char *script)
+{
+    struct mockd_server *server = mockd_serve(options, NULL, 0);
+    struct mockd_outcome outcome;
+    int rc;
+
+    assert_non_null(server);
+    rc = mockd_server_step(server, script, &outcome);
+    return verdict_of(rc, outcome.line, mockd_server_free(server));
+}
+
+static int run_server_in_loop(const struct mockd_options *options, const char *script)
+{
+    struct mockd_serve_options serve = {
+        .cluster = *options, .base = event_base_new(), .set_clock = mockd_set_clock};
+    int verdict = run_server(&serve, script);
+
+    event_base_free(serve.base);
+    return verdict;
+}
+
+static int run_server_on_thread(const struct mockd_options *options, const char *script)
+{
+    struct mockd_serve_options serve = {.cluster = *options};
+
+    serve.cluster.clock = MOCKD_MANUAL;
+    return run_server(&serve, script);
+}
+
+/* Sends one request to the control port and returns true unless it fails. Real time is simulated. */
+static bool control_accepts(struct loop *loop, struct mockd_conn *conn, struct bytes line)
+{
+    int64_t real_us = loop->real_us;
+    char reply[1000] = "";
+
+    mockd_send(conn, line.data, line.size);
+    mockd_send(conn, "\r\n", 2);
+    for (int turns = 0; mockd_recv(conn, reply, sizeof(reply) - 1) == MOCKD_AGAIN; turns++) {
+        assert_true(turns < 1000000);
+        real_us = loop_serve_at(loop, real_us);
+        if (real_us == CLOCK_NEVER)
+            real_us = loop->real_us;
+    }
+    assert_int_not_equal(strncmp(reply, "-ERR", 4), 0);
+    return reply[0] != '-';
+}
+
+static int run_control_port(const struct mockd_options *options, const char *script)
+{
+    struct cluster_options served = {.options = *options, .loop = loop_new(), .time.real_us = 1};
+    const struct control_host host = {0};
+    struct bytes rest = bytes_of(script);
+    struct mockd *cluster;
+    struct control *control;
+    struct mockd_conn *conn;
+    int verdict = PASSES;
+
+    served.options.clock = MOCKD_MANUAL;
+    cluster = cluster_new(&served);
+    control = control_new(cluster, &served.options, &host);
+    conn = control_connect(control);
+    for (int line = 1; rest.size > 0 && verdict == PASSES; line++)
+        if (!control_accepts(served.loop, conn, bytes_cut(&rest, '\n')))
+            verdict = line;
+    if (verdict == PASSES && !control_accepts(served.loop, conn, bytes_of("check finished")))
+        verdict = UNFINISHED;
+    mockd_close(conn);
+    control_free(control);
+    cluster_free(cluster);
+    loop_free(served.loop);
+    return verdict;
+}
+
+TEST_ALONE(all_interfaces_give_same_verdict)
+{
+    static const struct {
+        const char *name;
+        int (*run)(const struct mockd_options *options, const char *script);
+    } interfaces[] = {
+        {"scn", run_scn},
+        {"mockd_step", run_mockd_step},
+        {"mockd_server_step in a loop", run_server_in_loop},
+        {"mockd_server_step on a thread", run_server_on_thread},
+        {"control port", run_control_port},
+    };
+    int mismatches = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct mockd_options options = {
+            .nodes = cases[i].nodes, .link_delay_us = 1000, .checks_delivery = true};
+
+        for (size_t k = 0; k < ARRAY_LEN(interfaces); k++) {
+            int verdict = interfaces[k].run(&options, cases[i].script);
+
+            if (verdict == cases[i].verdict)
+                continue;
+            print_error("%s: expected %d, got %d:\n%s\n", interfaces[k].name, cases[i].verdict, verdict,
+                        cases[i].script);
+            mismatches++;
+        }
+    }
+    assert_int_equal(mismatches, 0);
+}
+
+TEST_ALONE(script_skips_comments_and_reports_failing_line)
+{
+    const struct mockd_options options = {.nodes = 1};
+    const char *script = "# schedule\r\n\r\n  produce p = A queue=q # one job\r\nhits p 2\r\ncrash A\r\n";
+
+    assert_int_equal(run_mockd_step(&options, script), 4);
+    assert_int_equal(run_server_in_loop(&options, script), 4);
+    assert_int_equal(run_mockd_step(&options, "\n# nothing\n"), PASSES);
+    assert_int_equal(run_server_on_thread(&options, ""), PASSES);
+}
+
+TEST_ALONE(syntax_error_rejects_whole_script)
+{
+    struct mockd *cluster = mockd_new(NULL);
+
+    assert_int_equal(mockd_step(cluster, "crash A\n\nadvance 3h"), MOCKD_INVALID);
+    assert_int_equal(mockd_last_line(cluster), 3);
+    assert_non_null(strstr(mockd_why(cluster), "wait"));
+    assert_true(mockd_node_is_up(cluster, 0));
+    assert_int_equal(mockd_free(cluster), 0);
+}
+
+TEST_ALONE(only_allow_unfinished_disables_end_of_run_check)
+{
+    struct mockd *cluster = mockd_new(NULL);
+
+    assert_int_equal(mockd_step(cluster, "consume A queue=q"), 0);
+    mockd_end_log(cluster);
+    assert_int_equal(mockd_free(cluster), MOCKD_FAILED);
+    assert_int_equal(run_mockd_step(&(struct mockd_options){.allow_unfinished = true}, "consume A queue=q"),
+                     PASSES);
+}
+
+RUN_TESTS
