@@ -28,7 +28,7 @@ add_unit_test(test_sweep_servers scn_sweep)
 add_unit_test(test_exchanges scn_sweep)
 add_unit_test(test_sweep scn_sweep)
 target_sources(test_sweep PRIVATE support/scripted_runs.c)
-target_link_options(test_sweep PRIVATE -Wl,--wrap=poll,--wrap=real_now_us,--wrap=isatty)
+target_link_options(test_sweep PRIVATE -Wl,--wrap=poll,--wrap=real_now_us,--wrap=isatty,--wrap=memcmp,--wrap=strcmp)
 
 # Runs tests/system/test_proxy.py.
 add_executable(behind_proxy ${PROJECT_SOURCE_DIR}/tests/support/behind_proxy.c)

@@ -307,10 +307,10 @@ TEST(a_test_that_waits_for_ever_is_not_run_again_for_the_same_reply, struct fixt
     trials[0].result = TRIAL_HUNG;
     for (size_t i = 0; i < f->plan.count; i++)
         assert_int_equal(plan_leaves_out(&f->plan, &trials[i]), i == 3);
-    assert_ptr_equal(plan_find_open_ended(&f->plan, &trials[4]), &trials[0]);
-    assert_ptr_equal(plan_find_open_ended(&f->plan, &trials[5]), &trials[2]);
+    assert_ptr_equal(trials[4].first_open_ended, &trials[0]);
+    assert_ptr_equal(trials[5].first_open_ended, &trials[2]);
     assert_plan(f, "reply-late,closed,SET", "closed at SET 1, reply-late at SET 1");
-    assert_ptr_equal(plan_find_open_ended(&f->plan, &f->plan.trials[0]), &f->plan.trials[1]);
+    assert_ptr_equal(f->plan.trials[0].first_open_ended, &f->plan.trials[1]);
 }
 
 /* What the sweep asks for at the second request of a connection to B, and at that connection. */

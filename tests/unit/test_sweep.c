@@ -172,6 +172,60 @@ TEST_ALONE(the_first_run_without_a_reply_comes_first)
     world_fini(&world);
 }
 
+/* String comparisons are a deterministic measure of the work done in planning and reporting. */
+static uint64_t comparisons;
+
+int __real_memcmp(const void *a, const void *b, size_t size);
+int __wrap_memcmp(const void *a, const void *b, size_t size);
+int __real_strcmp(const char *a, const char *b);
+int __wrap_strcmp(const char *a, const char *b);
+
+int __wrap_memcmp(const void *a, const void *b, size_t size)
+{
+    comparisons++;
+    return __real_memcmp(a, b, size);
+}
+
+int __wrap_strcmp(const char *a, const char *b)
+{
+    comparisons++;
+    return __real_strcmp(a, b);
+}
+
+/* Sweeps a test that adds `count` jobs and then fetches them. */
+static uint64_t count_comparisons(const char *arguments, int count)
+{
+    struct buffer sends = {0}, jobs = {0};
+    struct world world = {0};
+
+    for (int i = 0; i < count; i++) {
+        buffer_add_text(&sends, "1:ADDJOB ");
+        buffer_add_text(&jobs, "a");
+    }
+    for (int i = 0; i < count; i++)
+        buffer_add_text(&sends, "1:GETJOB ");
+    comparisons = 0;
+    run(&world, &(struct act){.sends = sends.data, .jobs = jobs.data}, arguments, 0);
+    world_fini(&world);
+    buffer_fini(&sends);
+    buffer_fini(&jobs);
+    return comparisons;
+}
+
+TEST_ALONE(planning_is_linear_in_request_count)
+{
+#define ONE_RUN "--jobs 1 --budget 160ms --format junit "
+    static const char *const cases[] = {ONE_RUN, ONE_RUN "--quick", ONE_RUN "--spawn x{port}",
+                                        ONE_RUN "--spawn x{port} --quick"};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        uint64_t small = count_comparisons(cases[i], 100), large = count_comparisons(cases[i], 400);
+
+        assert_in_range(large, small + 1, 5 * small);
+    }
+#undef ONE_RUN
+}
+
 /* ---- Time ---- */
 
 /* How long a run may do nothing new. scn looks every 100 ms, and begins to count once the run takes more than

@@ -28,12 +28,12 @@ static void answer_writers(struct proxy *proxy, struct buffer *out)
 
     for (size_t i = 0; i < all->count; i++) {
         struct bytes name = all->list[i]->name;
-        size_t first = 0;
+        size_t earlier = i;
 
-        while (!bytes_equal(all->list[first]->name, name))
-            first++;
-        if (first < i || (!command_is_script(name) && !bytes_is(name, "EXEC") &&
-                          !real_server_can_write(&proxy->server, command_title(name))))
+        while (earlier > 0 && !bytes_equal(all->list[earlier - 1]->name, name))
+            earlier--;
+        if (earlier > 0 || (!command_is_script(name) && !bytes_is(name, "EXEC") &&
+                            !real_server_can_write(&proxy->server, command_title(name))))
             continue;
         reply_bulk(out, name);
         count++;

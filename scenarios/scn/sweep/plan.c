@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/plan.h"
 
+#include "mockd/base/map.h"
 #include "scenarios/scn/real/command_name.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdlib.h>
 
 #define CONNECT "connect"
@@ -43,6 +45,61 @@ const char *trial_result_meaning(int result)
     return results[result].meaning;
 }
 
+/* ---- Tallies ---- */
+
+/* A test suite can send tens of thousands of requests, so planning looks up earlier requests and trials by
+ * key instead of scanning for them. */
+struct tally {
+    struct map_link link;
+    struct bytes key;
+    uint64_t count;
+    const void *item; /* the request or trial associated with the key, or NULL */
+};
+
+struct tallies {
+    struct map map;
+    struct arena arena;
+    struct buffer key;
+};
+
+static struct bytes tally_key(const void *tally)
+{
+    return ((const struct tally *)tally)->key;
+}
+
+static void tallies_init(struct tallies *tallies)
+{
+    *tallies = (struct tallies){0};
+    map_init(&tallies->map, tally_key, offsetof(struct tally, link));
+}
+
+static void tallies_fini(struct tallies *tallies)
+{
+    map_fini(&tallies->map);
+    arena_fini(&tallies->arena);
+    buffer_fini(&tallies->key);
+}
+
+/* Returns the tally with the formatted key, creating a zeroed one if necessary. */
+__attribute__((format(printf, 2, 3))) static struct tally *tallies_get(struct tallies *tallies,
+                                                                       const char *format, ...)
+{
+    struct tally *tally;
+    va_list args;
+
+    tallies->key.size = 0;
+    va_start(args, format);
+    buffer_vprintf(&tallies->key, format, args);
+    va_end(args);
+    tally = map_get(&tallies->map, buffer_bytes(&tallies->key));
+    if (tally == NULL) {
+        tally = arena_new(&tallies->arena, 1, sizeof(*tally));
+        tally->key = arena_copy(&tallies->arena, buffer_bytes(&tallies->key));
+        map_add(&tallies->map, tally);
+    }
+    return tally;
+}
+
 /* ---- What the test sends ---- */
 
 static bool has_text(const struct value *list, struct bytes text)
@@ -53,92 +110,88 @@ static bool has_text(const struct value *list, struct bytes text)
     return false;
 }
 
-/* Sets what depends on the requests before this one. */
-static void compare_with_earlier(const struct plan *plan, struct request *request)
+/* Sets the fields that depend on earlier requests. Requests must be passed in order. */
+static void compare_with_earlier(struct tallies *seen, struct request *request)
 {
-    bool is_new_command = true;
+    struct tally *connection = tallies_get(seen, "connection %" PRIu64, request->connection);
+    struct tally *command = tallies_get(seen, "command %s", request->command.data);
+    const struct request *previous = connection->item, *same = command->item;
 
-    request->is_first = request->is_new_place = true;
-    for (const struct request *other = request; other > plan->requests;) {
-        other--;
-        if (other->connection == request->connection && request->is_first) {
-            request->is_first = false;
-            request->previous = other->command;
-        }
-        if (bytes_equal(other->command, request->command) && is_new_command) {
-            is_new_command = false;
-            request->earlier = other->earlier + 1;
-            request->earlier_of_workers = other->earlier_of_workers + (other->depth > 0);
-        }
-        if (!is_new_command && !request->is_first && !plan->is_real)
-            return;
-    }
-    for (const struct request *other = plan->requests; other < request; other++)
-        request->is_new_place &= other->depth != request->depth ||
-                                 !bytes_equal(other->command, request->command) ||
-                                 !bytes_equal(other->previous, request->previous);
+    connection->item = command->item = request;
+    request->is_first = previous == NULL;
+    request->previous = previous != NULL ? previous->command : bytes_of("");
+    request->earlier = command->count++;
+    request->earlier_of_workers = same != NULL ? same->earlier_of_workers + (same->depth > 0) : 0;
+    request->is_new_place =
+        tallies_get(seen, "place %d %s %s", request->depth, request->command.data, request->previous.data)
+            ->count++ == 0;
+    request->is_new_connection =
+        request->is_first &&
+        tallies_get(seen, "first %d %s", request->depth, request->command.data)->count++ == 0;
 }
 
-/* True if nobody at this depth has sent the command before. */
-static bool has_new_sender(const struct plan *plan, const struct request *request)
-{
-    for (const struct request *other = plan->requests; other < request; other++)
-        if (other->depth == request->depth && bytes_equal(other->command, request->command))
-            return false;
-    return true;
-}
+enum { DEPTHS = 16, USEFULNESS_MAX = 3 + DEPTHS };
 
 /* How useful it is to hit a request: first what the test sends, then what the deepest of its workers does, as
  * a program behaves differently there. Then what comes behind another command, then the rest. */
-static int usefulness(const struct plan *plan, const struct request *request)
+static int usefulness(struct tallies *seen, const struct request *request)
 {
-    enum { DEPTHS = 16 };
-
-    if (!has_new_sender(plan, request))
+    if (tallies_get(seen, "sender %d %s", request->depth, request->command.data)->count++ > 0)
         return request->is_new_place;
-    return request->depth == 0 ? 3 + DEPTHS : 2 + (request->depth < DEPTHS ? request->depth : DEPTHS);
+    return request->depth == 0 ? USEFULNESS_MAX : 2 + (request->depth < DEPTHS ? request->depth : DEPTHS);
 }
 
-static void rank_requests(struct plan *plan)
+static void rank_requests(struct plan *plan, struct tallies *seen)
 {
     int *useful = xcalloc(plan->request_count, sizeof(*useful));
 
     for (size_t i = 0; i < plan->request_count; i++)
-        useful[i] = usefulness(plan, &plan->requests[i]);
-    for (size_t i = 0; i < plan->request_count; i++)
-        for (size_t k = 0; k < plan->request_count; k++)
-            plan->requests[i].rank += (useful[k] > useful[i] || (useful[k] == useful[i] && k < i)) &&
-                                      bytes_equal(plan->requests[k].command, plan->requests[i].command);
+        useful[i] = usefulness(seen, &plan->requests[i]);
+    for (int level = USEFULNESS_MAX; level >= 0; level--)
+        for (size_t i = 0; i < plan->request_count; i++)
+            if (useful[i] == level)
+                plan->requests[i].rank =
+                    tallies_get(seen, "rank %s", plan->requests[i].command.data)->count++;
     free(useful);
 }
 
 void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *writers)
 {
-    struct bytes *names = xcalloc(reply->count, sizeof(*names));
+    struct bytes *names = xcalloc(reply->count, sizeof(*names)); /* without duplicates */
+    size_t name_count = 0;
+    struct tallies seen;
 
+    tallies_init(&seen);
     plan->requests = arena_new(&plan->arena, reply->count, sizeof(*plan->requests));
     plan->request_count = reply->count;
-    for (size_t i = 0; i < reply->count; i++)
-        names[i] = value_field(&reply->items[i], "command")->text;
+    plan->uses_disque = false;
+    for (size_t i = 0; i < reply->count; i++) {
+        struct bytes name = value_field(&reply->items[i], "command")->text;
+
+        if (tallies_get(&seen, "name %.*s", BYTES_ARG(name))->count++ == 0)
+            names[name_count++] = name;
+    }
     for (size_t i = 0; i < reply->count; i++) {
         const struct value *fields = &reply->items[i];
+        struct bytes name = value_field(fields, "command")->text;
         struct request *request = &plan->requests[i];
 
         request->connection = (uint64_t)value_field(fields, "conn")->integer;
         request->opened_after = (uint64_t)value_field(fields, "opened-after")->integer;
         request->node = value_field(fields, "node")->text;
         if (plan->is_real) {
-            request->command = command_shorten(&plan->arena, names[i], names, reply->count);
+            request->command = command_shorten(&plan->arena, name, names, name_count);
             request->depth = (int)value_field(fields, "depth")->integer;
-            request->can_write =
-                has_text(writers, names[i]) && value_field(fields, "is-queued")->integer == 0;
+            request->can_write = has_text(writers, name) && value_field(fields, "is-queued")->integer == 0;
         } else {
-            request->command = capitals(&plan->arena, names[i]);
+            request->command = capitals(&plan->arena, name);
         }
-        compare_with_earlier(plan, request);
+        plan->uses_disque |= bytes_have_word(bytes_of("ADDJOB,GETJOB,ACKJOB"), ',', request->command.data);
+        compare_with_earlier(&seen, request);
     }
     if (plan->is_real)
-        rank_requests(plan);
+        rank_requests(plan, &seen);
+    tallies_fini(&seen);
     free(names);
 }
 
@@ -236,41 +289,19 @@ static bool is_greeting(const struct request *request)
     return bytes_have_word(bytes_of(GREETINGS), ',', request->command.data);
 }
 
-/* True if no earlier connection of such a process has begun with the same command. */
-static bool is_new_connection(const struct plan *plan, const struct request *request)
-{
-    for (const struct request *other = plan->requests; other < request; other++)
-        if (other->is_first && other->depth == request->depth &&
-            bytes_equal(other->command, request->command))
-            return false;
-    return true;
-}
-
 static bool is_worth_its_time(const struct plan *plan, enum fault_site site, const struct request *request)
 {
     if (!plan->is_real)
         return true;
     if (site != AT_REQUEST)
-        return is_new_connection(plan, request);
+        return request->is_new_connection;
     return plan->sample > 0 || request->rank < (is_greeting(request) ? 1 : COMMANDS_MAX);
 }
 
-bool plan_has_hit(const struct plan *plan, const struct request *request)
+static bool was_hit(const struct plan *plan, const struct request *request)
 {
-    for (size_t i = 0; i < plan->count; i++) {
-        const struct trial *trial = &plan->trials[i];
-
-        if (trial->request == request && trial->fault.kind->site == AT_REQUEST &&
-            trial->result != TRIAL_MISSED && trial->result >= TRIAL_PASSED)
-            return true;
-    }
-    return false;
-}
-
-static bool uses_disque(const struct plan *plan)
-{
-    for (size_t i = 0; i < plan->request_count; i++)
-        if (bytes_have_word(bytes_of("ADDJOB,GETJOB,ACKJOB"), ',', plan->requests[i].command.data))
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->trials[i].request == request && trial_hit_request(&plan->trials[i]))
             return true;
     return false;
 }
@@ -295,7 +326,7 @@ static bool makes_sense(const struct plan *plan, const struct fault_kind *kind, 
            ((kind->where & WORKERS) == 0 || request->depth > 0) &&
            selects(plan->only, bytes_of(kind->name), true) &&
            selects(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
-           ((kind->where & REDIS) == 0 || !uses_disque(plan)) && !has_obstacle(plan, kind);
+           ((kind->where & REDIS) == 0 || !plan->uses_disque) && !has_obstacle(plan, kind);
 }
 
 /* True if a fault that --only selects can strike this request. */
@@ -317,7 +348,7 @@ struct coverage plan_measure_coverage(const struct plan *plan)
 
         if (!request->is_new_place || is_greeting(request) || !can_be_hit(plan, request))
             continue;
-        is_hit = plan_has_hit(plan, request);
+        is_hit = was_hit(plan, request);
         coverage.places++;
         coverage.hit += is_hit;
         if (!is_hit && (coverage.missed == NULL || request->rank < coverage.missed->rank))
@@ -330,78 +361,155 @@ struct coverage plan_measure_coverage(const struct plan *plan)
     return coverage;
 }
 
-/* Does nothing if that makes no sense, or if another trial has the same step: several connections may be
- * opened after a request. */
-static void add_trial(struct plan *plan, const struct fault_kind *kind, enum fault_site site,
-                      const struct request *request)
+/* A possible trial. It is much smaller than struct trial, and --quick discards most of them. */
+struct candidate {
+    const struct fault_kind *kind;
+    const struct request *request;
+    enum fault_site site;
+    bool is_discarded;
+};
+
+struct planner {
+    struct plan *plan;
+    struct tallies seen;
+    struct candidate *candidates; /* in request order; allocated in seen.arena */
+    size_t count;
+};
+
+static struct bytes candidate_command(const struct candidate *candidate)
 {
-    bool is_request = site == AT_REQUEST;
-    struct trial trial = {.command = is_request ? request->command : bytes_of(CONNECT),
+    return candidate->site == AT_REQUEST ? candidate->request->command : bytes_of(CONNECT);
+}
+
+/* Skips faults that do not apply, and duplicate steps: multiple connections may be opened after one request.
+ */
+static void add_candidate(struct planner *planner, const struct fault_kind *kind, enum fault_site site,
+                          const struct request *request)
+{
+    const struct plan *plan = planner->plan;
+
+    if (!is_worth_its_time(plan, site, request) || !makes_sense(plan, kind, site, request))
+        return;
+    if (site != AT_REQUEST) {
+        struct fault fault = place_fault(plan, kind, site, request);
+        struct buffer step = {0};
+
+        fault_print(&fault, &step);
+        if (tallies_get(&planner->seen, "step %s", arena_take(&planner->seen.arena, &step).data)->count++ > 0)
+            return;
+    }
+    planner->candidates =
+        arena_grow(&planner->seen.arena, planner->candidates, planner->count, sizeof(struct candidate));
+    planner->candidates[planner->count++] =
+        (struct candidate){.kind = kind, .request = request, .site = site};
+}
+
+static int compare_ranks(const void *a, const void *b)
+{
+    const struct candidate *one = *(struct candidate *const *)a, *two = *(struct candidate *const *)b;
+
+    if (one->request->rank != two->request->rank)
+        return one->request->rank < two->request->rank ? -1 : 1;
+    return (one > two) - (one < two);
+}
+
+/* Keeps one candidate for each pair of a fault and a command: the Nth by rank, wrapping around. */
+static void keep_sample(struct planner *planner)
+{
+    struct candidate **sorted = xcalloc(planner->count + 1, sizeof(*sorted));
+    size_t kept = 0;
+
+    for (size_t i = 0; i < planner->count; i++) {
+        sorted[i] = &planner->candidates[i];
+        tallies_get(&planner->seen, "total %s %s", sorted[i]->kind->name, candidate_command(sorted[i]).data)
+            ->count++;
+    }
+    qsort(sorted, planner->count, sizeof(*sorted), compare_ranks);
+    for (size_t i = 0; i < planner->count; i++) {
+        const char *fault = sorted[i]->kind->name, *command = candidate_command(sorted[i]).data;
+        uint64_t total = tallies_get(&planner->seen, "total %s %s", fault, command)->count;
+        uint64_t index = tallies_get(&planner->seen, "index %s %s", fault, command)->count++;
+
+        sorted[i]->is_discarded = index != (planner->plan->sample - 1) % total;
+    }
+    for (size_t i = 0; i < planner->count; i++)
+        if (!planner->candidates[i].is_discarded)
+            planner->candidates[kept++] = planner->candidates[i];
+    planner->count = kept;
+    free(sorted);
+}
+
+static struct trial make_trial(struct plan *plan, const struct candidate *candidate)
+{
+    const struct request *request = candidate->request;
+    struct trial trial = {.fault = place_fault(plan, candidate->kind, candidate->site, request),
+                          .command = candidate_command(candidate),
                           .request = request,
                           .victim = request->command};
     struct buffer step = {0}, title = {0};
 
-    if (!is_worth_its_time(plan, site, request) || !makes_sense(plan, kind, site, request))
-        return;
-    trial.fault = place_fault(plan, kind, site, request);
-    trial.number = is_request ? trial.fault.after + 1 : request->connection;
+    trial.number = candidate->site == AT_REQUEST ? trial.fault.after + 1 : request->connection;
     fault_print(&trial.fault, &step);
     trial.step = arena_take(&plan->arena, &step).data;
-    if (plan_find_step(plan, trial.step) != NULL)
-        return;
-    buffer_printf(&title, "%s at %.*s %" PRIu64, kind->name, BYTES_ARG(trial.command), trial.number);
+    buffer_printf(&title, "%s at %.*s %" PRIu64, candidate->kind->name, BYTES_ARG(trial.command),
+                  trial.number);
     trial.title = arena_take(&plan->arena, &title).data;
-    plan->trials = arena_grow(&plan->arena, plan->trials, plan->count, sizeof(trial));
-    plan->trials[plan->count++] = trial;
+    return trial;
 }
 
-/* Keeps one trial for each pair of a fault and a command: the most useful one, or a later one. */
-static void keep_sample(struct plan *plan)
+/* Sets `first_open_ended` in every trial. */
+static void link_open_ended(struct plan *plan, struct tallies *seen)
 {
-    struct trial *kept = arena_new(&plan->arena, plan->count, sizeof(*kept));
-    size_t count = 0;
-
-    for (size_t i = 0; i < plan->count; i++) {
+    for (size_t i = plan->count; i-- > 0;) { /* backwards, so that the first trial is stored last */
         const struct trial *trial = &plan->trials[i];
-        uint64_t place = 0;
 
-        for (size_t k = 0; k < plan->count; k++)
-            place += trials_are_akin(&plan->trials[k], trial) &&
-                     (plan->trials[k].request->rank < trial->request->rank ||
-                      (plan->trials[k].request->rank == trial->request->rank && k < i));
-        if (place == (plan->sample - 1) % plan_count_akin(plan, plan->count, trial))
-            kept[count++] = *trial;
+        if (!trial_is_open_ended(trial))
+            continue;
+        tallies_get(seen, "open any %s", trial->victim.data)->item = trial;
+        tallies_get(seen, "open %s %s", trial->fault.kind->name, trial->victim.data)->item = trial;
     }
-    plan->trials = kept;
-    plan->count = count;
+    for (size_t i = 0; i < plan->count; i++) {
+        struct trial *trial = &plan->trials[i];
+        const char *fault = trial_is_open_ended(trial) ? trial->fault.kind->name : "any";
+
+        trial->first_open_ended = tallies_get(seen, "open %s %s", fault, trial->victim.data)->item;
+    }
 }
 
 /* A connection can be silent from its first request on, which Disque may not know. */
 void plan_make(struct plan *plan)
 {
+    struct planner planner = {.plan = plan};
+
+    tallies_init(&planner.seen);
     for (size_t i = 0; i < plan->request_count; i++)
         for (size_t k = 0; fault_kind(k) != NULL; k++) {
             const struct request *request = &plan->requests[i];
             const struct fault_kind *kind = fault_kind(k);
 
             if (request->is_first && !plan->is_real && strcmp(kind->name, "silent") == 0)
-                add_trial(plan, kind, AT_CONNECTION, request);
+                add_candidate(&planner, kind, AT_CONNECTION, request);
             if (request->is_first || kind->site == AT_REQUEST)
-                add_trial(plan, kind, kind->site, request);
+                add_candidate(&planner, kind, kind->site, request);
         }
     if (plan->sample > 0)
-        keep_sample(plan);
+        keep_sample(&planner);
+    plan->trials = arena_new(&plan->arena, planner.count, sizeof(*plan->trials));
+    plan->count = planner.count;
+    for (size_t i = 0; i < planner.count; i++)
+        plan->trials[i] = make_trial(plan, &planner.candidates[i]);
+    link_open_ended(plan, &planner.seen);
+    tallies_fini(&planner.seen);
 }
 
 /* ---- Finding trials ---- */
 
-size_t plan_count_akin(const struct plan *plan, size_t count, const struct trial *trial)
+bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial)
 {
-    size_t akin = 0;
-
-    for (size_t i = 0; i < count; i++)
-        akin += trials_are_akin(&plan->trials[i], trial);
-    return akin;
+    for (const struct trial *other = trial; other > plan->trials;) /* backwards: a match is usually close */
+        if (trials_are_akin(--other, trial))
+            return false;
+    return true;
 }
 
 const struct trial *plan_find_step(const struct plan *plan, const char *step)
@@ -412,18 +520,9 @@ const struct trial *plan_find_step(const struct plan *plan, const char *step)
     return NULL;
 }
 
-const struct trial *plan_find_open_ended(const struct plan *plan, const struct trial *trial)
-{
-    for (size_t i = 0; i < plan->count; i++)
-        if (trial_is_open_ended(&plan->trials[i]) && bytes_equal(plan->trials[i].victim, trial->victim) &&
-            (!trial_is_open_ended(trial) || plan->trials[i].fault.kind == trial->fault.kind))
-            return &plan->trials[i];
-    return NULL;
-}
-
 bool plan_leaves_out(const struct plan *plan, const struct trial *trial)
 {
-    const struct trial *first = trial_is_open_ended(trial) ? plan_find_open_ended(plan, trial) : trial;
+    const struct trial *first = trial_is_open_ended(trial) ? trial->first_open_ended : trial;
 
     return first != trial && first->result == TRIAL_HUNG;
 }
@@ -436,7 +535,8 @@ struct trial trial_again(const struct trial *trial)
                           .title = trial->title,
                           .step = trial->step,
                           .request = trial->request,
-                          .victim = trial->victim};
+                          .victim = trial->victim,
+                          .first_open_ended = trial->first_open_ended};
 }
 
 void trial_reset(struct trial *trial)

@@ -23,11 +23,12 @@ struct request {
     bool is_first; /* it is the first request on its connection */
 
     /* Only with a real server: */
-    int depth;             /* 0: the test sends it; else a worker, see client_processes_depth */
-    bool can_write;        /* the command can change data, and is not only queued by MULTI */
-    struct bytes previous; /* the command before it on its connection; empty: it is the first */
-    bool is_new_place;     /* nobody at this depth has sent the same two commands before */
-    uint64_t rank;         /* how many requests with the same command are more useful to hit than this one */
+    int depth;              /* 0: the test sends it; else a worker, see client_processes_depth */
+    bool can_write;         /* the command can change data, and is not only queued by MULTI */
+    struct bytes previous;  /* the command before it on its connection; empty: it is the first */
+    bool is_new_place;      /* nobody at this depth has sent the same two commands before */
+    bool is_new_connection; /* no earlier connection at this depth started with this command */
+    uint64_t rank;          /* how many requests with the same command are more useful to hit than this one */
 };
 
 enum trial_result {
@@ -55,6 +56,9 @@ struct trial {
     const struct request *request; /* which the fault hits, or the first on the connection; or NULL */
     struct bytes victim;           /* the command of that request */
     int64_t patience_us;           /* the run is hung if it does nothing new for so long */
+    /* The first trial with an open-ended fault at `victim`, or NULL. If this trial's fault is open-ended, the
+     * first one with the same fault. */
+    const struct trial *first_open_ended;
 
     /* After the run: */
     enum trial_result result;
@@ -94,6 +98,13 @@ static inline bool trial_refuses_clients(const struct trial *trial)
     return trial->fault.kind != NULL && trial->fault.kind->site >= BEFORE_CONNECTION;
 }
 
+/* True if the trial ran and its fault was injected at `request`. */
+static inline bool trial_hit_request(const struct trial *trial)
+{
+    return trial->fault.kind->site == AT_REQUEST && trial->result >= TRIAL_PASSED &&
+           trial->result != TRIAL_MISSED;
+}
+
 /* True if they have the same fault at the same command, whichever number it has. */
 static inline bool trials_are_akin(const struct trial *a, const struct trial *b)
 {
@@ -117,6 +128,7 @@ struct plan {
     const char *only;       /* names of faults and commands; "": all */
     const char *nodes;      /* the names of all nodes: "A B C" */
     bool is_real;           /* the test runs with a real server */
+    bool uses_disque;       /* the test sends ADDJOB, GETJOB or ACKJOB */
     struct value obstacles; /* the reply to `obstacles` of a real server; else empty */
     uint64_t sample; /* only the trial with this number for each pair of a fault and a command; 0: all */
 };
@@ -139,11 +151,8 @@ bool plan_check_only(const struct plan *plan, struct buffer *error);
  * requests of each command at most. */
 void plan_make(struct plan *plan);
 
-/* How many of the first `count` trials have the same fault and command as this one. */
-size_t plan_count_akin(const struct plan *plan, size_t count, const struct trial *trial);
-
-/* True if a fault has struck this request in a trial. */
-bool plan_has_hit(const struct plan *plan, const struct request *request);
+/* True if no earlier trial in the plan has the same fault and command as `trial`. */
+bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial);
 
 /* With a real server: what the trials have hit. */
 struct coverage plan_measure_coverage(const struct plan *plan);
@@ -151,11 +160,7 @@ struct coverage plan_measure_coverage(const struct plan *plan);
 /* Returns the trial with this step; or NULL. */
 const struct trial *plan_find_step(const struct plan *plan, const char *step);
 
-/* Returns the first trial with an open-ended fault at the command that this one hits; if its own fault is
- * open-ended, the first with the same fault. Or NULL. */
-const struct trial *plan_find_open_ended(const struct plan *plan, const struct trial *trial);
-
-/* True if that has shown that the test waits for ever for this reply: then this trial would hang too. */
+/* True if `trial` can be skipped: an earlier trial hung on the same open-ended fault and command. */
 bool plan_leaves_out(const struct plan *plan, const struct trial *trial);
 
 /* Returns the same trial, which was not run yet. */

@@ -387,7 +387,7 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
         struct buffer title = {0}, why = {0};
         int64_t took_us = 0;
 
-        if (plan_count_akin(plan, i, trial) > 0)
+        if (!plan_is_first_of_kind(plan, trial))
             continue;
         for (const struct trial *other = trial; other < plan->trials + plan->count; other++) {
             if (!trials_are_akin(other, trial))

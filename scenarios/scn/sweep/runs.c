@@ -24,7 +24,7 @@ enum {
  * client waits for it, and tries again. */
 static int64_t patience_us(const struct sweep *sweep, const struct trial *trial)
 {
-    const struct trial *silent = plan_find_open_ended(&sweep->plan, trial);
+    const struct trial *silent = trial->first_open_ended;
     int64_t usual_us = PATIENCE_US + sweep->usual_us, learned_us;
 
     if (sweep->options.timeout_us > 0)
@@ -126,7 +126,7 @@ static int urgency(const struct sweep *sweep, const struct trial *trial)
     bool may_wait = kind->site != AT_REQUEST || kind->is_open_ended || (kind->leaves & REPLY) != 0;
 
     if (!plan->is_real)
-        return plan_find_open_ended(plan, trial) == trial;
+        return trial->first_open_ended == trial;
     if (!trial->request->can_write)
         return 4 * is_first + (kind->is_open_ended && sweep->options.budget_us == 0);
     if (!is_first && sweep->options.budget_us == 0)
@@ -153,7 +153,7 @@ static struct trial *next_trial(const struct sweep *sweep)
     struct trial *next = NULL;
 
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
-        const struct trial *first = trial_is_open_ended(trial) ? plan_find_open_ended(plan, trial) : trial;
+        const struct trial *first = trial_is_open_ended(trial) ? trial->first_open_ended : trial;
 
         if (!trial->has_begun && !plan_leaves_out(plan, trial) &&
             (first == trial || first->result != TRIAL_NOT_RUN) &&

@@ -78,15 +78,20 @@ static void write_commands(FILE *out, const struct plan *plan)
     fputs(", \"commands\": [", out);
     for (const struct request *first = plan->requests; first < plan->requests + plan->request_count;
          first++) {
+        const struct request *last_hit = NULL;
         size_t sent = 0, hit = 0;
 
         if (first->earlier > 0 || first->command.size == 0)
             continue;
-        for (const struct request *each = first; each < plan->requests + plan->request_count; each++) {
-            if (!bytes_equal(each->command, first->command))
-                continue;
-            sent++;
-            hit += plan_has_hit(plan, each);
+        for (const struct request *each = first; each < plan->requests + plan->request_count; each++)
+            sent += bytes_equal(each->command, first->command);
+        for (size_t i = 0; i < plan->count; i++) { /* the trials of one request are adjacent */
+            const struct trial *trial = &plan->trials[i];
+
+            if (trial_hit_request(trial) && bytes_equal(trial->command, first->command)) {
+                hit += trial->request != last_hit;
+                last_hit = trial->request;
+            }
         }
         fprintf(out, "%s{\"sent\": %zu, \"hit\": %zu", comma, sent, hit);
         html_report_member(out, "name", first->command);

@@ -55,10 +55,12 @@ enum trial_result verdict_of_jobs(const struct value *usual, const struct value 
 
     for (size_t i = 0; i < usual->count; i++) {
         struct bytes queue = value_field(&usual->items[i], "queue")->text;
-        const struct value earlier = {.items = usual->items, .count = i};
         enum trial_result result = TRIAL_PASSED;
+        size_t earlier = i;
 
-        if (count_jobs(&earlier, queue, false) == 0)
+        while (earlier > 0 && !bytes_equal(value_field(&usual->items[earlier - 1], "queue")->text, queue))
+            earlier--;
+        if (earlier == 0) /* the queue's first job */
             result = judge_queue(usual, now, queue, why);
         worst = result > worst ? result : worst;
     }
