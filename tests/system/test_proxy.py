@@ -290,6 +290,10 @@ class Proxy(unittest.TestCase):
                 times.append(time.monotonic())
             self.assertEqual([end - start >= 0.2 for start, end in zip(times, times[1:])], slow)
 
+    def test_delayed_reply_is_delivered_after_server_closes(self):
+        client = begin("fault any always : delay 200ms")
+        self.assertEqual(client.ask("QUIT", ""), ["OK", "closed"])
+
     def test_a_full_server_gets_memory_again(self):
         client, since = begin("fault any on SET : fill"), time.monotonic()
         self.assertIn("-OOM", client.ask("SET a 1")[0])

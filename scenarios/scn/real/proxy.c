@@ -287,7 +287,7 @@ static void pass_replies(struct proxy *proxy, struct link *link)
     deliver_late(link, LAST_US);
     conn_send(&link->client); /* conn_process would take a request too, and nothing would end the next wait */
     if ((link->client.state != CONN_OPEN && !is_over(link)) ||
-        (link->server.state != CONN_OPEN && link->state == LINK_OPEN))
+        (link->server.state != CONN_OPEN && link->state == LINK_OPEN && link->late_at_us == 0))
         link->state = LINK_CLOSING;
 }
 
