@@ -6,6 +6,7 @@ import resource
 import select
 import shutil
 import socket
+import statistics
 import subprocess
 import sys
 import time
@@ -217,6 +218,25 @@ class Proxy(unittest.TestCase):
         self.assertEqual(client.read(), "closed")
 
     # ---- When ----
+
+    def test_lost_reply_resets_connection_promptly(self):
+        """The reset is due after 0.1 s. If it is much later, clients with a short timeout see a timeout instead."""
+
+        def reset_delay():
+            client, since = begin("fault any on INCR : execute-then reset"), time.monotonic()
+            self.assertEqual(client.ask("INCR a"), ["reset"])
+            return time.monotonic() - since
+
+        self.assertTrue(any(reset_delay() < 0.5 for _ in range(5)), "all five resets took at least 0.5 s")
+
+    def test_replies_are_forwarded_without_stalling(self):
+        """Machine load delays some replies, but a stall in the proxy delays all of them."""
+        client, round_trips = begin(), []
+        for _ in range(30):
+            since = time.monotonic()
+            self.assertEqual(client.ask("PING"), ["PONG"])
+            round_trips.append(time.monotonic() - since)
+        self.assertLess(statistics.median(round_trips), 0.05)
 
     def test_a_late_reply_comes_with_that_to_a_later_request(self):
         """If that is sent 0.13 seconds after the reply was due, or later. Else it is one that was sent without waiting."""
