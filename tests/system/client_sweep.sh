@@ -65,6 +65,14 @@ expect 2 "^  127.0.0.1:\([0-9]*\),127.0.0.1:\([0-9]*\) \1 \2 \(127.0.0.1:[0-9]*\
 expect 1 "^closed at ADDJOB 1$" --repeat "fault any on ADDJOB : close" -- sh -c "$shop; [ -z \"\$DISQUE_FAULT\" ] || { echo \"\$DISQUE_FAULT\"; exit 1; }"
 (export COLUMNS=70 && expect 2 "^  70$" -- sh -c 'echo "$COLUMNS"; exit 1')
 
+# Every `fault` step must trigger unless it is optional. The test sends one PING, so only one fault can.
+ping="exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'PING\r\n' >&3; read -r _ <&3"
+expect 1 "^never triggered: fault any on PING : close$" --repeat "fault any on PING : close" --repeat "fault any on QLEN : reset" \
+    --repeat "fault any : delay 1ms" --repeat "fault any : delay 1ms" -- bash -c "$ping"
+[ "$(grep -c "^never triggered" "$folder/said")" = 3 ] || { cat "$folder/said"; exit 1; }
+expect 0 "^passed$" --repeat 'fault any on QLEN optional : close' --repeat 'fault any on QLEN 50% : close' \
+    --repeat 'fault busy = any  on ping : error "-ERR wait then retry" for 1h then crash B' -- bash -c "$ping"
+
 # Without a mockd beside scn, that in the PATH will do.
 cp "$scn" "$folder/scn"
 (PATH=${scn%/*}:$PATH && scn=$folder/scn && expect 2 "true has sent nothing" -- true)
@@ -169,7 +177,6 @@ expect 1 "^all-refused  *1 failed" --only all-refused -- \
         stream.recv(99)"
 
 # The third run does not send the command at which the fault is.
-ping="exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'PING\r\n' >&3; read -r _ <&3"
 expect 0 "^missed: the test did not get to the fault" --only PING,closed -- \
     bash -c "echo >>$folder/runs; [ \$(wc -l <$folder/runs) -gt 2 ] || { $ping; }"
 

@@ -97,6 +97,12 @@ for stream in first, second:
     said += stream.recv(99)
 sys.exit(said != b'+OK\r\n' + 2 * b'\$1\r\n1\r\n' or (refusals > 0) != bool(os.environ['DISQUE_FAULT']))"
 
+# A fault that is shadowed by a later one, or is misspelled, fails the run.
+ping="exec 3<>/dev/tcp/127.0.0.1/{port}; echo PING >&3; read -r _ <&3"
+expect 1 "^never triggered: fault any on PING : close$" --repeat "fault any on PING : close" --repeat "fault any always : delay 1ms" -- \
+    bash -c "$ping"
+expect 1 "^never triggered: fault any on PNIG : close$" --repeat "fault any on PNIG : close" -- bash -c "$ping"
+
 # A server with other data, which SAVE would overwrite.
 own=$spawn
 mkdir "$folder/data"
@@ -312,7 +318,7 @@ expect 2 "^scn: the server tells the test another address than {port}, in its re
 spawn=$own
 
 # The server counts what the test has sent, and nothing else. It refuses what it would refuse without the proxy.
-expect 0 "calls=2," --repeat "fault any on PING : close" -- "$python" -c "import socket, sys
+expect 0 "calls=2," --repeat "fault any on PING optional : close" -- "$python" -c "import socket, sys
 def ask(request):
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
     stream.sendall(request)
@@ -336,7 +342,7 @@ lines = stream.makefile('rb')
 sys.exit(ask(b'EXISTS a', 1) != [b':1\r\n'])"
 
 # A command that is only queued changes nothing, so nothing is forgotten, and what comes behind it takes effect.
-expect 0 "^b':1" --repeat "fault any on SADD : forget" -- "$python" -c "import socket
+expect 0 "^b':1" --repeat "fault any on SADD optional : forget" -- "$python" -c "import socket
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'MULTI\r\nSADD a b\r\nEXEC\r\n')
 stream.shutdown(socket.SHUT_WR)

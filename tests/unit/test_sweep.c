@@ -925,9 +925,10 @@ TEST_ALONE(a_single_run_shows_all_that_was_said)
         /* Nobody sends what it would hit. */
         {"--spawn x{port} --repeat fault~any~on~QLEN~:~close",
          {SHOP, .status = FAILS},
-         0,
+         1,
          "fault any on QLEN : close",
-         "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\nmissed: exit status 1\n",
+         "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\nnever triggered: fault any on QLEN : close\nmissed: exit "
+         "status 1\n",
          ""},
     };
 

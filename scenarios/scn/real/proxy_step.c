@@ -214,15 +214,13 @@ static const struct action *find_in_table(struct bytes text, struct proxy_step *
 
 struct bytes proxy_step_next(struct bytes *steps)
 {
-    static const char *const ends[] = {" then fault ", " then refuse ", " then ignore ", " then restart "};
-    struct bytes all = *steps, step = all;
+    struct bytes step = {steps->data, 0};
+    bool is_quoted = false;
 
-    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
-        const char *end = memmem(step.data, step.size, ends[i], strlen(ends[i]));
-
-        step.size = end != NULL ? (size_t)(end - step.data) : step.size;
+    for (; steps->size > 0 && (is_quoted || !take_text(steps, " then ")); step.size++) {
+        is_quoted ^= steps->data[0] == '"' && (step.size == 0 || steps->data[-1] != '\\');
+        *steps = bytes_after(*steps, 1);
     }
-    *steps = bytes_after(all, step.size < all.size ? step.size + strlen(" then ") : all.size);
     return step;
 }
 

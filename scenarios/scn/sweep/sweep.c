@@ -185,6 +185,56 @@ static bool save_run(struct sweep *sweep)
     return ok;
 }
 
+/* Compares two steps, ignoring spaces and quotes because mockd normalizes them. */
+static bool is_same_step(struct bytes a, struct bytes b)
+{
+    for (;; a = bytes_after(a, 1), b = bytes_after(b, 1)) {
+        while (a.size > 0 && strchr(" \t\"", a.data[0]) != NULL)
+            a = bytes_after(a, 1);
+        while (b.size > 0 && strchr(" \t\"", b.data[0]) != NULL)
+            b = bytes_after(b, 1);
+        if (a.size == 0 || b.size == 0 || a.data[0] != b.data[0])
+            return a.size == 0 && b.size == 0;
+    }
+}
+
+/* True for a `fault` step that is neither `optional` nor has a probability. */
+static bool must_trigger(struct bytes step)
+{
+    struct bytes word;
+
+    step = bytes_trim(step);
+    if (!bytes_is_word(bytes_cut(&step, ' '), "fault"))
+        return false;
+    while (step.size > 0 && !bytes_is(word = bytes_cut(&step, ' '), ":"))
+        if (bytes_is_word(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
+            return false;
+    return true;
+}
+
+/* Appends a line for each fault on the command line that should have triggered in the last run but did not.
+ */
+static bool list_untriggered(struct sweep *sweep, struct buffer *out)
+{
+    struct bytes steps = buffer_bytes(&sweep->options.repeat);
+    struct value requests;
+
+    if (!server_ask(&sweep->slots[0].server, "requests", &sweep->plan.arena, &requests))
+        return false;
+    while (steps.size > 0 && requests.kind != VALUE_NIL_ARRAY) {
+        struct bytes step = proxy_step_next(&steps);
+        size_t hits = 0, newer_duplicates = 0;
+
+        for (size_t i = 0; i < requests.count; i++)
+            hits += is_same_step(value_field(&requests.items[i], "fault")->text, step);
+        for (struct bytes rest = steps; rest.size > 0;)
+            newer_duplicates += is_same_step(proxy_step_next(&rest), step);
+        if (hits <= newer_duplicates && must_trigger(step))
+            buffer_printf(out, "never triggered: %.*s\n", BYTES_ARG(step));
+    }
+    return true;
+}
+
 /* Runs the test with the fault of this step, under its usual name if it has one. */
 static int repeat_trial(struct sweep *sweep)
 {
@@ -194,6 +244,7 @@ static int repeat_trial(struct sweep *sweep)
     const struct trial *known;
     struct bytes steps = buffer_bytes(&options->repeat);
     struct proxy_step step;
+    struct buffer untriggered = {0};
     int code = EXIT_INVALID;
 
     plan_make(&sweep->plan);
@@ -203,15 +254,20 @@ static int repeat_trial(struct sweep *sweep)
     else if (sweep->plan.is_real && proxy_step_read(proxy_step_next(&steps), &step, &sweep->error))
         trial.fault = (struct fault){.kind = fault_find(step.action->name), .command = step.command};
     sweep->shows_all = true;
-    if (runs_do_one(sweep, &trial) && (options->save == NULL || save_run(sweep))) {
+    if (runs_do_one(sweep, &trial) && (options->save == NULL || save_run(sweep)) &&
+        list_untriggered(sweep, &untriggered)) {
         struct buffer why = {0};
 
         results_add_why(&why, &trial);
-        code = trial_has_failed(&trial) ? EXIT_FAILED : EXIT_PASSED;
-        printf("\n%s\n%s\n%s%s%s\n", buffer_bytes(&trial.talk).data, buffer_bytes(&trial.reasons).data,
-               trial_result_name((int)trial.result), why.size > 0 ? ": " : "", buffer_bytes(&why).data);
+        if (untriggered.size > 0 && trial.result == TRIAL_PASSED)
+            trial.result = TRIAL_MISSED;
+        code = trial_has_failed(&trial) || untriggered.size > 0 ? EXIT_FAILED : EXIT_PASSED;
+        printf("\n%s\n%s\n%s%s%s%s\n", buffer_bytes(&trial.talk).data, buffer_bytes(&trial.reasons).data,
+               buffer_bytes(&untriggered).data, trial_result_name((int)trial.result),
+               why.size > 0 ? ": " : "", buffer_bytes(&why).data);
         buffer_fini(&why);
     }
+    buffer_fini(&untriggered);
     trial_reset(&trial);
     return code;
 }
