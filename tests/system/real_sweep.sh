@@ -37,12 +37,27 @@ finish() {
 expect 1 "^✗ failed in 1 run: there are 4 orders; the same RPUSH was sent again$" --quick --only RPUSH,reply-lost -- $shop resend
 
 # The failure ends with a test that fails as well.
-sed -n "/^    import os/,/check=True/s/^    //p" "$folder/said" >"$folder/test_kept.py"
+sed -n "/^    import os/,/assert fault/s/^    //p" "$folder/said" >"$folder/test_kept.py"
 if "$python" -c "import pytest" 2>"$folder/log"; then
     SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$folder/test_kept.py" >"$folder/log" || true
     grep -q "^there are 4 orders$" "$folder/log" || { cat "$folder/said" "$folder/log"; exit 1; }
     # Within its own command, as `pytest tests` may be, it does not begin again.
     DISQUE_FAULT= SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$folder/test_kept.py"
+
+    # The swept suite uses the fixture itself. Its regression test passes after a fix, or asks for a new sweep if the fix
+    # replaces the command.
+    cat >"$folder/test_suite.py" <<'END'
+import contextlib, os
+def test_push(redis_server):
+    with contextlib.suppress(*[ConnectionError] if "FIX" in os.environ else []):
+        redis_server.command("A", os.environ.get("FIX", "RPUSH"), "orders", "tea")
+END
+    export SCN="$scn" PYTHONPATH=fixtures/pytest PYTEST_ADDOPTS="-p no:cacheprovider -p pytest_mockd --tb=line"
+    expect 1 "def test_reply_lost_at_rpush_1" --only RPUSH,reply-lost -- "$python" -m pytest "$folder/test_suite.py"
+    sed -n "/^    import os/,/assert fault/s/^    //p" "$folder/said" >"$folder/test_kept.py"
+    FIX=RPUSH "$python" -m pytest "$folder/test_kept.py"
+    ! FIX=LPUSH "$python" -m pytest "$folder/test_kept.py" >"$folder/log" || exit 1
+    grep -q "AssertionError: .*rerun the sweep" "$folder/log" || { cat "$folder/log"; exit 1; }
 fi
 expect 0 "^reply-lost  *ok$" --quick --only adds-an-order,reply-lost -- $shop
 

@@ -490,6 +490,21 @@ TEST_ALONE(a_worker_that_nobody_starts_again_is_no_failure)
 #undef BESIDE
 }
 
+/* A fixture cannot distinguish the test command from its workers. */
+TEST_ALONE(kill_regression_test_requires_worker_only_command)
+{
+    static const struct act acts[] = {
+        {.fault = "killed", .sends = "1:SET 2:SET/1 2:GET/1 3:GET/1", .status = FAILS},
+        {.sends = "1:SET 2:SET/1 2:GET/1"}};
+    struct world world = {0};
+
+    run(&world, acts, "--spawn x{port} --only killed,GET", 1);
+    assert_has(&world.output, "def test_killed_at_get_1");
+    run(&world, acts, "--spawn x{port} --only killed,SET", 1);
+    assert_null(strstr(world.output.data, "def test_"));
+    world_fini(&world);
+}
+
 TEST_ALONE(one_of_the_runs_without_another_worker_is_repeated)
 {
     static const struct act acts[] = {{.fault = "killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},

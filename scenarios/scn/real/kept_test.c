@@ -3,6 +3,10 @@
 
 #include <ctype.h>
 
+#define NOT_TRIGGERED                                                                                        \
+    "\"the fault never triggered: if the program's commands have changed, delete this test and rerun the "   \
+    "sweep\""
+
 /* Strings in JSON are strings in Python and JavaScript too. */
 static void add_words(struct buffer *out, char *const *argv, const char *port)
 {
@@ -14,7 +18,8 @@ static void add_words(struct buffer *out, char *const *argv, const char *port)
     }
 }
 
-/* The command may be `npm test`, which runs the kept test too: there it must not begin again. */
+/* The command may be `npm test`, which also runs the generated test; DISQUE_FAULT prevents that recursion.
+ * DISQUE_CONTROL makes fixtures in the command use this server instead of starting their own. */
 static void write_for_jest(struct buffer *out, const char *title, struct bytes fault, char *const *argv)
 {
     buffer_add_text(out, "test(");
@@ -22,7 +27,8 @@ static void write_for_jest(struct buffer *out, const char *title, struct bytes f
     buffer_add_text(out,
                     ", require(\"disque-mockd\").withRedisServer(async (server) => {\n"
                     "    if (\"DISQUE_FAULT\" in process.env) return; // the command may run this test too\n"
-                    "    const env = { ...process.env, REDIS_URL: server.url, DISQUE_FAULT: ");
+                    "    const env = { ...process.env, REDIS_URL: server.url, DISQUE_CONTROL: "
+                    "`127.0.0.1:${server.control}`, DISQUE_FAULT: ");
     buffer_add_json(out, bytes_of(title));
     buffer_add_text(out, " };\n    const fault = await server.fault(");
     buffer_add_json(out, fault);
@@ -31,7 +37,7 @@ static void write_for_jest(struct buffer *out, const char *title, struct bytes f
     buffer_add_text(out, ", [");
     add_words(out, argv + 1, "server.port");
     buffer_add_text(out, "], { env, timeout: 60000, stdio: \"inherit\" });\n"
-                         "    await fault.end();\n"
+                         "    require(\"node:assert\").ok(await fault.hits(), " NOT_TRIGGERED ");\n"
                          "}), 70000);\n");
 }
 
@@ -43,13 +49,16 @@ static void write_for_pytest(struct buffer *out, const char *title, struct bytes
     buffer_add_text(out, "(redis_server):\n"
                          "    if \"DISQUE_FAULT\" in os.environ:\n"
                          "        return  # the command may run this test too\n"
-                         "    env = {**os.environ, \"REDIS_URL\": redis_server.url, \"DISQUE_FAULT\": ");
+                         "    env = {**os.environ, \"REDIS_URL\": redis_server.url, \"DISQUE_CONTROL\": "
+                         "f\"127.0.0.1:{redis_server.control}\",\n"
+                         "           \"DISQUE_FAULT\": ");
     buffer_add_json(out, bytes_of(title));
-    buffer_add_text(out, "}\n    with redis_server.fault(");
+    buffer_add_text(out, "}\n    fault = redis_server.fault(");
     buffer_add_json(out, fault);
-    buffer_add_text(out, "):\n        subprocess.run([");
+    buffer_add_text(out, ")\n    subprocess.run([");
     add_words(out, argv, "str(redis_server.port)");
-    buffer_add_text(out, "], env=env, check=True, timeout=60)\n");
+    buffer_add_text(out, "], env=env, check=True, timeout=60)\n"
+                         "    assert fault.hits(), " NOT_TRIGGERED "\n");
 }
 
 void kept_test_write(struct buffer *out, const char *title, const char *step, char *const *argv)

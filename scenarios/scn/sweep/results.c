@@ -2,6 +2,7 @@
 #include "scenarios/scn/sweep/results.h"
 
 #include "mockd/base/duration.h"
+#include "scenarios/scn/real/command_name.h"
 #include "scenarios/scn/real/kept_test.h"
 #include "scenarios/scn/sweep/known.h"
 
@@ -242,11 +243,23 @@ void results_add_why(struct buffer *out, const struct trial *trial)
                       BYTES_ARG(trial->victim));
 }
 
+void results_add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
+{
+    const struct plan *plan = &sweep->plan;
+    bool kills_worker = (trial->fault.kind->where & WORKERS) != 0;
+
+    /* To a fixture, every child process is a worker, so it would kill the test command itself. */
+    for (size_t i = 0; i < plan->request_count && kills_worker; i++)
+        if (plan->requests[i].depth == 0 && command_is(plan->requests[i].command, trial->command))
+            return;
+    kept_test_write(out, trial->title, trial->step, sweep->argv);
+}
+
 static void add_kept_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
     struct buffer test = {0};
 
-    kept_test_write(&test, trial->title, trial->step, sweep->argv);
+    results_add_regression_test(&test, sweep, trial);
     text_add_lines(out, buffer_bytes(&test), SIZE_MAX, "\n    ");
     buffer_add_text(out, test.size > 0 ? "\n" : "");
     buffer_fini(&test);

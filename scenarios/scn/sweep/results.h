@@ -29,6 +29,10 @@ void results_add_address(struct buffer *out, const struct trial *trial);
 /* Appends the command line that repeats a trial. */
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
+/* Appends a pytest or Jest test that reproduces a failure on a real server, or nothing if a fixture cannot
+ * inject the trial's fault. */
+void results_add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
+
 /* Appends sentences on what the sweep has left out, one a line. */
 void results_add_omissions(struct buffer *out, const struct sweep *sweep);
 

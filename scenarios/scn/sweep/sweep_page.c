@@ -2,7 +2,6 @@
 #include "scenarios/scn/sweep/sweep_page.h"
 
 #include "scenarios/scn/page/page.h"
-#include "scenarios/scn/real/kept_test.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/sweep/results.h"
 
@@ -123,7 +122,7 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     html_report_member(out, "said", buffer_bytes(&trial->excerpt));
     html_report_member(out, "repeat", buffer_bytes(&repeat));
     if (sweep->plan.is_real && trial_has_failed(trial))
-        kept_test_write(&test, trial->title, trial->step, sweep->argv);
+        results_add_regression_test(&test, sweep, trial);
     html_report_member(out, "test", buffer_bytes(&test));
     fputs("}", out);
     buffer_fini(&address);
