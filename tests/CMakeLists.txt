@@ -130,7 +130,7 @@ add_shell_test(real_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON})
 add_test(NAME system/test_proxy
          COMMAND sh -c "ulimit -Sn 100; exec \"$0\" \"$@\"" ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/test_proxy.py
                  $<TARGET_FILE:behind_proxy>
-                 "redis-server --port {port} --save '' --maxmemory 100mb --maxmemory-policy allkeys-lru \\
+                 "redis-server --port {port} --bind 127.0.0.1 --save '' --maxmemory 100mb --maxmemory-policy allkeys-lru \\
                   --rename-command CLUSTER NONE --rename-command ECHO CLUSTER")
 label_test(system/test_proxy system)
 set_tests_properties(system/test_proxy PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_leaks=0) # it would search each time a server ends

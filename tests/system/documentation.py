@@ -46,7 +46,7 @@ RUN_ELSEWHERE = {
     "make npm": "make test-npm",
     "sudo apt-get": "packages of the machine",
     "sudo ldconfig": "the libraries are installed in DESTDIR",
-    "scn sweep --quick --spawn 'redis-server --port {port} --save \"\"' -- node orders.js safe": "tests/system/queues.sh",
+    "scn sweep --quick --spawn 'redis-server --port {port} --bind 127.0.0.1 --save \"\"' -- node orders.js safe": "tests/system/queues.sh",
     "npm install": "make test-npm",
     "make test": "this is a part of make test-all",
     "python3 docs/workers/worker.py": "it runs until SIGTERM; tests/system/workers.sh",

@@ -22,7 +22,7 @@ expect() {
     value=$4
     shift 4
     result=0
-    "$scn" sweep --quick "$option" "$value" --spawn 'redis-server --port {port} --save ""' -- "$@" >"$folder/said" 2>&1 || result=$?
+    "$scn" sweep --quick "$option" "$value" --spawn 'redis-server --port {port} --bind 127.0.0.1 --save ""' -- "$@" >"$folder/said" 2>&1 || result=$?
     if [[ $result != "$code" ]] || ! grep -q -e "$pattern" "$folder/said"; then
         echo "$*: ended with $result, expected $code and '$pattern':"
         cat "$folder/said"

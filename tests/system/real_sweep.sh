@@ -8,7 +8,7 @@ shop="$2 tests/system/redis_shop.py {port}"
 command -v redis-server >/dev/null || { echo "skipped: redis-server is not installed"; exit 77; }
 folder=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$folder"' EXIT
-spawn="pwd >>$folder/places; redis-server --port {port} --save ''"
+spawn="pwd >>$folder/places; redis-server --port {port} --bind 127.0.0.1 --save ''"
 
 # expect CODE PATTERN ARGUMENT ...: the sweep must end with this code and print the pattern.
 expect() {
@@ -121,12 +121,12 @@ expect 1 "^never triggered: fault any on PNIG : close$" --repeat "fault any on P
 # A server with other data, which SAVE would overwrite.
 own=$spawn
 mkdir "$folder/data"
-spawn="redis-server --port {port} --dir $folder/data"
+spawn="redis-server --port {port} --bind 127.0.0.1 --dir $folder/data"
 expect 2 "must keep its data in the folder in which it starts, not in $folder/data$" -- $shop
-spawn="redis-server --port {port} --rename-command CONFIG '' --appendonly yes --dir $folder/data"
+spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG '' --appendonly yes --dir $folder/data"
 printf '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n' >"$folder/data/appendonly.aof"
 expect 2 "must start without data, and has 1 keys$" -- $shop
-spawn="redis-server --port {port} --requirepass secret"
+spawn="redis-server --port {port} --bind 127.0.0.1 --requirepass secret"
 expect 2 "must answer without a password, and says: NOAUTH" -- $shop
 spawn=$own
 
@@ -280,7 +280,7 @@ ask "1 missed" SREM,forgotten "ask(b'SREM a b', 1)"
 expect 2 "no fault fits --only GET,forgotten$" --quick --only GET,forgotten -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3"
 own=$spawn
-spawn="redis-server --port {port} --appendonly yes"
+spawn="redis-server --port {port} --bind 127.0.0.1 --appendonly yes"
 expect 0 "^Not tried: forgotten, as with .--appendonly yes." --quick --only INCR,closed,forgotten -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3; true"
 spawn=$own
@@ -327,7 +327,7 @@ wait $! || code=$?
 [ $code = 143 ] && grep -q "^The sweep was stopped before all failures were repeated" "$folder/said" || { cat "$folder/said"; exit 1; }
 
 # Who is told another address goes past the proxy.
-spawn="redis-server --port {port} --cluster-enabled yes"
+spawn="redis-server --port {port} --bind 127.0.0.1 --cluster-enabled yes"
 expect 2 "^scn: the server tells the test another address than {port}, in its reply to CLUSTER: " -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo CLUSTER NODES >&3; read -r _ <&3; read -r _ <&3"
 spawn=$own
@@ -447,13 +447,13 @@ lines = stream.makefile('rb')
 print(lines.readline(), lines.readline())"
 
 # Each fault needs something of the server.
-spawn="redis-server --port {port} --rename-command CONFIG ''"
+spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG ''"
 expect 2 "refuses CONFIG SET maxmemory-policy noeviction: ERR unknown command" --quick --only SCARD,full -- $shop
 [ "$(grep -o "the server of --spawn" "$folder/said" | wc -l)" = 1 ] || { cat "$folder/said"; exit 1; } # one error is enough
 
 # A server that is no child of the command, as in a container, would be that of the next run too.
 mkfifo "$folder/starts"
-(read -r port place <"$folder/starts" && cd "$place" && exec redis-server --port "$port" --save '') >"$folder/log" &
+(read -r port place <"$folder/starts" && cd "$place" && exec redis-server --port "$port" --bind 127.0.0.1 --save '') >"$folder/log" &
 spawn="echo {port} \$PWD >$folder/starts; sleep 99"
 expect 2 "has started a server that does not end with it" -- $shop
 kill $!

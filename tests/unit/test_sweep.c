@@ -46,7 +46,8 @@ TEST_ALONE(the_test_must_pass_without_a_fault)
 {
 #define SENT_NOTHING                                                                                         \
     "./test has sent nothing to the Disque cluster: it must connect to {nodes} or DISQUE_NODES, now "        \
-    "127.0.0.1:1,127.0.0.1:2\nIs it a test for Redis? Then add --spawn 'redis-server --port {port} --save "  \
+    "127.0.0.1:1,127.0.0.1:2\nIs it a test for Redis? Then add --spawn 'redis-server --port {port} --bind "  \
+    "127.0.0.1 --save "                                                                                      \
     "\"\"'"
     static const struct {
         const char *arguments;
@@ -966,10 +967,10 @@ TEST_ALONE(options_that_exclude_each_other_are_refused)
 {
     static const char *const cases[][2] = {
         {"--update", "--update needs --accept FILE"},
-        {"--spawn x",
-         "the command of --spawn needs {port}, at which the server must listen: redis-server --port {port}"},
-        {"--spawn port",
-         "the command of --spawn needs {port}, at which the server must listen: redis-server --port {port}"},
+        {"--spawn x", "the command of --spawn needs {port}, at which the server must listen: redis-server "
+                      "--port {port} --bind 127.0.0.1"},
+        {"--spawn port", "the command of --spawn needs {port}, at which the server must listen: redis-server "
+                         "--port {port} --bind 127.0.0.1"},
         {"--spawn x{port} --cluster 5",
          "--spawn excludes --cluster and --save, which need a simulated cluster"},
         {"--spawn x{port} --repeat x --save y",

@@ -16,7 +16,7 @@ struct proxy_options {
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--spawn", "COMMAND", "a command", "starts the server, such as redis-server --port {port}", cli_read_text, offsetof(struct proxy_options, spawn)},
+    {"--spawn", "COMMAND", "a command", "starts the server, such as redis-server --port {port} --bind 127.0.0.1", cli_read_text, offsetof(struct proxy_options, spawn)},
     {"--help",  NULL,      NULL,        "print this help", NULL, offsetof(struct proxy_options, shows_help)},
     {0},
 };
@@ -67,7 +67,8 @@ int proxy(char **argv)
         return print_help();
     if (count != 0 || options.spawn == NULL || strstr(options.spawn, "{port}") == NULL) {
         if (count >= 0)
-            fputs("scn: expected a command with {port}: scn proxy --spawn 'redis-server --port {port}'\n",
+            fputs("scn: expected a command with {port}: scn proxy --spawn 'redis-server --port {port} --bind "
+                  "127.0.0.1'\n",
                   stderr);
         return EXIT_INVALID;
     }

@@ -55,7 +55,7 @@ static int64_t run_clean(struct sweep *sweep, struct value *jobs)
                                       : "server: it must connect to {port} or REDIS_URL, now redis://",
                 server->nodes.data,
                 server->spawn == NULL ? "\nIs it a test for Redis? Then add --spawn 'redis-server --port "
-                                        "{port} --save \"\"'"
+                                        "{port} --bind 127.0.0.1 --save \"\"'"
                                       : "");
         if (error->size > 0 && !trial_has_failed(&clean))
             text_add_lines(error, buffer_bytes(&clean.output), OUTPUT_LINES, "\n  ");
@@ -296,7 +296,7 @@ static const struct cli_option table[] = {
     {"--jobs",    "N",           "a number from 1 to 1024",         "how many runs take place at a time (twice the processors)", option_read_jobs, offsetof(struct sweep_options, jobs)},
     {"--budget",  "DURATION",    "a duration such as 3m",           "stop after this time, and report what was tried: losses come first", option_read_duration, offsetof(struct sweep_options, budget_us)},
     {"--timeout", "DURATION",    "a duration such as 30s",          "end a run that does nothing new for this time (10s, or less if the test has shorter timeouts; with --spawn 20s more than twice the usual time)", option_read_duration, offsetof(struct sweep_options, timeout_us)},
-    {"--spawn",   "COMMAND",     "a command",                       "sweep over a real server: this starts one, such as redis-server --port {port}", cli_read_text, offsetof(struct sweep_options, spawn)},
+    {"--spawn",   "COMMAND",     "a command",                       "sweep over a real server: this starts one, such as redis-server --port {port} --bind 127.0.0.1", cli_read_text, offsetof(struct sweep_options, spawn)},
     {"--cluster", "OPTIONS",     "options such as 3 seed=2",        "the options of `new` at the control port of mockd (3)", cli_read_text, offsetof(struct sweep_options, cluster)},
     {"--allow",   "RESULT,...",  "results such as added-twice",     "these are no failures: added-twice, `hung at GETJOB`", cli_read_text, offsetof(struct sweep_options, allow)},
     {"--accept",  "FILE",        "a file",                          "nor are those in this file, one a line", cli_read_text, offsetof(struct sweep_options, accept)},
@@ -368,7 +368,7 @@ static bool read_sweep_options(struct sweep *sweep, char **argv)
         note("--update needs --accept FILE");
     else if (options->spawn != NULL && strstr(options->spawn, "{port}") == NULL)
         note("the command of --spawn needs {port}, at which the server must listen: redis-server --port "
-             "{port}");
+             "{port} --bind 127.0.0.1");
     else if (options->spawn != NULL &&
              (options->save != NULL || strcmp(options->cluster, DEFAULT_CLUSTER) != 0))
         note("--spawn excludes --cluster and --save, which need a simulated cluster");
