@@ -147,6 +147,8 @@ void cmd_client(struct client *client, const struct bytes *argv, size_t argc)
         {"getname", 2, 2,        client_getname},
         {"kill",    3, 3,        client_kill_by_address},
         {"kill",    2, SIZE_MAX, client_kill_by_filter},
+        {"pause",   3, 3,        cmd_absent_subcommand},
+        {"reply",   3, 3,        cmd_absent_subcommand},
         /* clang-format on */
     };
 

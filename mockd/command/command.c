@@ -16,7 +16,7 @@ const struct command command_table[] = {
     {"ackjob",       cmd_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, ack_by_command},
     {"addjob",       cmd_addjob,       -4, CMD_WRITE | CMD_DENYOOM | CMD_FAST, "", NULL},
     {"auth",         cmd_auth,          2, CMD_READONLY | CMD_LOADING | CMD_FAST, NULL, NULL},
-    {"bgrewriteaof", cmd_absent,        1, CMD_READONLY | CMD_ADMIN, NULL, NULL},
+    {"bgrewriteaof", cmd_bgrewriteaof,  1, CMD_READONLY | CMD_ADMIN, NULL, NULL},
     {"client",       cmd_client,       -2, CMD_READONLY | CMD_ADMIN, NULL, NULL},
     {"cluster",      cmd_cluster,      -2, CMD_READONLY | CMD_ADMIN, NULL, NULL},
     {"command",      cmd_command,       0, CMD_READONLY | CMD_LOADING, NULL, NULL},

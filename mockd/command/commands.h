@@ -8,6 +8,7 @@
 
 command_fn cmd_ping, cmd_auth, cmd_time;                       /* server.c */
 command_fn cmd_shutdown, cmd_monitor, cmd_absent;              /* likewise */
+command_fn cmd_bgrewriteaof, cmd_absent_subcommand;            /* server.c */
 command_fn cmd_command, cmd_config, cmd_info;                  /* command.c, config_command.c, info.c */
 command_fn cmd_hello, cmd_cluster;                             /* cluster_command.c */
 command_fn cmd_addjob, cmd_getjob;                             /* addjob.c, getjob.c */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* PING, AUTH, TIME, SHUTDOWN, MONITOR (§2.2). */
+/* PING, AUTH, TIME, SHUTDOWN, BGREWRITEAOF, MONITOR (§2.2). */
 #include "mockd/base/reply.h"
 #include "mockd/command/commands.h"
 
@@ -40,13 +40,29 @@ void cmd_time(struct client *client, const struct bytes *argv, size_t argc)
 
 void cmd_shutdown(struct client *client, const struct bytes *argv, size_t argc)
 {
-    node_exit(client->node, NULL);
+    if (argc == 1)
+        node_exit(client->node, NULL);
+    else if (argc == 2 && bytes_is_word(argv[1], "rewrite-aof"))
+        cmd_absent_subcommand(client, argv, argc);
+    else
+        reply_error(&client->out, ERROR_SYNTAX);
+}
+
+/* Client test suites send this command. The rewrite itself is not simulated. */
+void cmd_bgrewriteaof(struct client *client, const struct bytes *argv, size_t argc)
+{
+    reply_status(&client->out, "Background append only file rewriting started");
 }
 
 /* What only administrators of real servers ask for. */
 void cmd_absent(struct client *client, const struct bytes *argv, size_t argc)
 {
     reply_error(&client->out, "ERR mockd does not have '%.*s'", BYTES_ARG(argv[0]));
+}
+
+void cmd_absent_subcommand(struct client *client, const struct bytes *argv, size_t argc)
+{
+    reply_error(&client->out, "ERR mockd does not have '%.*s %.*s'", BYTES_ARG(argv[0]), BYTES_ARG(argv[1]));
 }
 
 void cmd_monitor(struct client *client, const struct bytes *argv, size_t argc)

@@ -179,7 +179,6 @@ void config_show(const struct config *config, enum config_name name, struct buff
 static bool is_ignored(struct bytes word)
 {
     static const char *const words[] = {"activerehashing",
-                                        "aof-enqueue-jobs-once",
                                         "aof-load-truncated",
                                         "aof-rewrite-incremental-fsync",
                                         "appendfsync",
@@ -215,16 +214,19 @@ static int read_line(struct bytes text, struct buffer *value, bool *is_good)
     struct line_words line = {copy, copy + trimmed.size};
     enum line_result result;
     struct bytes word;
+    bool must_be_off = false;
     int name = -1;
 
     *is_good = true;
     if (!bytes_begin(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
         name = result == LINE_WORD ? config_find(word) : -1;
-        *is_good = name >= 0 || (result == LINE_WORD && is_ignored(word));
+        /* Ignoring "yes" would lose the jobs that the setting is meant to restore. */
+        must_be_off = result == LINE_WORD && bytes_is_word(word, "aof-enqueue-jobs-once");
+        *is_good = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
         for (result = line_next_word(&line, &word), *is_good &= result == LINE_WORD; result == LINE_WORD;
              result = line_next_word(&line, &word))
             buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
-        *is_good &= result == LINE_END;
+        *is_good &= result == LINE_END && (!must_be_off || bytes_is_word(buffer_bytes(value), "no"));
     }
     free(copy);
     return name;

@@ -88,7 +88,8 @@ static bool read_config(struct disque_server *server)
     if (bad.data == NULL)
         bad = config_read(&server->config, buffer_bytes(&server->words));
     if (bad.data != NULL)
-        fprintf(stderr, "Unknown parameter or invalid value in the configuration: %.*s\n", BYTES_ARG(bad));
+        fprintf(stderr, "Unsupported parameter or invalid value in the configuration: %.*s\n",
+                BYTES_ARG(bad));
     return bad.data == NULL;
 }
 

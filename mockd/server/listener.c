@@ -169,6 +169,7 @@ int listener_add_path(struct listener *listener, const char *path)
     }
     add_socket(listener, fd);
     listener->path = path;
+    listener->is_path_open = true;
     return 0;
 }
 
@@ -184,6 +185,7 @@ void listener_close(struct listener *listener)
     if (listener->path != NULL)
         unlink(listener->path);
     listener->path = NULL;
+    listener->is_path_open = false;
     listener->port = 0;
 }
 
@@ -212,6 +214,21 @@ bool listener_hears(const struct listener *listener, const char *host)
     return is_heard;
 }
 
+/* A Unix socket cannot listen again after shutdown(2), so it is closed and later replaced. */
+static void set_path_open(struct listener *listener, bool is_open)
+{
+    int error;
+
+    if (listener->path == NULL || listener->is_path_open == is_open)
+        return;
+    if (!is_open) {
+        evconnlistener_free(listener_take_socket(listener));
+        listener->is_path_open = false;
+    } else if ((error = listener_add_path(listener, listener->path)) != 0) {
+        fprintf(stderr, "mockd: cannot reopen the Unix socket %s: %s\n", listener->path, strerror(error));
+    }
+}
+
 void listener_open(struct listener *listener, void *ctx)
 {
     bool was_open = listener->ctx != NULL;
@@ -219,11 +236,12 @@ void listener_open(struct listener *listener, void *ctx)
     listener->ctx = ctx;
     if (was_open == (ctx != NULL))
         return;
+    for (size_t i = 0; i < listener->socket_count && (was_open || listener->is_ignoring); i++)
+        shutdown(evconnlistener_get_fd(listener->sockets[i]), SHUT_RDWR);
+    set_path_open(listener, !was_open);
     for (size_t i = 0; i < listener->socket_count; i++) {
         struct evconnlistener *socket = listener->sockets[i];
 
-        if (was_open || listener->is_ignoring)
-            shutdown(evconnlistener_get_fd(socket), SHUT_RDWR);
         if (!was_open)
             listen(evconnlistener_get_fd(socket), BACKLOG);
         (was_open ? evconnlistener_disable : evconnlistener_enable)(socket);

@@ -26,8 +26,9 @@ struct listener {
     int port;
 
     /* The rest is used by listener.c only. */
-    const char *path; /* of its Unix socket; NULL: it has none */
-    bool is_ignoring; /* see listener_ignore */
+    const char *path;  /* of its Unix socket; NULL: it has none */
+    bool is_path_open; /* the Unix socket is listening, and is the last of `sockets` */
+    bool is_ignoring;  /* see listener_ignore */
     size_t socket_count;
     struct evconnlistener *sockets[LISTENER_HOSTS_MAX];
 };

@@ -138,7 +138,7 @@ static void options_override_the_configuration_file(void **state)
     struct world *world = *state;
     int client;
 
-    write_file("my.conf", "# of mine\ntimeout 5\nhz 20\n");
+    write_file("my.conf", "# of mine\ntimeout 5\nhz 20\naof-enqueue-jobs-once no\n");
     client = START_SERVER(world, "my.conf", "--timeout", "6");
 
     assert_shows(client, "timeout", "6");
@@ -167,10 +167,11 @@ static void errors_are_those_of_disque_server(void **state)
         const char *words[6];
         const char *err;
     } rows[] = {
-        {{"--frob", "1"}, "Unknown parameter or invalid value in the configuration: frob \"1\" \n"},
-        {{"bad.conf"}, "Unknown parameter or invalid value in the configuration: appendonly maybe\n"},
+        {{"--frob", "1"}, "Unsupported parameter or invalid value in the configuration: frob \"1\" \n"},
+        {{"bad.conf"}, "Unsupported parameter or invalid value in the configuration: appendonly maybe\n"},
         {{"--hz", "10", "--port", "70000"},
-         "Unknown parameter or invalid value in the configuration: port \"70000\" \n"},
+         "Unsupported parameter or invalid value in the configuration: port \"70000\" \n"},
+        {{"--aof-enqueue-jobs-once", "yes"}, "aof-enqueue-jobs-once \"yes\""},
         {{"no.conf"}, "Fatal error, can't open config file 'no.conf'\n"},
         {{"--dir", "no/such"}, "Can't chdir to 'no/such': No such file or directory\n"},
         {{"--port", "55536"}, "55535"},
@@ -366,6 +367,27 @@ static int start_controlled(struct world *world, const char *const *words)
 
 #define START_CONTROLLED(world, ...) start_controlled(world, (const char *const[]){__VA_ARGS__, NULL})
 
+static void unix_socket_reopens_with_its_node(void **state)
+{
+    static const char *const steps[][2] = {
+        {"crash A", "restart A"}, {"refuse A", "accept A"}, {"ignore A", "accept A"}};
+    struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "disque.sock"};
+    struct world *world = *state;
+    int control = START_CONTROLLED(world, "--unixsocket", "disque.sock");
+
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        int refused = socket(AF_UNIX, SOCK_STREAM, 0);
+
+        assert_asks(control, steps[i][0], "+OK\r\n");
+        assert_int_equal(connect(refused, (struct sockaddr *)&address, sizeof(address)), -1);
+        close(refused);
+        assert_asks(control, steps[i][1], "+OK\r\n");
+        assert_asks(connect_to(world, (struct sockaddr *)&address, sizeof(address)), "PING", "+PONG\r\n");
+    }
+    assert_ends_well(world, SIGTERM);
+    assert_int_equal(access("disque.sock", F_OK), -1);
+}
+
 static void add_job(struct world *world)
 {
     char reply[64];
@@ -558,6 +580,7 @@ int main(void)
         SERVER_TEST(it_listens_at_its_port),
         SERVER_TEST(it_listens_at_each_of_its_addresses_or_at_all),
         SERVER_TEST(it_listens_at_a_unix_socket_too),
+        SERVER_TEST(unix_socket_reopens_with_its_node),
         SERVER_TEST(options_override_the_configuration_file),
         SERVER_TEST(the_configuration_can_come_from_standard_input),
         SERVER_TEST(errors_are_those_of_disque_server),
