@@ -167,7 +167,7 @@ struct mockd_options {
  *     why note A.worker: ...           its command failed, or it added a job twice
  *
  * Each is followed by the events that it speaks of. TIME+2 is the third event of that time:
- *     why events TIME TIME+2 ... */
+ *     why events TIME TIME+2 ... [advice=TOPIC]   TOPIC selects the advice that the HTML report shows */
 
 /* Returns NULL if mockd_new accepts the options, or a constant string that says what is wrong. */
 const char *mockd_check(const struct mockd_options *options);

@@ -32,7 +32,8 @@ bool copies_explain(const struct mockd *cluster, const struct job *job, struct b
 {
     const struct node *node = job_node(job);
     size_t copies = node_set_size(&job->nodes_confirmed), begin = out->size;
-    const char *trouble, *before = ", but ";
+    const char *trouble;
+    int named = 0;
 
     assert(job->state == JOB_WAIT_REPL);
     buffer_printf(out, "ADDJOB needs %d copies", job->repl);
@@ -40,11 +41,10 @@ bool copies_explain(const struct mockd *cluster, const struct job *job, struct b
         if (node_set_has(&job->nodes_confirmed, i) ||
             (trouble = find_trouble(cluster, job, node->peers[i])) == NULL)
             continue;
-        buffer_printf(out, "%s%s %s", before, bus_name(cluster->bus, node->peers[i]->address.bus_index),
-                      trouble);
-        before = ", and ";
+        buffer_printf(out, "%s%s %s", named++ == 0 ? ", but " : ", and ",
+                      bus_name(cluster->bus, node->peers[i]->address.bus_index), trouble);
     }
-    if (strcmp(before, ", but ") == 0) {
+    if (named == 0) {
         out->size = begin;
         return false;
     }

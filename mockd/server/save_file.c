@@ -2,6 +2,7 @@
 /* mockd_save of serve.h. */
 #include "mockd/server/save_file.h"
 
+#include "mockd/cluster/cluster.h"
 #include "mockd/serve.h"
 #include "mockd/server/output_file.h"
 #include "mockd/steps/save.h"

@@ -133,7 +133,7 @@ static bool may_return(const struct mockd *cluster)
 
 /* Names the first jobs of these queues that are lost in outcome->got, or if there is none, that are left.
  * Returns how many. Sets step->needs_cluster_time if a background consumer can take one of them. */
-static int find_left(struct mockd *cluster, struct mockd_step *step, bool *is_lost,
+static int find_left(struct mockd *cluster, struct mockd_step *step, bool *is_lost, struct job_id *first,
                      struct mockd_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
@@ -160,6 +160,8 @@ static int find_left(struct mockd *cluster, struct mockd_step *step, bool *is_lo
             count = 0;
         }
         *is_lost = !now.is_left;
+        if (count == 0)
+            *first = job->id;
         if (count++ < NAMED_MAX)
             size += (size_t)snprintf(outcome->got + size, sizeof(outcome->got) - size, "%s%.40s %s%s%s",
                                      count > 1 ? ", " : "", job->id.text, now.word, now.is_left ? " by " : "",
@@ -169,13 +171,13 @@ static int find_left(struct mockd *cluster, struct mockd_step *step, bool *is_lo
 }
 
 /* Adds to outcome->got why the first job in it is left. */
-static void say_why(const struct mockd *cluster, struct mockd_outcome *outcome)
+static void say_why(const struct mockd *cluster, const struct job_id *id, struct mockd_outcome *outcome)
 {
-    struct bytes id = {outcome->got, strcspn(outcome->got, " ")}, line;
+    struct bytes line;
     size_t size = strlen(outcome->got);
     struct buffer why = {0};
 
-    why_tell(&cluster->log, id, &why);
+    why_tell(&cluster->log, job_id_bytes(id), &why);
     line = buffer_bytes(&why);
     bytes_cut(&line, ':');
     line = bytes_cut(&line, '\n');
@@ -188,6 +190,7 @@ int step_drain_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
 {
     const struct drain_step *drain = step->data;
     const char *producer = background_find_producer(cluster, drain->queues, drain->count);
+    struct job_id first = {0};
     bool is_lost = false;
     int rc;
 
@@ -205,11 +208,11 @@ int step_drain_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
     for (int i = 0; i < drain->count; i++)
         if (!had_job(cluster->delivery_check, drain->queues[i]))
             return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB to queue %s", drain->queues[i]);
-    if (find_left(cluster, step, &is_lost, outcome) == 0)
+    if (find_left(cluster, step, &is_lost, &first, outcome) == 0)
         return 0;
     step_fail(outcome, 0, "all jobs to be done");
     rc = is_lost && !may_return(cluster) ? MOCKD_FAILED : step_wait(cluster, step, outcome);
     if (rc == MOCKD_FAILED)
-        say_why(cluster, outcome);
+        say_why(cluster, &first, outcome);
     return rc;
 }

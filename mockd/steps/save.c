@@ -236,7 +236,7 @@ static void add_request(struct writer *writer, struct recorded_event *request)
     struct recorded_event *result;
 
     if (request->failure != NULL)
-        add_line(writer, "# Hit by ", request->failure);
+        add_line(writer, HIT_BY, request->failure);
     buffer_printf(&writer->line, "%s>", request->conn->label);
     for (size_t i = 0; i < request->word_count; i++) {
         struct bytes word = request->words[i];

@@ -15,6 +15,12 @@ void life_say(const struct life *life, const char *format, ...)
     va_end(args);
 }
 
+void life_advise(const struct life *life, const char *topic)
+{
+    if (life->advice != NULL)
+        *life->advice = topic;
+}
+
 void life_show(const struct life *life, const struct event *event)
 {
     struct buffer address = {0};
@@ -198,29 +204,35 @@ static bool is_decisive(const struct life *life, const struct event *sent, const
     return true;
 }
 
-/* Why a message was lost or held. */
-static void say_stop(const struct life *life, const struct event *lost)
+/* Describes why a message was lost or held. Adds the cause to `named` if it is a fault or a crash. */
+static void say_stop(const struct life *life, const struct event *lost, struct buffer *named)
 {
     const struct event *trouble = life_trouble(life, lost->node, lost);
 
-    if (lost->kind == EVENT_NODE)
+    if (lost->kind == EVENT_NODE) {
         life_say_about(life, lost, "%s was frozen", lost->node);
-    else if (strcmp(lost->by, "unknown") == 0)
+    } else if (strcmp(lost->by, "unknown") == 0) {
         life_say(life, "%s does not know %s", lost->node, lost->from);
-    else if (is_one_of(lost->by, "down closed") && trouble != NULL)
+        life_advise(life, "forgotten-node");
+    } else if (is_one_of(lost->by, "down closed") && trouble != NULL) {
         life_say_about(life, trouble, "%s was %s", lost->node, trouble->word);
-    else if (strcmp(lost->by, "closed") == 0 &&
-             event_last(life->events, lost, LIKE(EVENT_NODE, "up", .node = lost->node)) != NULL)
+        buffer_printf(named, "%s\n", trouble->word);
+    } else if (strcmp(lost->by, "closed") == 0 &&
+               event_last(life->events, lost, LIKE(EVENT_NODE, "up", .node = lost->node)) != NULL) {
         life_say_about(life, event_last(life->events, lost, LIKE(EVENT_NODE, "down", .node = lost->node)),
                        "%s was down before", lost->node);
-    else if (is_one_of(lost->by, "down closed"))
+        buffer_add_text(named, "down\n");
+    } else if (is_one_of(lost->by, "down closed")) {
         life_say(life, "%s had no connection to %s", lost->from, lost->node);
-    else
+    } else {
         life_say(life, "%s", life_show_cause(life, lost));
+        buffer_printf(named, "%s\n", cause_of(life, lost));
+    }
 }
 
 /* Says what had become of a message. */
-static void say_message(const struct life *life, const struct event *sent, const struct event *end)
+static void say_message(const struct life *life, const struct event *sent, const struct event *end,
+                        struct buffer *named)
 {
     const struct event *fate = fate_of(life, sent, end);
 
@@ -235,10 +247,10 @@ static void say_message(const struct life *life, const struct event *sent, const
              : fate->kind == EVENT_LOST        ? "lost"
              : strcmp(fate->word, "held") == 0 ? "held back"
                                                : "late");
-    say_stop(life, fate);
+    say_stop(life, fate, named);
     while (arrival_us(life, fate, sent) < end->at_us && (fate = next_stop(fate, end)) != NULL) {
         life_say(life, ", then ");
-        say_stop(life, fate);
+        say_stop(life, fate, named);
     }
     life_say(life, ")");
 }
@@ -247,7 +259,7 @@ bool life_say_missing(const struct life *life, const char *before, struct like l
                       const struct event *begin, const struct event *end)
 {
     const struct event *last = life_find_missing(life, like, begin, end), *said = NULL;
-    size_t start = life->out->size;
+    struct buffer named = {0};
 
     if (last == NULL)
         return false;
@@ -258,17 +270,18 @@ bool life_say_missing(const struct life *life, const char *before, struct like l
         if (fate == NULL || fate == sent)
             continue;
         last = sent;
-        if ((said != NULL &&
-             (strcmp(said->by, fate->by) == 0 ||
-              (fate->kind != EVENT_NODE && strstr(life->out->data + start, cause_of(life, fate)) != NULL))) ||
+        if ((said != NULL && (strcmp(said->by, fate->by) == 0 ||
+                              (fate->kind != EVENT_NODE &&
+                               strstr(buffer_bytes(&named).data, cause_of(life, fate)) != NULL))) ||
             !is_decisive(life, sent, fate, like, begin, end))
             continue;
         life_say(life, said != NULL ? ", and " : "");
-        say_message(life, sent, end);
+        say_message(life, sent, end, &named);
         said = fate;
     }
     if (said == NULL)
-        say_message(life, last, end);
+        say_message(life, last, end, &named);
+    buffer_fini(&named);
     return true;
 }
 
@@ -339,6 +352,7 @@ bool life_say_lost_reply(const struct life *life, const struct event *job, const
     life_say_about(life, job, "%s's reply with %s %s %s (", job->node,
                    is_one_of(job->by, "ADDJOB") ? job->job : "the job",
                    is_late ? "was late for" : "did not reach", job->from);
+    life_advise(life, is_late ? "reply-late" : "reply-lost");
     if (fault != NULL)
         life_say(life, "%s)", life_show_cause(life, fault));
     else if (life_trouble(life, job->node, end) != NULL)
@@ -416,19 +430,26 @@ static bool say_stopped_first(const struct life *life, struct like sent, const s
     return life_is_stopped(life, sent, request, end) && life_say_missing(life, "", sent, request, end);
 }
 
-bool life_say_stopped_getjob(const struct life *life, const struct event *request, const char *node,
-                             const struct event *end)
+bool life_say_getjob_fault(const struct life *life, const struct event *request, const char *node,
+                           const struct event *end)
 {
     const struct like ask = LIKE(EVENT_SENT, "NEEDJOBS", .from = request->node, .node = node);
     const struct like give = LIKE(EVENT_SENT, "YOURJOBS", .from = node, .node = request->node);
-    size_t size = life->out->size, shown = life->shown->size;
 
-    life_say_about(life, request, "%s sent GETJOB, but ", request->from);
     if (!life_was_run(life, request)) {
         life_say_not_run(life, request);
         return true;
     }
-    if (say_stopped_first(life, ask, request, end) || say_stopped_first(life, give, request, end))
+    return say_stopped_first(life, ask, request, end) || say_stopped_first(life, give, request, end);
+}
+
+bool life_say_stopped_getjob(const struct life *life, const struct event *request, const char *node,
+                             const struct event *end)
+{
+    size_t size = life->out->size, shown = life->shown->size;
+
+    life_say_about(life, request, "%s sent GETJOB, but ", request->from);
+    if (life_say_getjob_fault(life, request, node, end))
         return true;
     life->out->size = size;
     life->out->data[size] = '\0';

@@ -13,7 +13,12 @@ struct life {
     bool has_beginning;               /* else the log may lack deliveries, as its oldest events are dropped */
     struct buffer *out;               /* where the sentence is written */
     struct buffer *shown;             /* the events that it speaks of, as life_show writes them */
+    const char **advice;              /* set by life_advise; NULL if the caller needs no advice */
 };
+
+/* Selects the advice that reports show with the diagnosis. `topic` is a constant that names an "advice:"
+ * comment in docs/why-twice.md. The last call wins. */
+void life_advise(const struct life *life, const char *topic);
 
 void life_say(const struct life *life, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
@@ -100,8 +105,12 @@ void life_say_not_run(const struct life *life, const struct event *request);
 bool life_say_untold(const struct life *life, const char *before, struct like like,
                      const struct event *request, const struct event *end);
 
-/* Says which fault kept a client that sent GETJOB from a job of this node, or of any, before `end`. Returns
- * false if none did. */
+/* Describes the fault that kept a GETJOB from receiving a job from `node` (NULL for any) before `end`. Writes
+ * nothing and returns false if there was none. */
+bool life_say_getjob_fault(const struct life *life, const struct event *request, const char *node,
+                           const struct event *end);
+
+/* Like life_say_getjob_fault, but names the client and its request first. */
 bool life_say_stopped_getjob(const struct life *life, const struct event *request, const char *node,
                              const struct event *end);
 

@@ -23,12 +23,24 @@ static bool was_added(const struct event_group *job)
 
 enum { CAUSES_MAX = 3 };
 
+/* Writes `sentence` to `key` without the first mention of `client`, so that workers' diagnoses compare equal.
+ */
+static void strip_client(const char *sentence, const char *client, struct buffer *key)
+{
+    const char *name = strstr(sentence, client);
+
+    key->size = 0;
+    if (name != NULL)
+        buffer_add(key, sentence, (size_t)(name - sentence));
+    buffer_printf(key, "%s", name != NULL ? name + strlen(client) : sentence);
+}
+
 /* Says why each delivery came after the one before. Leaves out a cause like one that was said. */
 static void explain_all(const struct life *life)
 {
     const struct like delivery = LIKE(EVENT_JOB, "active", .by = "GETJOB");
     const struct event *one = event_first(life->events, life->end, delivery), *two;
-    struct buffer sentence = {0}, shown = {0};
+    struct buffer sentence = {0}, shown = {0}, key = {0}, keys = {0};
     struct life next = *life;
     int causes = 0;
 
@@ -39,14 +51,18 @@ static void explain_all(const struct life *life)
         life_show(&next, one);
         life_show(&next, two);
         explain_twice(&next, one, two);
-        if (causes > 0 &&
-            strstr(life->out->data, strchr(sentence.data, ' ')) != NULL) /* without the client */
+        next.advice = NULL; /* the advice is for the first cause */
+        strip_client(sentence.data, one->from, &key);
+        if (causes > 0 && strstr(keys.data, key.data) != NULL)
             continue;
+        buffer_printf(&keys, "%s\n", key.data);
         life_say(life, "%s%s", causes++ > 0 ? "; then " : "", sentence.data);
         buffer_add_bytes(life->shown, buffer_bytes(&shown));
     }
     buffer_fini(&sentence);
     buffer_fini(&shown);
+    buffer_fini(&key);
+    buffer_fini(&keys);
 }
 
 /* Clients have ended a job that none of them had got. */
@@ -67,11 +83,15 @@ static bool tell(const struct job_events *events, const struct event_group *job,
     bool has_beginning = events->is_whole || was_added(job), has_ended = false;
     bool has_queue = job->event_count > 0 && job->events[0]->queue.data != NULL;
     struct buffer all = {0}, sentence = {0}, shown = {0};
-    struct life life = {
-        .id = job->key, .log = events, .has_beginning = has_beginning, .out = &sentence, .shown = &shown};
+    const char *kind = "twice", *advice = NULL;
+    struct life life = {.id = job->key,
+                        .log = events,
+                        .has_beginning = has_beginning,
+                        .out = &sentence,
+                        .shown = &shown,
+                        .advice = &advice};
     const struct event now = {
         .at_us = events->now_us, .node = "", .from = "", .word = "", .by = "", .text = ""};
-    const char *kind = "twice";
     bool tells_end;
     int deliveries = 0;
 
@@ -102,6 +122,8 @@ static bool tell(const struct job_events *events, const struct event_group *job,
         life_say(&life, "; it was delivered %s%d times in all", has_beginning ? "" : "at least ", deliveries);
     if (kind != NULL && sentence.size > 0)
         buffer_printf(out, "%s %s: %s\n", kind, job->key.data, sentence.data);
+    if (advice != NULL)
+        buffer_printf(&shown, " advice=%s", advice);
     if (kind != NULL && shown.size > 0 && tells_events)
         buffer_printf(out, "events%s\n", shown.data);
     buffer_fini(&shown);

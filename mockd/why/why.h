@@ -26,7 +26,8 @@ struct log;
 bool why_tell(const struct log *log, struct bytes id, struct buffer *out);
 
 /* Appends the lines with which the event log ends: notes about clients, then those of why_tell. Each is
- * followed by a line "events TIME ..." with the events that it speaks of, as life_show writes them. */
+ * followed by a line "events TIME ..." with the events that it speaks of, as life_show writes them. For a
+ * job, that line may end with "advice=TOPIC"; see life_advise. */
 void why_tell_all(const struct log *log, struct buffer *out);
 
 #endif

@@ -52,11 +52,13 @@ static void explain_earlier_getjobs(const struct life *life, const struct event 
             (asked->kind == EVENT_UNREAD && read != NULL))
             continue;
         reason.size = shown.size = 0;
-        if (life_say_stopped_getjob(&before, asked, copy->node, end) &&
-            strstr(life->out->data, strstr(reason.data, ", but ") + 6) == NULL) {
-            life_say(life, "; before that, %s", reason.data);
-            buffer_add_bytes(life->shown, buffer_bytes(&shown));
-        }
+        if (!life_say_getjob_fault(&before, asked, copy->node, end) ||
+            strstr(life->out->data, reason.data) != NULL)
+            continue;
+        reason.size = shown.size = 0;
+        life_say_stopped_getjob(&before, asked, copy->node, end);
+        life_say(life, "; before that, %s", reason.data);
+        buffer_add_bytes(life->shown, buffer_bytes(&shown));
     }
     buffer_fini(&reason);
     buffer_fini(&shown);
@@ -103,6 +105,7 @@ static const struct event *find_pause(const struct life *life, const struct even
 
 static void say_pause(const struct life *life, const char *is, const struct event *pause)
 {
+    life_advise(life, "paused");
     life_say(life, "the queue %s paused (", is);
     life_say_request(life, pause);
     life_say(life, ")");
@@ -125,11 +128,16 @@ static void explain_elsewhere(const struct life *life, const struct event *asked
     bool is_cut = life_is_cut(life, told, begin, life->end, life->end);
     int64_t waited_us = (reply != NULL ? reply : life->end - 1)->at_us - asked->at_us;
 
-    life_say_about(life, asked, ", but %s%s asked %s%s", asked->from,
+    life_say_about(life, asked, "but %s%s asked %s%s", asked->from,
                    event_first(asked + 1, life->end, LIKE(EVENT_REQUEST, "GETJOB")) != NULL
                        ? " had"
                        : ", the last client to ask for jobs,",
                    asked->node, has_option(asked, "NOHANG") ? " with NOHANG" : "");
+    life_advise(life, has_option(asked, "NOHANG") ? "nohang"
+                      : trouble != NULL || life_down(life, asked) != NULL ||
+                              life_is_stopped(life, told, begin, life->end)
+                          ? "getjob-failed"
+                          : "still-queued");
     if (trouble != NULL && !is_cut) {
         life_say_about(life, trouble, ", which %s %s", is_or_was(life, "is", "was"), trouble->word);
     } else if (!is_cut && reply == NULL && life_down(life, asked) != NULL) {
@@ -146,10 +154,13 @@ static void explain_elsewhere(const struct life *life, const struct event *asked
                 life_say_about(life, life_lost_copy(life, copy->node, asked),
                                ", and %s, which had a copy, went down", copy->node);
     } else if (waited_us >= 30000000 && event_first(asked, life->end, told) == NULL) {
+        life_advise(life, "not-joined");
         life_say(life, ", which does not know %s", node);
     } else if (waited_us > 0 && reply != NULL && reply->text[0] == '*' && reply->text[1] == '-') {
+        life_advise(life, "short-timeout");
         life_say(life, " for only %.*f s", SECONDS(waited_us));
     } else if (reply == NULL && event_first(queued, life->end, told) == NULL) {
+        life_advise(life, "transfer-pending");
         life_say(life, ", which %s not asked the others again yet", is_or_was(life, "has", "had"));
     }
 }
@@ -193,22 +204,25 @@ static void explain_queued(const struct life *life, const struct event *queued)
             too_early = asked;
         asked = NULL;
     }
+    life_advise(life, "still-queued");
     life_say_about(life, queued, "%s %s queued it, ", queued->node, is_or_was(life, "has", "had"));
     life_show(life, asked);
     if (trouble != NULL) {
+        life_advise(life, "frozen");
         life_say_about(life, trouble, "but %s frozen", is_or_was(life, "is", "was"));
     } else if (asked != NULL && life_down(life, asked) != NULL && life_down(life, asked) < queued) {
+        life_advise(life, "getjob-failed");
         life_say_about(life, life_down(life, asked),
                        "but %s, the last client to ask for jobs, asked %s, which went down", asked->from,
                        asked->node);
     } else if (asked != NULL && !life_was_run(life, asked)) {
+        life_advise(life, "getjob-failed");
         life_say(life, "but when %s asked for jobs, ", asked->from);
         life_say_not_run(life, asked);
     } else if ((pause = find_pause(life, life->end, queued->node, "out")) != NULL) {
         life_say(life, "but ");
         say_pause(life, is_or_was(life, "is", "was"), pause);
     } else if (asked != NULL && strcmp(asked->node, queued->node) != 0) {
-        life->out->size -= 2;
         explain_elsewhere(life, asked, queued);
     } else if (asked != NULL && (pause = find_pause(life, asked, queued->node, "out")) != NULL) {
         life_say(life, "but when %s asked for jobs, ", asked->from);
@@ -216,12 +230,14 @@ static void explain_queued(const struct life *life, const struct event *queued)
     } else if (asked != NULL) {
         life_say(life, "but %s, the last client to ask for jobs, got others", asked->from);
     } else if (any != NULL && any > queued && has_option(any, "FROM")) {
+        life_advise(life, "wrong-queue");
         life_say_about(life, any, "but %s, the last client to ask for jobs, asked for those of", any->from);
         for (others = command_queues(any->argv, any->argc, &count); count > 0; others++, count--) {
             life_say(life, " ");
             buffer_add_quoted(life->out, *others, SIZE_MAX);
         }
     } else if (too_early != NULL) {
+        life_advise(life, "nohang");
         life_say_about(life, too_early, "but got it by YOURJOBS only after %s had asked", too_early->from);
     } else {
         life_say(life, "and no client %s asked for jobs since", is_or_was(life, "has", "had"));
@@ -241,7 +257,11 @@ static void explain_copy(const struct life *life, const struct event *copy)
         event_last(life->events, life->end, LIKE(EVENT_JOB, "active", "DEQUEUE WORKING"));
     const struct event *pause;
 
+    life_advise(life, taken != NULL && taken->from[0] != '\0' ? "dequeued" : "timer-pending");
     if (life_say_missing(life, "", told, begin, life->end)) {
+        life_advise(life, is_one_of(life_find_missing(life, told, begin, life->end)->word, "ENQUEUE")
+                              ? "enqueue-missing"
+                              : "transfer-missing");
         if (!life_is_stopped(life, told, begin, life->end))
             return;
         life_say(life, ", and ");
@@ -250,6 +270,7 @@ static void explain_copy(const struct life *life, const struct event *copy)
     if (taken != NULL && taken->from[0] != '\0')
         life_say_about(life, taken, "%s took it out of the queue by %s, and ", taken->from, taken->by);
     if (life_trouble(life, copy->node, life->end) != NULL) {
+        life_advise(life, "frozen");
         life_say_about(life, life_trouble(life, copy->node, life->end), "%s, which has a copy, is frozen",
                        copy->node);
     } else if (life_is_at_most_once(life)) {
@@ -276,11 +297,13 @@ static void explain_left(const struct life *life)
         !(is_loaded && life_is_at_most_once(life)) &&
         !life_is_stopped(life, LIKE(EVENT_SENT, "ENQUEUE"), life->events, life->end)) {
         if (is_loaded && life->end->at_us - added->at_us > added->delay_s * 1000000LL) {
+            life_advise(life, "delay-restarted");
             life_say_about(life, copy, "%s began DELAY %" PRIu32 " s and ", copy->node, added->delay_s);
             life_say_retry(life);
             life_say(life, " anew when it was restarted");
             return;
         }
+        life_advise(life, "timer-pending");
         life_say_about(life, added, "it is queued only when DELAY %" PRIu32 " s is over", added->delay_s);
         say_clock(life, added, added->delay_s, life->end);
         return;
@@ -307,8 +330,10 @@ static void explain_expiry(const struct life *life)
     before.end = over;
     while (asked < life->end && !asks_for_it(life, asked))
         asked++;
+    life_advise(life, "ttl-expired");
     life_say_about(life, over, "its TTL was over before a client ");
     if (life_jump_us(over->node, added, over) > 0 && asked->at_us < added->at_us + added->ttl_s * 1000000LL) {
+        life_advise(life, "ttl-clock-changed");
         life_say(life, "got it, because ");
         life_say_clock(life, over->node, over);
         return;
@@ -324,6 +349,7 @@ static void explain_expiry(const struct life *life)
     }
     life_say(life, "got it: ");
     explain_left(&before);
+    life_advise(life, "ttl-expired");
 }
 
 /* No node has the job. Returns false if it was never added: its producer got no ID. */
@@ -342,6 +368,7 @@ static bool explain_lost(const struct life *life)
     if (event_first(life->events, life->end, LIKE(EVENT_JOB, .by = "TTL")) != NULL) {
         explain_expiry(life);
     } else if (other != NULL) {
+        life_advise(life, "replicas-lost");
         life_show(life, copy);
         life_say_about(life, down, "all nodes with a copy went down: %s", copy->node);
         for (; other != NULL; other = find_copy(life, other + 1, STATES, true))
@@ -351,6 +378,7 @@ static bool explain_lost(const struct life *life)
         life_show(life, copy);
         life_say_about(life, down, "its only copy was on %s, which went down", copy->node);
         life_say_missing(life, "; ", told, life->events, life->end);
+        life_advise(life, "replicas-lost");
         asked = event_last(life->events, down, LIKE(EVENT_REQUEST, "GETJOB"));
         queued = event_last(life->events, copy, LIKE(EVENT_JOB, "queued", .node = copy->node));
         if (strcmp(copy->word, "queued") == 0 || strcmp(copy->by, "NEEDJOBS") == 0)
@@ -360,6 +388,7 @@ static bool explain_lost(const struct life *life)
     } else if (strcmp(gone->by, "maxmemory") == 0) {
         life_say_about(life, gone, "%s dropped it, because its memory was full", gone->node);
     } else {
+        life_advise(life, life_is_at_most_once(life) ? "at-most-once" : "replicas-lost");
         return life_say_missing(life, "", LIKE(EVENT_SENT, "YOURJOBS REPLJOB ENQUEUE"), life->events,
                                 life->end);
     }
@@ -421,6 +450,7 @@ const char *explain_absence(const struct life *life, bool tells_held)
             return explain_next_delivery(life, delivery, tells_held) ? "left" : NULL;
         life_say(life, ", and ");
         if (life_is_at_most_once(life)) {
+            life_advise(life, "at-most-once");
             life_say(life, "with RETRY 0 it is not delivered again");
             return "lost";
         }
@@ -431,6 +461,7 @@ const char *explain_absence(const struct life *life, bool tells_held)
     }
     if ((file = find_file(life)) != NULL) {
         life_show(life, find_copy(life, life->events, STATES, true));
+        life_advise(life, "timer-pending");
         life_say_about(life, file, "%s, which may have it in its append-only file, is down", file->node);
         return "left";
     }

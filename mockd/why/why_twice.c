@@ -99,6 +99,7 @@ static void say_new_copy(const struct life *life, const char *node, const struct
         life_say_about(life, event_last(heard, end, LIKE(EVENT_JOB, "queued", .node = node)),
                        "%s queued it after that", node);
     } else if (strcmp(copy->by, "appendonly") == 0) {
+        life_advise(life, "stale-aof");
         life_say_about(life, copy, "%s loaded its append-only file, in which that was missing", node);
     } else {
         life_say_about(life, copy, "%s reached %s only after that", copy->by, node);
@@ -117,6 +118,7 @@ static void say_ignorance(const struct life *life, const char *from, const char 
     const struct event *up = event_last(life->events, end, LIKE(EVENT_NODE, "up", .node = from));
 
     life_say(life, "%s did not tell %s, ", from, to);
+    life_advise(life, given != NULL ? "job-exported" : "job-imported");
     if (given != NULL)
         life_say_about(life, given, "which had got the job from %s by YOURJOBS", given->from);
     else if (event_first(life->events, end, taken) != NULL)
@@ -124,10 +126,12 @@ static void say_ignorance(const struct life *life, const char *from, const char 
                        "from which it had got the job by YOURJOBS");
     else if (up != NULL && event_first(up, end, LIKE(EVENT_JOB, .node = from)) == NULL)
         life_say_about(life, up, "because %s was down until then", from);
-    else if (event_first(life->events, end, LIKE(EVENT_JOB, .node = from)) == NULL)
-        life_say(life, "because it did not know the job");
-    else
+    else if (event_first(life->events, end, LIKE(EVENT_JOB, .node = from)) != NULL)
         life_say(life, "because it did not know of the copy there");
+    else {
+        life_say(life, "because it did not know the job");
+        life_advise(life, "job-unknown");
+    }
 }
 
 /* Before it queues the job again, a node asks the others with a copy. Says why a third one, which `ack` was
@@ -167,9 +171,11 @@ static void explain_ack(const struct life *life, const struct event *ack, const 
     const struct event *last, *down;
 
     if (is_one_of(ack->word, "DELJOB")) {
+        life_advise(life, "client-request");
         life_say_about(life, ack, "%s deleted it by DELJOB, which works on %s only", ack->from, ack->node);
         return;
     }
+    life_advise(life, is_one_of(ack->word, "FASTACK") ? "fastack-not-propagated" : "ack-not-propagated");
     life_say_about(life, ack, "%s acknowledged it%s, but ", ack->from,
                    is_one_of(ack->word, "FASTACK") ? " by FASTACK" : "");
     heard = event_first(ack, end, LIKE(EVENT_JOB, "acked gone", .by = "SETACK " ACKS, .node = node));
@@ -228,6 +234,10 @@ static void explain_refusal(const struct life *life, const struct event *request
     const struct event *read =
         event_first(request + 1, life->end, LIKE(EVENT_REQUEST, request->word, .from = request->from));
 
+    life_advise(life, request->kind == EVENT_UNREAD
+                          ? (strcmp(request->by, "refused with") == 0 ? "ack-node-down" : "ack-node-frozen")
+                      : life_result(life, request, EVENT_HIT) != NULL ? "ack-not-executed"
+                                                                      : "ack-rejected");
     life_say(life, "%s sent %s, but ", request->from, request->word);
     life_say_not_run(life, request);
     if (read != NULL && request < again && read->at_us < unskewed_us(life, again)) {
@@ -281,11 +291,13 @@ static bool explain_working(const struct life *life, const struct event *working
         return false;
     if (!life_was_run(life, working)) {
         explain_refusal(life, working, again);
+        life_advise(life, "working-failed");
         return true;
     }
     told = LIKE(EVENT_SENT, "WORKING", .from = working->node, .node = again->node);
     if (life_find_missing(life, told, working, again) == NULL)
         return false;
+    life_advise(life, "working-failed");
     life_say_about(life, working, "%s was still at work on it, but ", working->from);
     return life_say_missing(life, "", told, working, again);
 }
@@ -310,15 +322,19 @@ static bool explain_trouble(const struct life *life, const struct event *deliver
     int64_t tenth_us = life_retry_s(life) * 100000 + JITTER_US, unskewed_at_us = unskewed_us(life, again);
 
     if (ack == NULL && trouble != NULL && !was_forgotten(life, delivery, again) &&
-        !life_is_cut(life, any, delivery, trouble, two) && again->at_us - trouble->at_us > tenth_us)
-        life_say_about(life, trouble, "%s %s", trouble->node,
-                       strcmp(trouble->word, "down") == 0 ? "went down" : "was frozen");
-    else if ((is_early(life, again) &&
-              (ack != NULL ? ack > again && ack->at_us < unskewed_at_us : two->at_us <= unskewed_at_us)) ||
-             (down != NULL && down->at_us < unskewed_at_us))
+        !life_is_cut(life, any, delivery, trouble, two) && again->at_us - trouble->at_us > tenth_us) {
+        bool is_down = strcmp(trouble->word, "down") == 0;
+
+        life_say_about(life, trouble, "%s %s", trouble->node, is_down ? "went down" : "was frozen");
+        life_advise(life, is_down ? "crash-before-ack" : "stall-before-ack");
+    } else if ((is_early(life, again) &&
+                (ack != NULL ? ack > again && ack->at_us < unskewed_at_us : two->at_us <= unskewed_at_us)) ||
+               (down != NULL && down->at_us < unskewed_at_us)) {
         life_say_clock(life, again->node, again);
-    else
+        life_advise(life, "stall-before-ack");
+    } else {
         return false;
+    }
     life_say_about(life, ack, " before %s had acknowledged it", delivery->from);
     return true;
 }
@@ -392,6 +408,7 @@ static bool explain_late_delivery(const struct life *life, const struct event *d
         life_is_cut(life, LIKE(EVENT_SENT, "SETACK DELJOB", .from = ack->node), ack, early,
                     next != NULL ? next : life->end))
         return false;
+    life_advise(life, "late-delivery");
     if (life_say_stopped_getjob(life, asked, NULL, delivery) ||
         life_say_stopped_getjob(life, unread, NULL, delivery))
         return true;
@@ -413,6 +430,7 @@ static bool explain_unheard(const struct life *life, const struct event *deliver
     if (ack == NULL || begin == NULL || ack->at_us > queued->at_us + life_retry_s(life) * 1000000 ||
         !life_is_stopped(life, told, begin, again))
         return false;
+    life_advise(life, "queued-twice");
     life_say_about(life, queued, "%s had queued it, but ", queued->node);
     return life_say_missing(life, "", told, begin, again);
 }
@@ -438,6 +456,11 @@ static void explain_slowness(const struct life *life, const struct event *delive
     if (explain_trouble(life, delivery, again, two, ack) || explain_unheard(life, delivery, again, ack) ||
         explain_late_delivery(life, delivery, ack))
         return;
+    life_advise(life, taken > 1         ? "slow-batch"
+                      : working != NULL ? "working-expired"
+                      : !says_taken     ? "no-ack"
+                      : says_left       ? "retry-partly-elapsed"
+                                        : "slow-worker");
     if (left_us == 0) {
         life_say_about(life, again, "the retry time of %s ended at the same moment", again->node);
         return;
@@ -520,6 +543,7 @@ static void explain_retry(const struct life *life, const struct event *one, cons
      * anyway. */
     is_cut = refused != NULL && life_is_cut(life, told, life->events, refused, two);
     if (again < one && explain_late_delivery(life, one, ack != NULL ? ack : refused)) {
+        life_advise(life, "transfer-blocked");
         told.from = ack != NULL ? ack->node : "";
         if (strcmp(find_origin(life, one, NULL).queued->by, "RETRY") != 0)
             life_say_missing(life, ", and ", told, ack != NULL ? ack : one, two);
@@ -541,7 +565,9 @@ static void explain_retry(const struct life *life, const struct event *one, cons
         /* its client has never seen the job */
     } else if (again < one && two->at_us - one->at_us <= life_retry_s(life) * 1100000) {
         explain_two_queues(life, again, one, two);
+        life_advise(life, "queued-twice");
     } else if (again < one) {
+        life_advise(life, "no-ack");
         life_say(life, "%s did not acknowledge it within ", one->from);
         life_say_retry(life);
     } else if (!explain_working(life, unread > working ? unread : working, again)) {
@@ -565,15 +591,18 @@ void explain_twice(const struct life *life, const struct event *one, const struc
         again = queued;
         queued = earlier;
     }
-    if (!is_known)
+    if (!is_known) {
         life_say(life, "the cause may be older than the log, or in a node of another process");
-    else if (is_one_of(again->by, "GOTJOB"))
+    } else if (is_one_of(again->by, "GOTJOB")) {
+        life_advise(life, "slow-replication");
         life_say_about(life, queued, "%s queued it while %s still waited until enough nodes had a copy",
                        queued->node, again->node);
-    else if (again->from[0] != '\0' && is_one_of(again->by, "NACK ENQUEUE"))
+    } else if (again->from[0] != '\0' && is_one_of(again->by, "NACK ENQUEUE")) {
+        life_advise(life, "client-request");
         life_say(life, "%s %s by %s", again->from,
                  is_one_of(again->by, "NACK") ? "gave it back" : "had it queued again", again->by);
-    else
+    } else {
         explain_retry(life, one, two, again);
+    }
     life_show(life, again);
 }

@@ -181,7 +181,7 @@ class PageTest(BrowserTest):
     def test_the_cause_of_a_second_delivery_comes_first(self):
         self.show_log("cluster 2", f"A job {JOB} queued by A.1 ADDJOB", f"B job {OTHER_JOB} queued by B.1 ADDJOB",
                       f"why twice {OTHER_JOB}: B.w had {OTHER_JOB}, but DELJOB was lost", f"why lost {JOB}: its only copy was on A",
-                      result="failed", line=1)
+                      "why events 1700000000.000000 advice=replicas-lost", result="failed", line=1)
 
         self.assertEqual(self.text(".why").splitlines(), ["Job 2 was delivered twice: B.w had job 2, but DELJOB was lost.",
                                                           "Job 1 was lost: its only copy was on A.", "What to do"])
@@ -264,18 +264,17 @@ class PageTest(BrowserTest):
         self.assertEqual(self.browser.run("page.view.chart.followed.id"), OTHER_JOB)
 
     def test_jobs_with_the_same_cause_are_told_together(self):
-        self.show_log("cluster 1", f"why lost {JOB}: its only copy was on A", f"why lost {OTHER_JOB}: its only copy was on A")
+        self.show_log("cluster 1", f"why lost {JOB}: its only copy was on A", "why events 1700000000.000000 advice=replicas-lost",
+                      f"why lost {OTHER_JOB}: its only copy was on A")
 
         self.assertEqual(self.text(".why"), "Each of 2 jobs was lost: its only copy was on A. job 1 job 2\nWhat to do")
 
     def test_each_cause_has_its_advice(self):
         self.open_report(COPY)
-        sentences = [sentence.replace('\\"', '"') for path in pathlib.Path("scenarios/why").iterdir()
-                     for sentence in re.findall(r'^check why \S+ \w+ "(.*)"$', path.read_text(encoding="utf-8"), re.M)]
+        topics = re.findall(r"^<!-- advice: (\S+) -->$", pathlib.Path("docs/why-twice.md").read_text(encoding="utf-8"), re.M)
 
-        self.assertEqual(self.browser.run(f"{json.dumps(sentences)}.filter((each) => adviceOn(each).length === 0)"), [])
-        self.assertIn("Add the job with a longer RETRY than the work can take.",
-                      self.browser.run("adviceOn('C.x took 77 s to acknowledge it, longer than RETRY 9 s, so B queued it again')")[0])
+        self.assertEqual(self.browser.run(f"{json.dumps(topics)}.map((topic) => adviceOn(topic).length)"), [topics.count(topic) for topic in topics])
+        self.assertIn("longer RETRY", self.browser.run("adviceOn('slow-worker')")[0])
 
     def test_a_filter_leaves_no_arrows_of_other_jobs(self):
         self.open_scenario("cluster 2\n" + "A> ADDJOB q body 5000 REPLICATE 2\n  _\nwait 1s\n" * 3)

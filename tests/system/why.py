@@ -71,7 +71,7 @@ def check_events(log):
     for line in log.split("\n"):
         time, _, event = line.partition(" ")
         at[time].append(event)
-    for kind, sentence, shown in re.findall(r" why (twice|lost|left|note) \S+: (.*)\n\S+ why events (.*)\n", log):
+    for kind, sentence, shown in re.findall(r" why (twice|lost|left|note) \S+: (.*)\n\S+ why events (.*?)(?: advice=\S+)?\n", log):
         places = [place.partition("+") for place in shown.split()]
         events = [at[time][int(number or 0)] for time, _, number in places]
         wanted = [re.sub(r"\\(\d)", lambda group: re.escape(found[int(group[1])]), event) for said, event in (SHOWN_OF_NOTES if kind == "note" else SHOWN) for found in re.finditer(said, sentence)]
@@ -89,7 +89,19 @@ def check_events(log):
 def check_events_of_scenarios(scn, folder):
     subprocess.run([scn, "run", "--quiet", "--log", folder / "why.log", "scenarios/why"], check=True, stdout=subprocess.DEVNULL)
     logs = (folder / "why.log").read_text().split("\n# ")
-    return sum((check_events(log + "\n") for log in logs), [])
+    return sum((check_events(log + "\n") for log in logs), []) + check_advice("\n".join(logs))
+
+
+def check_advice(log):
+    """Returns the job diagnoses whose advice topic is missing, or differs from the one that directly follows their quotation in the document."""
+    document = Path("docs/why-twice.md").read_text()
+    source = "".join(path.read_text() for path in Path("mockd/why").glob("*.c"))
+    topics = set(re.findall(r"^<!-- advice: (\S+) -->$", document, re.M))
+    expected = {quote: topic for quotes, topic in re.findall(r"((?:^(?:> |!\[).*\n\n)+)<!-- advice: (\S+) -->", document, re.M)
+                for quote in re.findall("^> (.*)$", quotes, re.M)}
+    found = re.findall(r" why (?:twice|lost|left) \S+: (.*)\n\S+ why events .*?(?: advice=(\S+))?$", log, re.M)
+    return [f"{diagnosis}\n    has the advice {topic!r}" for diagnosis, topic in found if topic not in topics or topic != expected.get(diagnosis, topic)] + [
+        f"no diagnosis selects the advice {topic!r}" for topic in sorted(topics) if f'"{topic}"' not in source]
 
 
 def is_fault(log, event, step):

@@ -196,7 +196,7 @@ TEST_WITH(the_events_of_a_cause_are_named, set_up, tear_down, struct fixture *f)
                        *again = event_first(events, events + count, LIKE(EVENT_JOB, "queued", "RETRY"));
 
     life_show(&life, again);
-    buffer_add_char(&address, '\n');
+    buffer_add_text(&address, " advice=no-ack\n");
     why_tell_all(&f->log, &out);
 
     assert_non_null(strstr(out.data, ", so B queued it again\nevents "));

@@ -12,19 +12,19 @@ const SHOWN_AFTER = 3; // requests after the fault, if the one that it hit does 
  *      pause}                      how much time has passed before it: "1.100 s"
  *
  * Clients may write "hello" or "HELLO"; `commands` has the names that the map uses. */
-function readConversation(text, commands) {
+function readConversation(text, commands, hitPrefix) {
     const nameCommand = (word) => commands.find((name) => name.toUpperCase() === word.toUpperCase()) ?? word;
     const exchanges = [];
     let next = {}, left = 0;
 
     for (const line of text.split('\n')) {
         const [, client, sign, request = ''] = /^(\S+?)(>>|>|<)(?: (.*))?$/.exec(line) ?? [];
-        const [, pause] = /^(?:# after|wait) (.*)/.exec(line) ?? [];
+        const [, pause] = /^# after (.*)/.exec(line) ?? /^wait (\S+)/.exec(line) ?? [];
         const [, more] = /^# (\d+) more$/.exec(line) ?? [];
 
         if (line.startsWith('  ') && exchanges.length > 0)
             exchanges.at(-1).reply += (exchanges.at(-1).reply && '\n') + line.trim();
-        else if (line.startsWith('# Hit by'))
+        else if (line.startsWith(hitPrefix))
             next.isHit = !exchanges.some((each) => each.isHit);
         else if (line === '# Again')
             next.isAgain = true;
@@ -65,8 +65,8 @@ function findJob(exchanges, hit) {
 /* What a trial has said, with what matters marked by isShown: the request that was hit, the one before it, the same one when it
  * comes again, and the replies that have its job; if it does not come again, what that connection and new ones say next. Requests
  * that the server has run are counted in `runs`: first of all the one that was hit. */
-function chooseExchanges({said = '', isSentAgain}, fault, {commands, greetings}) {
-    const {exchanges, left} = readConversation(said, commands.map((command) => command.name));
+function chooseExchanges({said = '', isSentAgain}, fault, {commands, greetings, hitPrefix}) {
+    const {exchanges, left} = readConversation(said, commands.map((command) => command.name), hitPrefix);
     const isGreeting = (each) => greetings.split(',').includes(commandOf(each).toUpperCase());
     const hit = exchanges.findIndex((each) => each.isHit), victim = exchanges[hit];
     const older = new Set(exchanges.slice(0, Math.max(hit, 0)).map((each) => each.client).filter((client) => client !== victim?.client));
@@ -203,9 +203,9 @@ class Conversation {
     }
 }
 
-/* "1.1 s" of "1.100 s", "1.3 s" of "1300ms of cluster time" */
+/* "1.1 s" of "1.100 s", "1.3 s" of "1300ms" */
 function formatPause(text) {
-    return text.replace(/^(\d+)(\d)\d\dms/, '$1.$2 s').replace(/(\.\d)\d+/, '$1').replace(' of cluster time', '');
+    return text.replace(/^(\d+)(\d)\d\dms/, '$1.$2 s').replace(/(\.\d)\d+/, '$1');
 }
 
 /* A long reply begins at its job. */

@@ -396,7 +396,7 @@ class Diagram {
 
     /* The job's number, again and again where its bar is long. It lies on its side if the bar is too narrow for it. */
     drawNumbers(job, x, top, bottom, width) {
-        const number = job.name.replace('job ', ''), numbers = [];
+        const number = String(job.number), numbers = [];
         const hidden = Math.max(0, Math.floor((this.drawn.top - top) / NUMBER_EVERY));
 
         const isOnSide = number.length * 5.5 > width, height = isOnSide ? number.length * 5.5 : 8;

@@ -62,7 +62,7 @@ function readArray(text, at, count) {
 function replyOf(log, event) {
     const text = event.text.slice(event.text.indexOf(' < ') + 3);
 
-    return log.shorten(readReply(text, 0)?.[0] ?? text).replace(/"(job \d+)"/g, '$1');
+    return log.shorten((readReply(text, 0)?.[0] ?? text).replace(new RegExp(`"(${JOB_ID.source})"`, 'g'), '$1'));
 }
 
 /* What a client asked, with quotes only where they are needed. */

@@ -25,12 +25,12 @@ class Log {
         this.events = []; // {index, us, text, kind, node, client, message, jobs, …}
         this.nodes = [];  // {name, clients}
         this.clients = []; // {name, node, request, isWaiting: for the answer to it, begin, end: its first and last event}
-        this.jobs = [];   // {id, name, queue, retry, turns}: the first that the log tells of is "job 1"
+        this.jobs = [];   // {id, number, name, queue, retry, turns}: the first that the log tells of is "job 1"
         this.copies = []; // {job, node, begin, end, states: [{state, begin}]}
         this.queues = []; // {name, node, begin, end}
         this.troubles = []; // {what, text, places, sides: the node groups of a partition, begin, end}: a node that is down, a fault …
         this.messages = new Map(); // by number: {from, to, type, text, sent, ends, delays}
-        this.causes = []; // {kind: "twice", "lost", "left" or "note", job: not of a note, text, addresses: see findEvent}
+        this.causes = []; // {kind: "twice", "lost", "left" or "note", job: not of a note, text, addresses: see findEvent, topic: see adviceOn}
         this.jobCount = 0; // also of those that were forgotten
         this.skipped = 0; // lines that are no events
         this.marks = []; // {index, text, className}: lines that the page draws above these events
@@ -62,7 +62,7 @@ class Log {
         const found = /^(\d+)\.(\d{6}) ((\S+) ?(.*))$/.exec(line);
 
         if (found === null) {
-            if (/^# \d+ events are missing here$/.test(line))
+            if (/^# \d+ /.test(line)) // the number of events that the log has dropped
                 this.marks.push({index: this.events.length, text: line.slice(2), className: 'failed', isGap: true});
             this.skipped += line === '' || line.startsWith('#') ? 0 : 1;
             return;
@@ -89,10 +89,13 @@ class Log {
     readWhy(line) {
         const [kind, subject, ...words] = line.split(' '), text = words.join(' ');
 
-        if (kind === 'events')
-            Object.assign(last(this.causes) ?? {}, {addresses: [subject, ...words]}); // a long log is cut anywhere
-        else
+        if (kind === 'events') {
+            const [addresses, topic] = line.slice(kind.length + 1).split(' advice=');
+
+            Object.assign(last(this.causes) ?? {}, {addresses: addresses.split(' '), topic}); // a long log is cut anywhere
+        } else {
             this.causes.push({kind, addresses: [], ...kind === 'note' ? {text: `${subject} ${text}`} : {job: this.job(subject.slice(0, -1)), text}});
+        }
     }
 
     readSubject(event, subject, what) {
@@ -131,7 +134,7 @@ class Log {
 
     job(id) {
         if (!this.jobsById.has(id)) {
-            const job = {id, name: `job ${++this.jobCount}`, queue: null, retry: null, turns: []};
+            const number = ++this.jobCount, job = {id, number, name: `job ${number}`, queue: null, retry: null, turns: []};
 
             this.jobsById.set(id, job);
             this.jobs.push(job);

@@ -47,6 +47,7 @@ set(script "'use strict';\n")
 if(document STREQUAL page.html)
     file(READ ${here}/../../../docs/why-twice.md advice)
     string(REGEX REPLACE "([\\`$])" "\\\\\\1" advice "${advice}")
+    string(REPLACE "<" "\\x3c" advice "${advice}") # a script must not contain HTML comments
     string(APPEND script "const ADVICE = `${advice}`;\n")
 endif()
 foreach(name ${scripts})

@@ -15,8 +15,8 @@
  *
  * Each is optional. A report (`scn run --html`) is this page followed by a script element for each run, which the browser
  * does not run: its type is application/json, its class is run-data, and it holds the run as JSON. The last holds {"end": true};
- * if the runs are the cases that `scn survive` has found, also its {table: {fates: [{name, title, isBad}], rows: [{title, counts}]}},
- * with a count for each fate.
+ * if the runs are the cases that `scn survive` has found, also its {table: {fates: [{name, title, isBad}], rows: [{title, counts, files}]}},
+ * with a count and the file name of the case for each fate.
  * A script may as well call
  *
  *     page.showRun(run)         to show a run that it made
@@ -183,11 +183,11 @@ function verdictsOf({log}) {
         `${kind === 'note' ? subject : `A job ${VERDICTS[kind]}`}: ${cause}.`);
 }
 
-/* The table of `scn survive`. A case that was drawn has the fate and the faults as its title. */
+/* The table of `scn survive`. A cell links to its case if the report contains it. */
 function drawFates(map, {fates, rows}, runs) {
-    drawMap(map, fates.map(({name, title}) => ({name, title})), rows.map(({title, counts}) => ({name: title, note: counts.reduce((a, b) => a + b),
+    drawMap(map, fates.map(({name, title}) => ({name, title})), rows.map(({title, counts, files}) => ({name: title, note: counts.reduce((a, b) => a + b),
         isClean: counts.every((number, i) => number === 0 || !fates[i].isBad), cells: counts.map((number, i) => {
-            const run = runs.findIndex((each) => each.title === `${fates[i].title}: ${title}.`) + 1;
+            const run = runs.findIndex((each) => each.path.endsWith(`/${files[i]}`)) + 1;
 
             return number === 0 ? undefined : {result: fates[i].isBad ? 'failed' : fates[i].name === 'once' ? 'passed' : 'known', sign: number,
                 title: `${fates[i].title}: ${count(number, 'time')}`, address: run > 0 ? `#${run}` : undefined};
@@ -342,17 +342,17 @@ class RunView {
 
     /* Of several, the sentence is that of the first. */
     describeCauses(causes) {
-        const [{kind, job, text}] = causes, more = causes.length - SHOWN_JOBS, isSame = causes.every((each) => each.text === text);
+        const [{kind, job, text, topic}] = causes, more = causes.length - SHOWN_JOBS, isSame = causes.every((each) => each.text === text);
         const show = (cause) => {
             this.showCause(cause);
             this.find('.scene').scrollIntoView({block: 'nearest'}); // on a phone it is below
         };
-        const sentence = link('', () => show(causes[0])), advice = (job ? adviceOn(text) : []).map((textContent) => element('p', {textContent}));
+        const sentence = link('', () => show(causes[0])), advice = adviceOn(topic).map((textContent) => element('p', {textContent}));
 
         if (causes.length > 1)
             sentence.append(element('strong', {textContent: `Each of ${causes.length} jobs ${VERDICTS[kind]}`}), isSame ? ': ' : `, like ${job.name}: `);
         else if (job !== undefined)
-            sentence.append(element('strong', {textContent: `${job.name.replace('j', 'J')} ${VERDICTS[kind]}`}), ': ');
+            sentence.append(element('strong', {textContent: `Job ${job.number} ${VERDICTS[kind]}`}), ': ');
         sentence.append(`${this.log.shorten(text)}.`);
         return element('li', {causes}, sentence,
             ...causes.length > 1 ? causes.slice(0, SHOWN_JOBS).flatMap((each) => [' ', this.nameJob(each.job, () => show(each))]) : [],

@@ -6,6 +6,8 @@
  *      took_us,
  *      omissions,                  sentences on what the sweep has left out, one a line
  *      greetings,                  what clients send when they connect: "HELLO,AUTH"
+ *      hitPrefix,                  the start of the transcript comment that precedes a faulted request
+ *      target,                     the phrase in a fault's `what` that is replaced with the faulted command
  *      faults,                     {name, what, isBefore, isOpenEnded, hasEffect, hasReply}: see struct fault_kind
  *      results,                    {name, meaning}, the worst last
  *      commands,                   {name, sent, hit}: how often the test sends it, and how many of these were hit
@@ -173,7 +175,7 @@ class SweepPage {
 
     /* The cause in one sentence or two. */
     explain(trial, fault, runs) {
-        const what = say(fault.what).replace(/the command/i, trial.victim ?? 'the command');
+        const what = say(fault.what).replace(new RegExp(this.sweep.target, 'i'), (phrase) => trial.victim ?? phrase);
         const passed = trial.result === 'passed' ? ', and the test passes all the same' : '';
 
         if (trial.isSentAgain)

@@ -4,6 +4,7 @@
 #include "mockd/base/passwords.h"
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
+#include "mockd/steps/save.h"
 #include "scenarios/scn/runner/run.h"
 
 #include <ctype.h>
@@ -318,7 +319,7 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
         }
         last_us = exchange->at_us;
         if (had_effect(all, i))
-            buffer_printf(&text, "# Hit by %.*s\n", BYTES_ARG(exchange->cause->text));
+            buffer_printf(&text, HIT_BY "%.*s\n", BYTES_ARG(exchange->cause->text));
         buffer_printf(&text, "A.%" PRIu64 "> %.*s\n  ", exchange->sender.connection,
                       BYTES_ARG(exchange->request));
         if (exchange->reply.size > 0)

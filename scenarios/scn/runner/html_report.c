@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 static const struct output_kind report_kind = {
-    "^<!doctype html>.*<title>What the (cluster did|sweep found)</title>",
+    "^<!doctype html>.*<meta name=\"generator\" content=\"mockd\">",
     "the file exists, and is no report of scn"};
 
 const char *html_report_obstacle(const char *path)

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 static const struct {
-    const char *name; /* its name in --allow, files and columns */
-    const char *title;
+    const char *name;  /* its name in --allow, files and columns */
+    const char *title; /* also used in a regular expression, so it has no special characters */
 } fates[FATE_COUNT] = {
     [FATE_NOT_ADDED] = {"not-added", "No job is added"},
     [FATE_ONCE] = {"once", "Each job is delivered once"},
@@ -92,8 +92,22 @@ static void print_table(const struct search *search)
         puts("--into FOLDER writes a case of each bad result.");
 }
 
-static void describe_row(struct buffer *out, const char *title, const struct row *row)
+/* Appends the file name of the case for an outcome and a row, which is -1 for the baseline run. */
+static void add_case_name(struct buffer *out, const struct search *search, int fate, int row)
 {
+    const char *slash = strrchr(search->options.file, '/');
+    const char *base = slash != NULL ? slash + 1 : search->options.file;
+
+    buffer_printf(out, "%.*s-%s%s", (int)strcspn(base, "."), base, fates[fate].name, row >= 0 ? "-" : "");
+    if (row >= 0)
+        add_kinds(out, row, false, "-");
+    buffer_add_text(out, ".scn");
+}
+
+static void describe_row(struct buffer *out, const struct search *search, int index, const char *title,
+                         const struct row *row)
+{
+    struct buffer name = {0};
     uint64_t sum = 0;
 
     for (int i = 0; i < FATE_COUNT; i++)
@@ -104,7 +118,15 @@ static void describe_row(struct buffer *out, const char *title, const struct row
                   title);
     for (int i = 0; i < FATE_COUNT; i++)
         buffer_printf(out, "%s%" PRIu64, i > 0 ? ", " : "", row->count[i]);
+    buffer_add_text(out, "], \"files\": [");
+    for (int i = 0; i < FATE_COUNT; i++) {
+        name.size = 0;
+        add_case_name(&name, search, i, index);
+        buffer_add_text(out, i > 0 ? ", " : "");
+        buffer_add_json(out, buffer_bytes(&name));
+    }
     buffer_add_text(out, "]}");
+    buffer_fini(&name);
 }
 
 /* Appends the table as JSON, for the page: scenarios/scn/page/page.js lists its members. */
@@ -118,12 +140,12 @@ static void describe_table(const struct search *search, struct buffer *out)
         buffer_printf(out, "%s{\"name\": \"%s\", \"title\": \"%s\", \"isBad\": %s}", i > 0 ? ", " : "",
                       fates[i].name, fates[i].title, is_bad(search, i) ? "true" : "false");
     buffer_add_text(out, "], \"rows\": [");
-    describe_row(out, "without any fault", &calm);
+    describe_row(out, search, -1, "without any fault", &calm);
     for (int i = 0; i < ROW_COUNT; i++) {
         struct buffer title = {0};
 
         add_kinds(&title, i, true, ", and ");
-        describe_row(out, title.data, &search->rows[i]);
+        describe_row(out, search, i, title.data, &search->rows[i]);
         buffer_fini(&title);
     }
     buffer_add_text(out, "]}");
@@ -202,21 +224,17 @@ static void write_script(const struct search *search, int row, enum fate fate, F
 /* Writes a file, and remembers its path. `row` is -1 without a fault. */
 static void write_case(const struct search *search, struct files *found, int fate, int row)
 {
-    static const struct output_kind kind = {"^# A job is (lost|delivered twice|delivered after its ACKJOB): ",
-                                            "the file exists, and is no case of scn survive"};
-    const char *slash = strrchr(search->options.file, '/');
-    const char *base = slash != NULL ? slash + 1 : search->options.file, *problem;
-    struct buffer path = {0}, kinds = {0};
+    struct output_kind kind = {NULL, "the file exists, and is no case of scn survive"};
+    struct buffer path = {0}, kinds = {0}, heading = {0};
+    const char *problem;
     struct output output;
 
-    buffer_printf(&path, "%s/%.*s-%s", search->options.folder, (int)strcspn(base, "."), base,
-                  fates[fate].name);
-    if (row >= 0) {
-        buffer_add_char(&path, '-');
-        add_kinds(&path, row, false, "-");
+    buffer_printf(&path, "%s/", search->options.folder);
+    add_case_name(&path, search, fate, row);
+    if (row >= 0)
         add_kinds(&kinds, row, true, ", and ");
-    }
-    buffer_add_text(&path, ".scn");
+    buffer_printf(&heading, "^# %s: ", fates[fate].title);
+    kind.begins = heading.data;
     problem = output_open(&output, path.data, &kind);
     if (problem == NULL) {
         fprintf(output.file, "# %s: %s.\n", fates[fate].title, row >= 0 ? kinds.data : "without any fault");
@@ -229,6 +247,7 @@ static void write_case(const struct search *search, struct files *found, int fat
         printf("%s%s\n", found->count == 0 ? "\n" : "", path.data);
         files_add(found, path.data);
     }
+    buffer_fini(&heading);
     buffer_fini(&kinds);
     buffer_fini(&path);
 }

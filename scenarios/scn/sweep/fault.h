@@ -30,9 +30,12 @@ enum {
     REPLY = 2,  /* the client gets a whole reply */
 };
 
+/* Refers to the faulted command in a fault's description. The HTML report substitutes the command's name. */
+#define TARGET "the command"
+
 struct fault_kind {
     const char *name; /* "reply-lost"; never that of a command, as --only takes both */
-    const char *what; /* what happens, as docs and reports say it. "the command" is the one that is hit */
+    const char *what; /* what happens, as docs and reports say it. See TARGET */
     enum fault_site site;
     const char *action;   /* what stands behind the colon in `fault any on LPUSH : cut 3`; with BEFORE_... the
                            * first word of the step: "refuse" */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/sweep_page.h"
 
+#include "mockd/steps/save.h"
 #include "scenarios/scn/page/page.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/sweep/results.h"
@@ -30,6 +31,8 @@ static void write_head(FILE *out, const struct sweep *sweep)
     html_report_member(out, "only", bytes_of(sweep->plan.only));
     html_report_member(out, "omissions", buffer_bytes(&omissions));
     html_report_member(out, "greetings", bytes_of(GREETINGS));
+    html_report_member(out, "hitPrefix", bytes_of(HIT_BY));
+    html_report_member(out, "target", bytes_of(TARGET));
     buffer_fini(&test);
     buffer_fini(&omissions);
 }

@@ -5,6 +5,7 @@
 /* Compares a run with one without a fault. */
 
 #include "mockd/base/value.h"
+#include "mockd/steps/save.h"
 #include "scenarios/scn/sweep/plan.h"
 
 /* Compares two replies of the control port to `jobs`, queue by queue: bodies may differ each time, but as
@@ -39,8 +40,6 @@ void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct
 /* Appends the sentences of a reply to `why`, one a line, each once. `jobs` is the reply that has the bodies.
  */
 void verdict_add_reasons(struct buffer *out, const struct value *why, const struct value *jobs);
-
-#define HIT_BY "# Hit by " /* begins the line of a transcript before a request that a fault has hit */
 
 /* True if the request that the fault of this step has hit was sent a second time, though a run without a
  * fault never sends such a request twice. Both are transcripts. */
