@@ -52,4 +52,7 @@ void value_print(const struct value *value, struct buffer *out);
  * Appends all bytes as a string if they do not begin with a whole reply. */
 void reply_print(struct bytes bytes, const char *const *changing, struct buffer *out);
 
+/* Starts the transcript comment that precedes a faulted request; the fault's step follows. */
+#define HIT_BY "# Hit by "
+
 #endif

@@ -9,9 +9,6 @@ struct mockd;
 /* The first line of a recording begins like this. */
 #define SAVE_TITLE "# Recorded by mockd: "
 
-/* Starts the transcript comment that precedes a faulted request; the fault's step follows. */
-#define HIT_BY "# Hit by "
-
 /* Appends what has happened in a cluster as a scenario. Returns how many requests it has. */
 size_t save_write(struct mockd *cluster, struct buffer *out);
 

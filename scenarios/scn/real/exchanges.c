@@ -4,7 +4,6 @@
 #include "mockd/base/passwords.h"
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
-#include "mockd/steps/save.h"
 #include "scenarios/scn/runner/run.h"
 
 #include <ctype.h>

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/sweep_page.h"
 
-#include "mockd/steps/save.h"
 #include "scenarios/scn/page/page.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/sweep/results.h"

@@ -5,7 +5,6 @@
 /* Compares a run with one without a fault. */
 
 #include "mockd/base/value.h"
-#include "mockd/steps/save.h"
 #include "scenarios/scn/sweep/plan.h"
 
 /* Compares two replies of the control port to `jobs`, queue by queue: bodies may differ each time, but as
