@@ -37,7 +37,7 @@ deps-build:
 deps-test:
 	@.ci/deps $(TEST_PACKAGES)
 
-demo: ## watch a scenario run, then all of them; then build/demo/bin has scn and mockd
+demo: ## build scn and mockd in build/release/bin, run the scenarios, and measure the counter overhead
 	@.ci/demo
 
 mockd: ## build only mockd and disque-server, with no library but libevent: build/mockd/bin has them
@@ -87,15 +87,15 @@ test-page: deps-build
 # Test the packages in fixtures/, with the test runners of their languages.
 test-fixtures: deps-build mockd
 	@.ci/deps $(FIXTURE_PACKAGES)
-	@cmake --preset demo >/dev/null && cmake --build --preset demo --target scn
-	@SCN=build/demo/bin/scn /usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
+	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
+	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
 
 # Test the npm package, and that scenarios have the same event log in WebAssembly.
 test-npm: deps-build mockd npm page
 	@.ci/deps $(FIXTURE_PACKAGES)
-	@cmake --preset demo >/dev/null && cmake --build --preset demo --target scn
-	@SCN=build/demo/bin/scn /usr/bin/python3 tests/fixtures/test_package.py build/mockd/bin/mockd build/fixtures build/npm/mockd
-	@node tests/system/wasm_logs.js build/demo/bin/scn build/wasm/bin/scn.js
+	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
+	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_package.py build/mockd/bin/mockd build/fixtures build/npm/mockd
+	@node tests/system/wasm_logs.js build/release/bin/scn build/wasm/bin/scn.js
 
 # Use the playground in a real Chromium, as people do.
 test-playground: deps-build page

@@ -1,4 +1,4 @@
-# The tests and the coverage report of this project, shown as docs/ci.md recommends. `.ci/run` also runs the other tests.
+# Tests, counter overhead and coverage, reported as docs/ci.md recommends. `.ci/run` also runs the other tests.
 name: ci
 on: [push, pull_request]
 
@@ -20,6 +20,25 @@ jobs:
         if: always()
         with:
           report_paths: build/dev/tests.xml
+
+  overhead:
+    runs-on: ubuntu-latest
+    container: debian:bookworm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: |
+          apt-get update && apt-get install --yes make
+          make demo
+      - name: Write the table to the job summary
+        run: |
+          {
+            echo '### Counter overhead for a client that stays on one node'
+            echo '```'
+            cc --version | head -n 1
+            build/release/bin/scn bench --transport libevent --compare count_origins=yes scenarios/bench/read-jobs.scn
+            echo '```'
+          } >>"$GITHUB_STEP_SUMMARY"
 
   coverage:
     runs-on: ubuntu-latest
