@@ -1,11 +1,15 @@
 #!/bin/sh
-# docs/measuring.md: callgrind counts the same instructions of a client each time. usage: own_client.sh TEST_SHOP
+# Checks that the "Your own client" recipe in docs/measuring.md gives identical counts regardless of the caller's
+# environment, directory and glibc settings. usage: own_client.sh PROGRAM
 set -eu
 command -v valgrind >/dev/null || exit 77
 
 count() {
-    valgrind --tool=callgrind --callgrind-out-file=/dev/null --toggle-collect=disq_libevent_on_event "$1" "$2" 2>&1 |
-        sed -n 's/.*Collected : //p'
+    dir=$(mktemp -d /tmp/count.XXXXXX) && cp "$1" "$dir/test"
+    env -i -C "$dir" LD_BIND_NOW=1 GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load \
+        "$(command -v valgrind)" --tool=callgrind --callgrind-out-file=out --toggle-collect=disq_libevent_on_event \
+        ./test "$2" 2>&1 | sed -n 's/.*Collected : //p'
+    rm -r "$dir"
 }
 
 # The ports must be the same, and free.
@@ -15,7 +19,11 @@ until "$1" $port >/dev/null; do
     test $port -lt 21000
 done
 first=$(count "$1" $port)
-second=$(count "$1" $port)
+second=$(
+    cd /
+    export PADDING="$(printf %01000d 0)" GLIBC_TUNABLES=glibc.cpu.hwcaps=-ERMS
+    count "$1" $port
+)
 echo "$first instructions, then $second"
 test "$first" -gt 100000
 test "$first" = "$second"
