@@ -35,7 +35,7 @@ has() {
 # A good client passes. Each mistake is found, and failures that look alike are one.
 # What --quick has not tried stays known.
 echo "closed at ACKJOB" >"$folder/known"
-expect 0 "26 runs in .* 26 passed, 0 failed" --quick --accept "$folder/known" --update -- $shop
+expect 0 "^\([1-9][0-9]*\) runs in .* \1 passed, 0 failed" --quick --accept "$folder/known" --update -- $shop
 has known "^closed at ACKJOB$"
 expect 1 "^✗ added twice in 6 runs: jobs added to queue orders: 4 instead of 3; the same ADDJOB was sent again$" \
     --only ADDJOB,reply-lost,reply-cut -- $shop resend

@@ -74,7 +74,8 @@ expect 1 "^killed  *1 failed$" --quick --only BLPOP,killed -- \
 
 # What the client of an INCR is told, what comes of its next request, and how many of `a` and `b` are there then. `a` was there
 # before, and is never lost. Sooner or later the server can write again.
-expect 0 " 9 passed, 0 failed$" --quick --only INCR -- "$python" -c "import os, socket, sys, time
+faults=silent,closed,reply-lost,reply-cut,reply-late,restart,demoted,full,forgotten
+expect 0 " 9 passed, 0 failed$" --quick --only INCR,$faults -- "$python" -c "import os, socket, sys, time
 def ask(request, stream=None):
     try:
         stream = stream or socket.create_connection(('127.0.0.1', {port}), timeout=3)
@@ -146,7 +147,7 @@ expect 1 "^1 of 2 different places were hit. Not hit: RPUSH 2 behind RPUSH; try 
 expect 1 "^    reply-lost at RPUSH 3$" --quick --seed 3 --only RPUSH,reply-lost -- $shop resend
 
 # Whoever tries again loses only what a failover forgets.
-expect 1 " 17 passed, 2 failed$" --only connect,adds-an-order -- $shop
+expect 1 " 17 passed, 2 failed$" --only connect,adds-an-order,refused,$faults -- $shop
 expect 1 "^silent  *1 hung$" --quick --only SCARD,silent --timeout 2s -- $shop wait
 
 # Reports are sent to others, so they have no passwords.

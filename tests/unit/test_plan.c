@@ -139,7 +139,9 @@ TEST(connections_that_are_opened_together_are_struck_once, struct fixture *f)
 TEST(what_a_cluster_cannot_have_is_not_tried, struct fixture *f)
 {
     read_requests(f, "1:PING");
-    assert_plan(f, "",
+    assert_plan(f,
+                "refused,all-refused,silent,closed,reply-lost,reply-cut,reply-late,leaving,crash,partition,"
+                "restart,demoted,full,forgotten,killed",
                 "refused at connect 1, all-refused at connect 1, silent at connect 1, silent at PING 1, "
                 "closed at PING 1, reply-lost at PING 1, reply-cut at PING 1, reply-late at PING 1, "
                 "crash at PING 1, partition at PING 1");
@@ -327,10 +329,10 @@ TEST(each_fault_is_a_step, struct fixture *f)
          AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "cut 3\n" AT "late\n" AT
             "error \"-LEAVING this node leaves the cluster\"\n" AT "crash here for 1300ms\n" AT
             "hold here<->* for 13s\n"},
-        {false, "connect",
+        {false, "connect,refused,all-refused,silent,closed",
          "fault any on ADDJOB : refuse B for 1300ms\nfault any on ADDJOB : refuse A B C for 1300ms\n"
          "fault any conn=2 : hang\n"},
-        {true, "ADDJOB",
+        {true, "ADDJOB,refused,silent,closed,reply-lost,reply-cut,reply-late,leaving,crash,restart,demoted",
          AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "cut 3\n" AT "late\n" AT "restart\n"},
     };
 

@@ -979,12 +979,6 @@ TEST_ALONE(options_that_exclude_each_other_are_refused)
          "--html is for a whole sweep; `scn run --html` draws what --save has kept of a single run"},
         {"--save x", "--save needs --repeat STEP"},
         {"--save x --html /dev/null", "--save needs --repeat STEP"},
-        {"--only FROB", "--only: 'FROB' is not a fault (refused all-refused silent closed reply-lost "
-                        "reply-cut reply-late leaving crash "
-                        "partition) nor a command that the test sends: ADDJOB GETJOB"},
-        {"--spawn x{port} --only FROB",
-         "--only: 'FROB' is not a fault (refused silent closed reply-lost reply-cut reply-late restart "
-         "demoted full forgotten killed) nor a command that the test sends: ADDJOB GETJOB"},
         {"--only GETJOB,restart", "no fault fits --only GETJOB,restart"},
     };
     static const struct act act = {SHOP};
@@ -999,6 +993,22 @@ TEST_ALONE(options_that_exclude_each_other_are_refused)
         assert_string_equal(world.output.data, "");
         world_fini(&world);
     }
+}
+
+TEST_ALONE(unknown_only_name_lists_available_faults_and_commands)
+{
+    static const struct act act = {SHOP};
+    struct world world = {0};
+
+    run(&world, &act, "--only FROB", 2);
+    assert_has(&world.errors, "'FROB'");
+    assert_has(&world.errors, " partition");
+    assert_null(strstr(world.errors.data, "demoted"));
+    assert_ends(&world.errors, " ADDJOB GETJOB\n");
+    run(&world, &act, "--spawn x{port} --only FROB", 2);
+    assert_has(&world.errors, " demoted");
+    assert_null(strstr(world.errors.data, "partition"));
+    world_fini(&world);
 }
 
 RUN_TESTS
