@@ -55,12 +55,13 @@ def read(text):
             profile.total = int(line.split()[1])
         elif line[:1].isdigit():
             number, cost = map(int, (line + " 0").split()[:2])  # a zero cost may be omitted
-            profile.lines[file, number] += cost
-            if count is not None:
+            if count is None:
+                profile.functions[function] += cost
+            elif count > 0:
                 profile.calls[function, callee] += count
                 profile.called[function, callee] += cost
-            else:
-                profile.functions[function] += cost
+            if count != 0:
+                profile.lines[file, number] += cost
             count = None
     return profile
 

@@ -44,9 +44,9 @@ class Bench(unittest.TestCase):
         self.assertEqual(bench("--update", self.folder / "new" / "baseline").returncode, 0)
         self.assertEqual(len(list(self.folder.glob("new/baseline/*.json"))), 1)
 
-    def test_profile_lists_added_line(self):
-        done = run("hotspots", "count_incoming", "--counter", "slowed_down", "--source", "tests/bench/counters")
-        self.assertRegex(done.stdout, r"slowed_down\.c:\d+ +disq_counter_count\(", done.stderr)
+    def test_profile_lists_hottest_line_first(self):
+        done = run("hotspots", "count_incoming", "--source", "tests/bench/counter_load.c")
+        self.assertRegex(done.stdout, r"including calls\n.*counter_load\.c:\d+ +disq_counter_add\(", done.stderr)
 
     def test_profile_does_not_charge_callers(self):
         done = run("hotspots", "count_incoming", "--top", "1")
