@@ -33,6 +33,8 @@ static void on_event(void *ctx, const struct disq_event *event)
     (void)ctx;
     if (event->kind == DISQ_EVENT_MOVED)
         fprintf(stderr, "worker: from %s to %s\n", event->from != NULL ? event->from : "nowhere", event->to);
+    else if (event->kind == DISQ_EVENT_UNREACHABLE) /* the worker keeps retrying, so this is the only sign */
+        fprintf(stderr, "worker: cannot connect to %s: %s\n", event->to, disq_strerror(event->error));
 }
 
 int main(int argc, char **argv)

@@ -37,3 +37,14 @@ grep -qx 'worker: stopped' "$folder/log" || fail "the worker's last words: $(cat
 "$programs/hello" "$addresses" >/dev/null
 "$programs/events" "$addresses" events | grep -qx hello || fail "events"
 stop_daemon
+
+# With the cluster gone, the worker reports that it cannot connect.
+"$programs/worker" "$first" numbers 2>"$folder/log" &
+worker=$!
+for _ in $(seq 100); do
+    ! grep -q "cannot connect to $first" "$folder/log" || break
+    sleep 0.1
+done
+kill -TERM "$worker"
+wait "$worker" || true
+grep -q "cannot connect to $first" "$folder/log" || fail "the worker did not log a failed connection"
