@@ -10,6 +10,7 @@ add_library(disq STATIC
     env.c
     error.c
     fields.c
+    heap.c
     job.c
     job_commands.c
     node_commands.c

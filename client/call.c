@@ -21,6 +21,10 @@ int disq_call_begin(struct disq *client, const struct disq_command *command, str
         return disq_call_refuse(client);
     if (client->is_closing)
         return disq_explain(client->refusal, DISQ_CANCELLED, "the client is being freed");
+    if (client->call_count >= (uint64_t)client->settings.options.max_pending)
+        return disq_explain(client->refusal, DISQ_BACKLOG_FULL,
+                            "%zu calls are pending, which is the max_pending limit; finish some and retry",
+                            client->call_count);
     begun = client->spare_calls;
     if (begun != NULL)
         client->spare_calls = begun->next;
@@ -57,8 +61,9 @@ struct disq_request *disq_call_add(struct disq_call *call, struct disq_node *nod
     disq_writer_begin(&request->writer);
     if (call->command->name[0] != '\0')
         disq_writer_add_word(&request->writer, call->command->name);
-    while (*end != NULL)
-        end = &(*end)->next;
+    request->unsent.key = (int64_t)(call->serial << 16); /* by call, then by position within the call */
+    for (; *end != NULL; end = &(*end)->next)
+        request->unsent.key++;
     *end = request;
     return request;
 }
@@ -100,9 +105,35 @@ int disq_call_send(struct disq_call *call, int rc)
         client->calls = call;
     else
         client->calls_last->next = call;
+    call->previous = client->calls_last;
     client->calls_last = call;
-    client->has_new_calls = true;
+    client->call_count++;
+    if (client->oldest_active == NULL)
+        client->oldest_active = call;
+    for (struct disq_request *request = call->requests; request != NULL; request = request->next)
+        disq_request_schedule(request);
+    if (call->requests == NULL) /* an empty list of job IDs */
+        disq_call_done(call, 0);
     return 0;
+}
+
+void disq_call_done(struct disq_call *call, int rc)
+{
+    struct disq *client = call->client;
+    const struct disq_options *options = &client->settings.options;
+
+    assert(!call->is_done && rc != DISQ_AGAIN);
+    call->rc = rc;
+    call->is_done = true;
+    while (client->oldest_active != NULL && client->oldest_active->is_done)
+        client->oldest_active = client->oldest_active->next;
+    if (options->on_event != NULL)
+        options->on_event(options->event_ctx,
+                          &(struct disq_event){.kind = DISQ_EVENT_DONE,
+                                               .command = call->command->name,
+                                               .error = rc,
+                                               .took_us = client->now_us - call->begun_at_us,
+                                               .now_us = client->now_us});
 }
 
 void disq_call_set_text(struct disq_call *call, const char *text)
@@ -111,30 +142,16 @@ void disq_call_set_text(struct disq_call *call, const char *text)
         snprintf(call->error_text, sizeof(call->error_text), "%s", text);
 }
 
-uint64_t disq_calls_oldest(const struct disq *client)
-{
-    for (const struct disq_call *call = client->calls; call != NULL; call = call->next)
-        if (!call->is_done)
-            return call->serial;
-    return client->call_serial + 1;
-}
-
 /* ---- Finished calls ---- */
 
 int disq_call_finish(struct disq_call *call)
 {
     struct disq *client = call->client;
-    struct disq_call **at = &client->calls;
-    struct disq_call *before = NULL;
 
     assert(call->is_done);
-    while (*at != call) {
-        before = *at;
-        at = &before->next;
-    }
-    *at = call->next;
-    if (client->calls_last == call)
-        client->calls_last = before;
+    *(call->previous != NULL ? &call->previous->next : &client->calls) = call->next;
+    *(call->next != NULL ? &call->next->previous : &client->calls_last) = call->previous;
+    client->call_count--;
     drop_requests(call);
     if (client->finished != NULL)
         drop_call(client->finished);
@@ -187,14 +204,17 @@ static bool call_back(struct disq *client)
     return true;
 }
 
-bool disq_dispatch(struct disq *client)
+bool disq_calls_dispatch(struct disq *client)
 {
-    if (client == NULL)
-        return false;
     while (client->calls != NULL && client->calls->is_done && client->calls->done != NULL)
         if (!call_back(client))
             return false;
-    return client->calls != NULL && client->calls->is_done;
+    return true;
+}
+
+bool disq_dispatch(struct disq *client)
+{
+    return client != NULL && disq_calls_dispatch(client) && client->calls != NULL && client->calls->is_done;
 }
 
 void disq_calls_fini(struct disq *client)
@@ -203,6 +223,9 @@ void disq_calls_fini(struct disq *client)
         call->rc = call->is_done ? call->rc : DISQ_CANCELLED;
         call->is_done = true;
     }
+    client->oldest_active = NULL;
+    client->runnable = NULL;
+    client->has_blocked = false;
     while (disq_dispatch(client))
         disq_call_finish(client->calls);
     if (client->finished != NULL)

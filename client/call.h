@@ -65,12 +65,13 @@ struct disq_request {
     int64_t number; /* the number that the reply has, if it is one */
 
     struct disq_writer writer; /* the command. Keeps its buffer when the request is reused */
+    struct disq_heap unsent;   /* in a heap while DISQ_REQUEST_WAITING; the key is the send order */
 };
 
 /* ---- Calls ---- */
 
 struct disq_call {
-    struct disq_call *next;
+    struct disq_call *next, *previous;
     struct disq *client;
     const struct disq_command *command;
     uint64_t serial; /* 1, 2, 3, … in the order of the calls */
@@ -81,7 +82,7 @@ struct disq_call {
     int64_t begun_at_us;
 
     disq_done *done; /* the function that disq_on_done has set, until it is called; or NULL */
-    void *done_ctx;
+    void *done_ctx;  /* passed to `done`; a worker stores its slot here instead */
 
     int64_t timeout_ms;       /* how long a reply may take. Below 0: for ever */
     size_t server_timeout_at; /* where the command has GETJOB's TIMEOUT, which is shorter when the request is
@@ -90,9 +91,9 @@ struct disq_call {
     int64_t number;                 /* the result: the sum of the requests' numbers, one of these, or `id` */
     const struct disq_reply *reply; /* the reply, in the arena */
     struct disq_job *jobs;
-    struct disq_hello hello; /* its nodes are in the arena */
 
     struct disq_arena arena;   /* this field and those below are not cleared when a call is reused */
+    struct disq_hello hello;   /* its nodes are in the arena */
     char id[DISQ_ID_SIZE + 1]; /* ADDJOB: the job's ID. QSCAN, JSCAN: the ID of the node that replied */
     char error_text[DISQ_ERROR_TEXT_SIZE]; /* what disq_error_text returns. "": nothing yet */
 };
@@ -100,8 +101,8 @@ struct disq_call {
 /* For a client whose options are invalid: returns DISQ_INVALID and says why. */
 int disq_call_refuse(struct disq *client);
 
-/* Creates a call without requests. 0, DISQ_INVALID if client is NULL, or DISQ_NO_MEMORY. End it with
- * disq_call_send. */
+/* Creates a call without requests. 0, DISQ_INVALID if client is NULL, DISQ_BACKLOG_FULL or
+ * DISQ_NO_MEMORY. End it with disq_call_send. */
 int disq_call_begin(struct disq *client, const struct disq_command *command, struct disq_call **call);
 
 /* Adds a request whose writer already contains the command's name. NULL: out of memory. */
@@ -111,6 +112,15 @@ struct disq_request *disq_call_add(struct disq_call *call, struct disq_node *nod
  * DISQ_NO_MEMORY if a request is incomplete for want of memory. */
 int disq_call_send(struct disq_call *call, int rc);
 
+/* Makes an unsent request runnable: the next disq_calls_step tries to send it. */
+static inline void disq_request_schedule(struct disq_request *request)
+{
+    disq_heap_insert(&request->call->client->runnable, &request->unsent, request->unsent.key);
+}
+
+/* Marks the call as done with this result, and reports DISQ_EVENT_DONE. */
+void disq_call_done(struct disq_call *call, int rc);
+
 /* Sets the text for disq_error_text, unless there is one. */
 void disq_call_set_text(struct disq_call *call, const char *text);
 
@@ -119,7 +129,13 @@ void disq_call_set_text(struct disq_call *call, const char *text);
 int disq_call_finish(struct disq_call *call);
 
 /* The serial number of the oldest call that is not done, or that of the next call: then all are done. */
-uint64_t disq_calls_oldest(const struct disq *client);
+static inline uint64_t disq_calls_oldest(const struct disq *client)
+{
+    return client->oldest_active != NULL ? client->oldest_active->serial : client->call_serial + 1;
+}
+
+/* Runs callbacks as disq_dispatch does. Returns false if one of them freed the client. */
+bool disq_calls_dispatch(struct disq *client);
 
 /* Ends and frees all calls. Their functions are called. */
 void disq_calls_fini(struct disq *client);

@@ -16,12 +16,7 @@ bool disq_is_done(const struct disq *client)
 
 size_t disq_pending(const struct disq *client)
 {
-    size_t count = 0;
-
-    for (const struct disq_call *call = client != NULL ? client->calls : NULL; call != NULL;
-         call = call->next)
-        count++;
-    return count;
+    return client != NULL ? client->call_count : 0;
 }
 
 int64_t disq_now_us(const struct disq *client)
@@ -33,65 +28,22 @@ int64_t disq_now_us(const struct disq *client)
  * could not create has no calls. */
 static bool is_idle(const struct disq *client)
 {
-    return client == NULL || disq_calls_oldest(client) > client->call_serial;
+    return client == NULL || client->oldest_active == NULL;
 }
 
 /* ---- Making progress ---- */
 
-static void call_done(struct disq_call *call, int rc)
-{
-    const struct disq_options *options = &call->client->settings.options;
-    int64_t now_us = call->client->now_us;
-
-    assert(!call->is_done && rc != DISQ_AGAIN);
-    call->rc = rc;
-    call->is_done = true;
-    if (options->on_event != NULL)
-        options->on_event(options->event_ctx, &(struct disq_event){.kind = DISQ_EVENT_DONE,
-                                                                   .command = call->command->name,
-                                                                   .error = rc,
-                                                                   .took_us = now_us - call->begun_at_us,
-                                                                   .now_us = now_us});
-}
-
-static void step_call(struct disq_call *call)
-{
-    int64_t number = 0;
-    int rc = 0;
-
-    for (struct disq_request *request = call->requests; request != NULL; request = request->next)
-        while (request->state == DISQ_REQUEST_WAITING && disq_send_step(request))
-            continue;
-    for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
-        if (request->state != DISQ_REQUEST_DONE)
-            return;
-        if (request->is_copy)
-            continue;
-        number += request->number;
-        rc = rc != 0 ? rc : request->rc;
-    }
-    call->number = number;
-    call_done(call, rc);
-}
-
 /* If a connection is lost during the flush, its requests may be waiting again: then repeat everything. */
 void disq_calls_step(struct disq *client)
 {
-    bool are_done;
-
     do {
-        are_done = true;
-        for (struct disq_call *call = client->calls; call != NULL; call = call->next) {
-            if (!call->is_done)
-                step_call(call);
-            are_done = are_done && call->is_done;
-        }
+        if (client->runnable != NULL || client->has_blocked)
+            disq_send_requests(client);
     } while (!disq_conns_flush(client));
-    client->has_new_calls = false;
-    if (are_done)
+    if (is_idle(client))
         client->search.is_on = false;
     disq_check(client);
-    assert(are_done || disq_wants(client, NULL, 0) > 0 || disq_next_deadline(client) != DISQ_NEVER);
+    assert(is_idle(client) || disq_wants(client, NULL, 0) > 0 || disq_next_deadline(client) != DISQ_NEVER);
 }
 
 int disq_process(struct disq *client)
@@ -126,13 +78,15 @@ static int failure_of_call(const struct disq_call *call, int why)
 /* Ends all calls with this error, and closes the connections on which their replies are expected. */
 static void fail_calls(struct disq *client, int rc)
 {
+    struct disq_call *call;
     struct disq_conn *next;
 
-    for (struct disq_call *call = client->calls; call != NULL; call = call->next)
-        if (!call->is_done)
-            call_done(call, rc == DISQ_CANCELLED ? rc : failure_of_call(call, rc));
+    while ((call = client->oldest_active) != NULL) {
+        for (struct disq_request *request = call->requests; request != NULL; request = request->next)
+            disq_heap_remove(&request->unsent);
+        disq_call_done(call, rc == DISQ_CANCELLED ? rc : failure_of_call(call, rc));
+    }
     client->search.is_on = false;
-    client->has_new_calls = false;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
         next = conn->next;
         if (conn->expected != NULL && conn->is_ready)
@@ -188,14 +142,12 @@ int64_t disq_next_deadline(const struct disq *client)
 
     if (is_idle(client))
         return DISQ_NEVER;
-    if (client->has_new_calls)
+    if (client->runnable != NULL)
         return client->now_us;
     deadline_us = disq_min(disq_search_deadline(client), disq_suspect_deadline(client));
-    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next) {
-        const struct disq_expected *due = disq_conn_next_due(conn);
-
-        deadline_us = due != NULL ? disq_min(deadline_us, due->deadline_us) : deadline_us;
-    }
+    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next)
+        if (conn->due != NULL)
+            deadline_us = disq_min(deadline_us, conn->due->deadline_us);
     return deadline_us;
 }
 
@@ -220,7 +172,7 @@ int disq_calls_poll(struct disq *client, int64_t deadline_us)
 
 void disq_calls_wait(struct disq *client, const struct disq_call *call)
 {
-    if (client->has_new_calls)
+    if (client->runnable != NULL)
         disq_calls_step(client);
     while (!call->is_done) {
         int rc = disq_calls_poll(client, disq_next_deadline(client));
@@ -236,4 +188,31 @@ void disq_wait(struct disq *client)
 {
     if (client != NULL && client->calls != NULL)
         disq_calls_wait(client, client->calls);
+}
+
+int disq_flush(struct disq *client, int64_t timeout_ms)
+{
+    int64_t deadline_us;
+
+    if (client == NULL ||
+        !disq_check_number(client->refusal, "timeout_ms", timeout_ms, DISQ_NO_TIMEOUT, DISQ_TIMEOUT_MAX_MS))
+        return DISQ_INVALID;
+    disq_read_clock(client);
+    deadline_us = disq_after_ms(client, timeout_ms);
+    for (;;) {
+        int rc;
+
+        disq_process(client);
+        if (!disq_calls_dispatch(client))
+            return DISQ_CANCELLED;
+        if (is_idle(client))
+            return 0;
+        if (client->now_us >= deadline_us)
+            return disq_explain(client->refusal, DISQ_TIMEOUT,
+                                "%zu calls are still pending after %" PRId64 " ms", client->call_count,
+                                timeout_ms);
+        rc = disq_calls_poll(client, disq_min(deadline_us, disq_next_deadline(client)));
+        if (rc < 0)
+            fail_calls(client, rc);
+    }
 }

@@ -64,28 +64,31 @@ static size_t check_conns(const struct disq *client)
 static size_t check_calls(const struct disq *client)
 {
     uint64_t serial = 0;
-    size_t sent = 0;
+    size_t sent = 0, count = 0;
 
     for (const struct disq_call *call = client->calls; call != NULL;
          serial = call->serial, call = call->next) {
         assert(call->client == client && call->serial > serial && call->serial <= client->call_serial);
-        assert(call->next != NULL || call == client->calls_last);
+        assert((call->next != NULL ? call->next->previous : client->calls_last) == call);
+        assert(call->is_done ? call != client->oldest_active : call->serial >= disq_calls_oldest(client));
+        count++;
         for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
             assert(request->call == call && (request->twin == NULL || request->twin->twin == request));
             assert(is_known(client, request->node) && is_known(client, request->other));
             assert(!request->is_copy || request->twin != NULL);
+            assert((request->unsent.link != NULL) ==
+                   (!call->is_done && request->state == DISQ_REQUEST_WAITING));
             sent += !call->is_done && request->state == DISQ_REQUEST_SENT;
         }
     }
+    assert(count == client->call_count && client->runnable == NULL);
     return sent;
 }
 
 void disq_check(const struct disq *client)
 {
-    size_t expected = check_conns(client);
-
     check_nodes(client);
-    assert(check_calls(client) == expected);
+    assert(client->call_count > DISQ_CHECKED_MAX || check_calls(client) == check_conns(client));
     assert(client->finished == NULL || client->finished->is_done);
 }
 

@@ -8,6 +8,9 @@
 
 #include "client/client.h"
 
+/* Longer lists of calls or jobs are not checked, because that would make debug builds quadratic. */
+enum { DISQ_CHECKED_MAX = 256 };
+
 #ifdef NDEBUG
 #define disq_check(client) ((void)0)
 #else

@@ -6,6 +6,7 @@
  * before it, and a test checks that:
  *
  *     error.c, reply.c, fields.c, writer.c    errors; replies and commands of the Redis protocol
+ *     heap.c                                  a priority queue
  *     env.c, options.c                        sockets and the clock; the options of a client
  *     conn.c, counter.c                       one connection; how many jobs each node created
  *     job.c, call.c, pool.c, origins.c        what a client has: jobs, calls, nodes; who delivered which job
@@ -22,6 +23,7 @@
  */
 
 #include "client/error.h"
+#include "client/heap.h"
 #include "client/options.h"
 #include "client/reply.h"
 #include "client/writer.h"
@@ -97,14 +99,21 @@ struct disq {
 
     struct disq_call *calls; /* the calls that are under way, oldest first */
     struct disq_call *calls_last;
-    struct disq_call *finished; /* the call that finished last, with its results. Or NULL */
+    struct disq_call *oldest_active; /* the first of `calls` that is not done, or NULL */
+    size_t call_count;               /* length of `calls` */
+    struct disq_call *finished;      /* the call that finished last, with its results. Or NULL */
     struct disq_call *spare_calls;
     struct disq_request *spare_requests;
     uint64_t call_serial; /* the serial number of the newest call */
-    bool has_new_calls;   /* calls were started since the last disq_calls_step */
     bool is_closing;      /* in disq_free: no calls can be started */
     bool is_in_loop;      /* of the program: names are resolved on threads */
     bool *is_freed;       /* set by disq_free for disq_dispatch, which is running. Or NULL */
+
+    /* Unsent requests, in the order of their calls: see calls.h. */
+    struct disq_heap *runnable;
+    struct disq_heap *blocked_on_home;
+    struct disq_heap *blocked_on_reading_node;
+    bool has_blocked; /* one of these two heaps, or that of a node, may be nonempty */
 
     char connect_error[DISQ_ERROR_TEXT_SIZE]; /* the last error while connecting */
     char refusal[DISQ_ERROR_TEXT_SIZE];       /* why the last call could not be started; "" if it could */

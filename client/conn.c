@@ -10,8 +10,7 @@
 
 enum {
     RECEIVE_SIZE = 16384,
-    RECEIVES_MAX = 64, /* how often one call of disq_conn_read receives */
-    KEPT_MAX = 65536,  /* larger output buffers are freed once they are empty */
+    KEPT_MAX = 65536, /* larger output buffers are freed once they are empty */
 };
 
 int disq_conn_open(const struct disq_env *env, const char *address, const char *host,
@@ -66,6 +65,10 @@ int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const
     else
         conn->expected_last->next = expected;
     conn->expected_last = expected;
+    if (conn->due == NULL && expected->deadline_us != DISQ_NEVER)
+        conn->due = expected;
+    if (expected->request == NULL)
+        conn->setup_replies++;
     memcpy(conn->out + conn->out_end, bytes, size);
     conn->out_end += size;
     return 0;
@@ -116,9 +119,7 @@ int disq_conn_read(struct disq_conn *conn, const struct disq_env *env)
     int rc = conn->receive_result;
 
     conn->receive_result = 0;
-    for (int i = 0; i < RECEIVES_MAX && rc == 0; i++)
-        rc = on_received(conn, bytes, env->recv(env->ctx, conn->handle, bytes, sizeof(bytes)));
-    return rc == DISQ_AGAIN ? 0 : rc;
+    return rc != 0 ? rc : on_received(conn, bytes, env->recv(env->ctx, conn->handle, bytes, sizeof(bytes)));
 }
 
 int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t deadline_us)
@@ -144,16 +145,14 @@ int disq_conn_reply(struct disq_conn *conn, struct disq_expected **expected, con
         return rc;
     *expected = conn->expected;
     conn->expected = (*expected)->next;
+    if ((*expected)->request == NULL)
+        conn->setup_replies--;
+    if (conn->due == *expected) {
+        do
+            conn->due = conn->due->next;
+        while (conn->due != NULL && conn->due->deadline_us == DISQ_NEVER);
+    }
     return rc;
-}
-
-struct disq_expected *disq_conn_next_due(const struct disq_conn *conn)
-{
-    struct disq_expected *expected = conn->expected;
-
-    while (expected != NULL && expected->deadline_us == DISQ_NEVER)
-        expected = expected->next;
-    return expected;
 }
 
 void disq_conn_close(struct disq_conn *conn, const struct disq_env *env)

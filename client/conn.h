@@ -36,6 +36,10 @@ struct disq_conn {
 
     struct disq_expected *expected; /* in the order of the requests. Owned by the callers of disq_conn_push */
     struct disq_expected *expected_last;
+    /* The first expected reply with a deadline, or NULL. The node executes requests in order, so no other
+     * reply can time out. */
+    struct disq_expected *due;
+    unsigned setup_replies; /* how many of the next three replies are expected */
     struct disq_expected auth;
     struct disq_expected setname;
     struct disq_expected hello;
@@ -61,8 +65,8 @@ static inline bool disq_conn_has_output(const struct disq_conn *conn)
 /* Sends as much as it can without blocking. 0, DISQ_CLOSED or DISQ_REFUSED. */
 int disq_conn_write(struct disq_conn *conn, const struct disq_env *env);
 
-/* Receives without blocking, at most 1 MiB: a fast server must not keep the caller from checking deadlines.
- * 0, DISQ_CLOSED, DISQ_REFUSED or DISQ_NO_MEMORY. */
+/* Receives at most 16 KiB without blocking. Returns 0 if there may be more to receive, DISQ_AGAIN if there is
+ * not, DISQ_CLOSED, DISQ_REFUSED or DISQ_NO_MEMORY. */
 int disq_conn_read(struct disq_conn *conn, const struct disq_env *env);
 
 /* Blocks in env->recv_until until bytes arrive. Call disq_conn_read afterwards, which returns what happened
@@ -72,10 +76,6 @@ int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t d
 /* Returns the next reply, valid until the next call, and removes it from the expected ones. DISQ_AGAIN: it
  * has not arrived. DISQ_PROTOCOL: it is malformed; it is removed as well. Or DISQ_NO_MEMORY. */
 int disq_conn_reply(struct disq_conn *conn, struct disq_expected **expected, const struct disq_reply **reply);
-
-/* The node works on one request after the other, so only the first reply with a deadline can be late. Returns
- * it, or NULL. */
-struct disq_expected *disq_conn_next_due(const struct disq_conn *conn);
 
 /* Closes and frees the connection. It does not notify those who expect replies. */
 void disq_conn_close(struct disq_conn *conn, const struct disq_env *env);

@@ -55,16 +55,6 @@ static int greet(const struct disq *client, struct disq_conn *conn, int64_t dead
     return 0;
 }
 
-/* True if a reply to AUTH or HELLO is expected. If memory ran out, there may be no HELLO behind AUTH. */
-static bool is_greeting(const struct disq_conn *conn)
-{
-    const struct disq_expected *expected = conn->expected;
-
-    while (expected != NULL && expected != &conn->auth && expected != &conn->hello)
-        expected = expected->next;
-    return expected != NULL;
-}
-
 /* Sends HELLO when the list of nodes is old, and AUTH when the node began to require a password. If there is
  * no memory for them now, they are sent before a later request. They have no deadline, as the request behind
  * them has one. */
@@ -73,7 +63,7 @@ void disq_conns_refresh(struct disq *client, struct disq_conn *conn)
     int64_t age_us = client->now_us - conn->hello_at_us;
     bool is_old = age_us >= client->settings.options.hello_interval_ms * 1000;
 
-    if ((is_old || conn->needs_auth) && !is_greeting(conn))
+    if ((is_old || conn->needs_auth) && conn->setup_replies == 0)
         greet(client, conn, DISQ_NEVER);
 }
 
@@ -202,11 +192,10 @@ int disq_conns_ask(struct disq *client, struct disq_node *node, int64_t deadline
  * gets DISQ_TIMEOUT and the others DISQ_CLOSED. The request with a malformed reply was told before. */
 static void notify_requests(struct disq_conn *conn, int why)
 {
-    const struct disq_expected *due = disq_conn_next_due(conn);
     struct disq_expected *next;
 
     for (struct disq_expected *expected = conn->expected; expected != NULL; expected = next) {
-        bool is_cause = why != DISQ_PROTOCOL && (why != DISQ_TIMEOUT || expected == due);
+        bool is_cause = why != DISQ_PROTOCOL && (why != DISQ_TIMEOUT || expected == conn->due);
 
         next = expected->next;
         if (expected->request != NULL)
@@ -346,19 +335,25 @@ static int handle_replies(struct disq *client, struct disq_conn *conn)
     return rc == DISQ_AGAIN ? 0 : rc;
 }
 
-/* Handles replies even if reading fails: the node may have said why it closes the connection. */
+/* Handles replies even if reading fails: the node may have said why it closes the connection.
+ *
+ * Parses after every read, because hiredis moves all of its unparsed input after each KiB that it consumes.
+ */
 void disq_conns_serve(struct disq *client, struct disq_conn *conn)
 {
+    enum { READS_MAX = 64 }; /* a fast server must not keep the caller from checking deadlines */
     const struct disq_expected *due;
-    int read, rc;
+    int read, rc, reads = 0;
 
     if (conn->expected == NULL)
         return;
-    read = disq_conn_read(conn, disq_env_of(client));
-    rc = handle_replies(client, conn);
-    if (rc == 0)
+    do {
+        read = disq_conn_read(conn, disq_env_of(client));
+        rc = handle_replies(client, conn);
+    } while (read == 0 && rc == 0 && conn->expected != NULL && ++reads < READS_MAX);
+    if (rc == 0 && read != DISQ_AGAIN)
         rc = read;
-    due = disq_conn_next_due(conn);
+    due = conn->due;
     if (due != NULL && due->request != NULL && conn->used_at_us == client->now_us)
         disq_request_begin(due->request); /* the node has replied to the one before it */
     if (rc == 0 && due != NULL && due->deadline_us <= client->now_us)
@@ -393,6 +388,7 @@ bool disq_conns_check_ready(struct disq *client, struct disq_node *node)
         return false;
     if (conn->expected == NULL && client->now_us - conn->used_at_us >= IDLE_US) {
         rc = disq_conn_read(conn, disq_env_of(client));
+        rc = rc == DISQ_AGAIN ? 0 : rc;
         conn->used_at_us = client->now_us;
     }
     if (rc == 0 && conn->expected == NULL && disq_reader_has_bytes(&conn->reader))

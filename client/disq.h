@@ -97,8 +97,9 @@ enum disq_error {
     DISQ_LOADING = -23, /* the node is still loading its append-only file */
     DISQ_MISCONF = -24, /* the node cannot write its append-only file */
 
-    DISQ_NODE_FAILED = -25, /* only in events: another node says that this one has failed or is leaving */
-    DISQ_ERROR_END = -26    /* not an error: one below the last code */
+    DISQ_NODE_FAILED = -25,  /* only in events: another node says that this one has failed or is leaving */
+    DISQ_BACKLOG_FULL = -26, /* options.max_pending calls are pending; nothing was sent */
+    DISQ_ERROR_END = -27     /* not an error: one below the last code */
 };
 
 /* Describes an error in English. Accepts any number. */
@@ -262,7 +263,14 @@ struct disq_options {
      * CLIENT LIST and in mockd's faults and reports. Printable ASCII without spaces. Default: no name. */
     const char *name;
 
-    int64_t reserved[7]; /* 0 */
+    /* Limit for disq_pending. At the limit, starting any call, blocking or not, fails immediately with
+     * DISQ_BACKLOG_FULL; finish some calls and retry. Each pending call takes about 1 KiB plus up to four
+     * times the size of its command. To bound latency, use the calls that the cluster completes per second
+     * times the acceptable delay in seconds. disq_worker_new removes the limit, because in_flight bounds a
+     * worker's calls. Default: 100000 */
+    int64_t max_pending;
+
+    int64_t reserved[6]; /* 0 */
 };
 
 /* Sets an option by name. Returns 0, DISQ_UNKNOWN if there is no such option, or DISQ_INVALID if it does not
@@ -273,7 +281,7 @@ struct disq_options {
  *     backoff_max, hello_interval, origin_window,
  *     move_dwell                                            a time: 500ms, 10s, 5m, 1h, 1d; 500 is 500ms
  *     connect_attempts, reply_max, elements_max,
- *     move_margin, move_min_jobs                            a number
+ *     max_pending, move_margin, move_min_jobs               a number
  *     count_origins, ack_origin                             yes or no, 1 or 0 */
 int disq_options_set(struct disq_options *options, const char *name, const char *value);
 
@@ -292,7 +300,7 @@ struct disq *disq_new(const struct disq_options *options);
 int disq_set_timeout(struct disq *client, int64_t call_timeout_ms);
 
 /* Closes all connections and frees the handle; NULL is allowed. Free its jobs, scans and workers first. Calls
- * the functions that were set by disq_on_done. */
+ * the functions that were set by disq_on_done. Pending calls are cancelled: see disq_flush. */
 void disq_free(struct disq *client);
 
 /* Explains why the last call has failed, or could not be started: the server's error line, or a sentence such
@@ -608,9 +616,9 @@ int disq_auth(struct disq *client, const char *password);
  *     }
  *     rc = disq_finish_jobs(client, &jobs);
  *
- * You can start any number of calls before you finish the first one. Requests for the same node go out in one
- * write. Calls finish in the order in which they were started. Nothing is sent before disq_process or
- * disq_wait.
+ * You can start up to options.max_pending calls before you finish the first one. Requests for the same node
+ * go out in one write. Calls finish in the order in which they were started. Nothing is sent before
+ * disq_process or disq_wait.
  *
  * A node handles the calls of a connection one after the other, so a GETJOB that waits for a job delays those
  * behind it. If that GETJOB has no timeout, the timeouts of the calls behind it begin at once. Give GETJOB a
@@ -720,6 +728,19 @@ int disq_check_loop(struct disq *client);
 
 /* Blocks until the first call is done. */
 void disq_wait(struct disq *client);
+
+/* Blocks until all calls are done, for at most timeout_ms (0: do not block; DISQ_NO_TIMEOUT: no limit). Call
+ * it before disq_free so that no ADDJOB or ACKJOB is dropped. Runs callbacks as disq_dispatch does, and also
+ * waits for the calls that they start. Calls without a callback still have to be finished to get their
+ * results.
+ *
+ * Returns 0 if all calls are done, even if some failed. DISQ_TIMEOUT: the remaining calls stay pending and
+ * their connections stay open. DISQ_CANCELLED: a callback freed the client. DISQ_INVALID: timeout_ms is out
+ * of range.
+ *
+ * Do not block an event loop with it. Instead, stop starting calls, and keep the loop running until
+ * disq_pending returns 0 or your own timer expires. To shut down a worker, use disq_worker_stop. */
+int disq_flush(struct disq *client, int64_t timeout_ms);
 
 /* Cancels all calls. Those that were not done fail with DISQ_CANCELLED, though the node may have carried them
  * out; finish them as usual. Connections on which a reply is still expected are closed. */

@@ -44,6 +44,7 @@ static const struct disq_error_row rows[] = {
     ROW(DISQ_LOADING)        = {"loading", "LOADING", "the node is still loading its append-only file", true},
     ROW(DISQ_MISCONF)        = {"misconf", "MISCONF", "the node cannot write its append-only file", false},
     ROW(DISQ_NODE_FAILED)    = {"node-failed", NULL, "the other nodes cannot reach the node", false},
+    ROW(DISQ_BACKLOG_FULL)   = {"backlog-full", NULL, "too many calls are pending", true},
 };
 /* clang-format on */
 

@@ -31,6 +31,7 @@ static const struct option table[] = {
     {"backoff_initial",  DURATION, {AT(backoff_initial_ms), 0, DISQ_TIMEOUT_MAX_MS, 100}},
     {"backoff_max",      DURATION, {AT(backoff_max_ms), 0, DISQ_TIMEOUT_MAX_MS, 10000}},
     {"connect_attempts", NUMBER,   {AT(connect_attempts), 0, INT32_MAX, 0}},
+    {"max_pending",      NUMBER,   {AT(max_pending), 0, INT64_MAX, 100000}},
     {"hello_interval",   DURATION, {AT(hello_interval_ms), 0, DISQ_TIMEOUT_MAX_MS, 30000}},
     {"reply_max",        NUMBER,   {AT(reply_max_bytes), 0, INT64_MAX, 1 << 30}},
     {"elements_max",     NUMBER,   {AT(elements_max), 0, INT64_MAX, 1 << 22}},

@@ -158,11 +158,7 @@ static bool is_used(const struct disq *client, const struct disq_node *node)
     for (size_t i = 0; i < DISQ_DELIVERIES; i++)
         if (client->origins.deliveries[i].by == node)
             return true;
-    for (const struct disq_call *call = client->calls; call != NULL; call = call->next)
-        for (const struct disq_request *request = call->requests; request != NULL; request = request->next)
-            if (request->node == node || request->other == node)
-                return true;
-    return false;
+    return client->calls != NULL && client->calls->serial <= node->last_call;
 }
 
 static void forget_nodes(struct disq *client)

@@ -35,6 +35,9 @@ struct disq_node {
     uint64_t tried_round;  /* the last round of a search that tried this node */
     /* The serial number of the last call that the node refused because it is leaving. */
     uint64_t leaving_since;
+
+    uint64_t last_call;        /* serial number of the newest call that was routed to this node */
+    struct disq_heap *blocked; /* requests waiting for `conn` to become ready: see calls.h */
 };
 
 /* Parses a reply to HELLO, and takes memory for its nodes from the arena. If the node that replied does not

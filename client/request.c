@@ -10,9 +10,23 @@ enum { RESENDS_MAX = 3 };
 
 void disq_request_done(struct disq_request *request, int rc)
 {
+    struct disq_call *call = request->call;
+    int64_t number = 0;
+    int call_rc = 0;
+
     assert(request->state != DISQ_REQUEST_DONE && rc != DISQ_AGAIN);
     request->state = DISQ_REQUEST_DONE;
     request->rc = rc;
+    for (const struct disq_request *part = call->requests; part != NULL; part = part->next) {
+        if (part->state != DISQ_REQUEST_DONE)
+            return;
+        if (part->is_copy)
+            continue;
+        number += part->number;
+        call_rc = call_rc != 0 ? call_rc : part->rc;
+    }
+    call->number = number;
+    disq_call_done(call, call_rc);
 }
 
 void disq_request_begin(struct disq_request *request)
@@ -62,6 +76,8 @@ void disq_request_on_loss(struct disq_request *request, bool was_sent, int why)
         disq_request_done(request, disq_request_failure(request, why));
     else if (request->resends++ == RESENDS_MAX)
         disq_request_done(request, disq_request_failure(request, DISQ_CLOSED));
+    else
+        disq_request_schedule(request);
 }
 
 /* ---- Replies ---- */
@@ -90,6 +106,7 @@ static void on_leaving(struct disq_request *request, struct disq_conn *conn, int
     request->was_lost = request->was_lost || ((call->command->flags & DISQ_CREATES) && code == DISQ_LEAVING);
     request->refusal = code;
     request->state = DISQ_REQUEST_WAITING;
+    disq_request_schedule(request);
 }
 
 /* True if the call returns the error of this request: the first one that has failed so far. Errors of copies

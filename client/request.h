@@ -20,6 +20,7 @@ void disq_request_on_loss(struct disq_request *request, bool was_sent, int why);
 /* The error to report if an unfinished request is given up because of `why`. */
 int disq_request_failure(const struct disq_request *request, int why);
 
+/* Completes the request, and its call if no other request is left. */
 void disq_request_done(struct disq_request *request, int rc);
 
 #endif

@@ -83,7 +83,7 @@ int disq_call_wait(struct disq *client, int rc, enum disq_result result, void *t
         *(struct disq_job **)to = NULL; /* in case the call fails */
     if (rc != 0)
         return rc;
-    assert(client->calls_last != NULL && !client->calls_last->is_done);
+    assert(client->calls_last != NULL);
     disq_calls_wait(client, client->calls_last);
     return finish_call(client, client->calls_last, result, to);
 }

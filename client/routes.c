@@ -10,6 +10,13 @@
 /* An ID as an argument: "$40\r\n", the ID, and "\r\n". */
 enum { ID_ARG_HEAD = 5, ID_ARG_SIZE = ID_ARG_HEAD + DISQ_ID_SIZE + 2 };
 
+/* Keeps the pool from freeing the node, which may be NULL, before the call is finished. */
+static void retain_node(struct disq_node *node, const struct disq_call *call)
+{
+    if (node != NULL && node->last_call < call->serial)
+        node->last_call = call->serial;
+}
+
 /* Finds the call's request for `node` and `other`, or adds it. `other` gets a copy of an acknowledgement; for
  * other commands, it is the node to try if `node` cannot be reached. NULL: out of memory. */
 static struct disq_request *request_for(struct disq_call *call, struct disq_node *node,
@@ -22,6 +29,8 @@ static struct disq_request *request_for(struct disq_call *call, struct disq_node
     if (request != NULL || (request = disq_call_add(call, node)) == NULL)
         return request;
     request->other = other;
+    retain_node(node, call);
+    retain_node(other, call);
     if (other == NULL || !(call->command->flags & DISQ_ACKS))
         return request;
     request->twin = disq_call_add(call, other);
@@ -98,7 +107,11 @@ void disq_routes_decide(struct disq_request *undecided)
         rc = disq_routes_add(undecided->call, id);
     for (request = undecided->next; request != NULL && rc == 0; request = request->next)
         rc = disq_writer_end(&request->writer);
+    for (request = undecided->next; request != NULL; request = request->next) {
+        if (rc == 0)
+            disq_request_schedule(request);
+        else
+            request->state = DISQ_REQUEST_DONE;
+    }
     disq_request_done(undecided, rc);
-    for (request = undecided->next; request != NULL && rc != 0; request = request->next)
-        request->state = DISQ_REQUEST_DONE;
 }

@@ -91,11 +91,12 @@ static void search_home(struct disq_request *request)
         disq_request_done(request, disq_request_failure(request, rc));
 }
 
-bool disq_send_step(struct disq_request *request)
+/* Does the next step for a waiting request. Returns false if it has to wait. */
+static bool send_step(struct disq_request *request)
 {
     struct disq *client = request->call->client;
-    int64_t limit_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
     struct disq_node *node = node_of(request);
+    int64_t limit_us;
 
     assert(request->state == DISQ_REQUEST_WAITING && !request->call->is_done);
     if (node == NULL) {
@@ -118,6 +119,7 @@ bool disq_send_step(struct disq_request *request)
         return false;
     if (node_of(request) != node) /* disq_conns_check_ready closed a dead connection and left the node */
         return true;
+    limit_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
     if (node->retry_at_us <= client->now_us && /* else it could not be reached a short while ago */
         disq_conns_dial(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
         return true;
@@ -126,4 +128,44 @@ bool disq_send_step(struct disq_request *request)
     else
         try_elsewhere(request);
     return true;
+}
+
+static struct disq_heap **blocked_heap_of(const struct disq_request *request)
+{
+    struct disq *client = request->call->client;
+
+    if (request->node != NULL)
+        return &request->node->blocked;
+    return goes_to_reading_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
+}
+
+static void unblock_oldest(struct disq *client, struct disq_heap *blocked)
+{
+    if (blocked != NULL)
+        disq_heap_move(&client->runnable, blocked, blocked->key);
+}
+
+void disq_send_requests(struct disq *client)
+{
+    if (client->has_blocked) {
+        client->has_blocked = false;
+        unblock_oldest(client, client->blocked_on_home);
+        unblock_oldest(client, client->blocked_on_reading_node);
+        for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
+            unblock_oldest(client, node->blocked);
+    }
+    while (client->runnable != NULL) {
+        struct disq_request *request = DISQ_HEAP_ENTRY(client->runnable, struct disq_request, unsent);
+        struct disq_heap **blocked = blocked_heap_of(request);
+
+        disq_heap_remove(&request->unsent);
+        while (send_step(request) && request->state == DISQ_REQUEST_WAITING)
+            continue;
+        if (request->state != DISQ_REQUEST_WAITING || blocked_heap_of(request) != blocked)
+            unblock_oldest(client, *blocked);
+        if (request->state == DISQ_REQUEST_WAITING) {
+            disq_heap_insert(blocked_heap_of(request), &request->unsent, request->unsent.key);
+            client->has_blocked = true;
+        }
+    }
 }

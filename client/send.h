@@ -6,7 +6,8 @@
 
 #include "client/call.h"
 
-/* Does the next step for a waiting request. Returns false if it has to wait. */
-bool disq_send_step(struct disq_request *request);
+/* Sends, fails or blocks every runnable request, and retries the oldest blocked request of each destination.
+ */
+void disq_send_requests(struct disq *client);
 
 #endif

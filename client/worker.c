@@ -2,6 +2,7 @@
 /* A worker: fetches jobs, hands them to the user's function and acknowledges them. It works in steps that do
  * not block, so that it fits into any event loop. */
 #include "client/calls.h"
+#include "client/check.h"
 #include "client/command.h"
 #include "client/queue_commands.h"
 #include "client/worker_calls.h"
@@ -103,11 +104,14 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
     else if (complete_options(&worker->options, client->refusal)) {
         worker->held_size = 2 * (size_t)worker->options.in_flight;
         worker->held = calloc(worker->held_size, sizeof(*worker->held));
+        worker->buckets = calloc(worker->held_size, sizeof(*worker->buckets));
         worker->ids = disq_arena_take(&worker->memory, worker->held_size * sizeof(*worker->ids));
         worker->finished = calloc(DISQ_FINISHED_IDS, sizeof(*worker->finished));
-        if (worker->held != NULL && worker->finished != NULL && worker->ids != NULL && copy_names(worker) &&
-            !reads_dead_queue(worker)) {
+        if (worker->held != NULL && worker->buckets != NULL && worker->finished != NULL &&
+            worker->ids != NULL && copy_names(worker) && !reads_dead_queue(worker)) {
             client->refusal[0] = '\0';
+            client->settings.options.max_pending =
+                INT64_MAX; /* a rejected WORKING would cause a redelivery */
             return worker;
         }
     }
@@ -127,6 +131,7 @@ void disq_worker_free(struct disq_worker *worker)
         if (worker->held[i].state != HELD_FREE)
             disq_held_free(worker, &worker->held[i]);
     free(worker->held);
+    free(worker->buckets);
     free(worker->finished);
     disq_arena_fini(&worker->memory);
     free(worker);
@@ -145,9 +150,9 @@ static int set_outcome(struct disq_worker *worker, struct held *held, enum disq_
         disq_worker_finish_job(worker, held);
     } else if (outcome == DISQ_JOB_FAILED) {
         counts->failed++;
-        held->state = HELD_TO_NACK;
+        disq_held_set_state(worker, held, HELD_TO_NACK);
     } else if (outcome == DISQ_JOB_DEAD && worker->options.dead_queue != NULL) {
-        held->state = HELD_TO_ADD;
+        disq_held_set_state(worker, held, HELD_TO_ADD);
     } else {
         counts->left++;
         disq_held_free(worker, held);
@@ -155,22 +160,15 @@ static int set_outcome(struct disq_worker *worker, struct held *held, enum disq_
     return 0;
 }
 
-static struct held *find_held(struct disq_worker *worker, const struct disq_job *job)
-{
-    for (size_t i = 0; i < worker->held_end; i++)
-        if (worker->held[i].job == job)
-            return &worker->held[i];
-    return NULL;
-}
-
 enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t pause_s)
 {
-    struct held *held = worker != NULL ? find_held(worker, job) : NULL;
+    struct held *held = worker != NULL ? *disq_held_find(worker, job) : NULL;
 
     if (held != NULL && held->state == HELD_PENDING) {
         disq_read_clock(worker->client);
         held->nack_at_us =
             worker->client->now_us + (pause_s > 0 ? disq_min(pause_s, UINT32_MAX) * 1000000 : 0);
+        disq_held_set_state(worker, held, HELD_PENDING);
     }
     return DISQ_JOB_PENDING;
 }
@@ -181,7 +179,7 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
 
     if (worker == NULL)
         return DISQ_INVALID;
-    held = find_held(worker, job);
+    held = *disq_held_find(worker, job);
     if (held == NULL || set_outcome(worker, held, outcome) != 0)
         return disq_explain(worker->client->refusal, DISQ_INVALID,
                             "the job is not pending, or %d is not its outcome", (int)outcome);
@@ -196,16 +194,16 @@ static void handle_next(struct disq_worker *worker)
     if (held == NULL)
         return;
     if (disq_worker_is_finished(worker, held->job)) {
-        held->state = HELD_TO_ACK;
+        disq_held_set_state(worker, held, HELD_TO_ACK);
         worker->acks_again = true;
         return;
     }
     if (disq_worker_is_dead(worker, held->job)) {
-        held->state = HELD_TO_ADD;
+        disq_held_set_state(worker, held, HELD_TO_ADD);
         return;
     }
     assert(worker->fetch == 0); /* so no other job can take this slot */
-    held->state = HELD_PENDING;
+    disq_held_set_state(worker, held, HELD_PENDING);
     /* This changes nothing if the job stays pending, or if the handler has called disq_worker_done itself. */
     set_outcome(worker, held, options->handle(options->ctx, worker, held->job));
 }
@@ -248,7 +246,7 @@ int disq_worker_step(struct disq_worker *worker)
     disq_read_clock(worker->client); /* the handler may have taken long */
     disq_worker_start_calls(worker);
     disq_calls_step(worker->client);
-    assert(is_sound(worker));
+    assert(worker->held_end > DISQ_CHECKED_MAX || is_sound(worker));
     return worker->is_stopping && worker->held_count == 0 && worker->call_count == 0 ? 0 : DISQ_AGAIN;
 }
 
@@ -262,19 +260,14 @@ int64_t disq_worker_next_deadline(struct disq_worker *worker)
 
     if (client == NULL)
         return deadline_us;
-    is_waiting = client->search.is_on;
+    is_waiting = client->search.is_on || worker->retrying != NULL;
     pauses = worker->pause_until_us > client->now_us;
     if ((worker->call_count > 0 && disq_is_done(client)) || (!pauses && disq_worker_can_fetch(worker)))
         return client->now_us;
-    for (size_t i = 0; i < worker->held_end; i++) {
-        const struct held *held = &worker->held[i];
-        bool is_unsent = held->state >= HELD_TO_ADD && held->call == 0;
-
-        if (held->state == HELD_FETCHED || (is_unsent && !pauses))
-            return client->now_us;
-        deadline_us = disq_min(deadline_us, disq_held_due_us(held));
-        is_waiting |= held->nack_at_us > 0;
-    }
+    if (disq_worker_next(worker) != NULL || (!pauses && disq_worker_has_unsent(worker)))
+        return client->now_us;
+    if (worker->timers != NULL)
+        deadline_us = disq_min(deadline_us, worker->timers->key);
     if (pauses)
         deadline_us = disq_min(deadline_us, worker->pause_until_us);
     if (worker->fetch == 0 && worker->fetch_at_us > client->now_us)

@@ -17,6 +17,40 @@
  * when the job was queued, and how long ago that was is not known. The reply contains the retry time. */
 #define FIRST_BEAT_US INT64_C(500000)
 
+/* The slot at the top of a heap of `by_state` nodes, or NULL. */
+static struct held *first_held(struct disq_heap *heap)
+{
+    return heap != NULL ? DISQ_HEAP_ENTRY(heap, struct held, by_state) : NULL;
+}
+
+void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state)
+{
+    int64_t due_us = held->beat == 0 ? held->beat_at_us : DISQ_NEVER;
+
+    held->state = state;
+    if (held->call != 0) {
+        disq_heap_move(&worker->sent, &held->by_state, (int64_t)held->call);
+    } else if (state == HELD_PENDING && held->nack_at_us > 0) {
+        disq_heap_move(&worker->retrying, &held->by_state, held->has_retry ? -held->nack_at_us : 0);
+        due_us = disq_min(due_us, held->nack_at_us);
+    } else {
+        disq_heap_move(&worker->in_state[state], &held->by_state, 0);
+    }
+    disq_heap_remove(&held->by_time);
+    if (state == HELD_FETCHED || state == HELD_PENDING)
+        disq_heap_insert(due_us != DISQ_NEVER ? &worker->timers : &worker->untimed, &held->by_time, due_us);
+}
+
+struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *job)
+{
+    uint64_t hash = (uintptr_t)job * UINT64_C(0x9e3779b97f4a7c15) >> 32;
+    struct held **at = &worker->buckets[hash % worker->held_size];
+
+    while (*at != NULL && (*at)->job != job)
+        at = &(*at)->next_in_bucket;
+    return at;
+}
+
 bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job *job)
 {
     return worker->options.deliveries_max > 0 &&
@@ -31,7 +65,7 @@ static char *finished_place(const struct disq_worker *worker, const char *id)
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held)
 {
     memcpy(finished_place(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
-    held->state = HELD_TO_ACK;
+    disq_held_set_state(worker, held, HELD_TO_ACK);
 }
 
 bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq_job *job)
@@ -44,11 +78,11 @@ bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq
 void disq_held_free(struct disq_worker *worker, struct held *held)
 {
     assert(held->state != HELD_FREE && worker->held_count > 0);
+    *disq_held_find(worker, held->job) = held->next_in_bucket;
     disq_job_free(worker->client, held->job);
-    *held = (struct held){.state = HELD_FREE};
+    held->call = held->beat = 0;
+    disq_held_set_state(worker, held, HELD_FREE);
     worker->held_count--;
-    while (worker->held_end > 0 && worker->held[worker->held_end - 1].state == HELD_FREE)
-        worker->held_end--;
 }
 
 /* After a failure the worker makes no calls for a while. */
@@ -69,19 +103,19 @@ static void on_result(struct disq_worker *worker, int rc)
 static void hold(struct disq_worker *worker, struct disq_job *job)
 {
     const struct disq_worker_options *options = &worker->options;
-    struct held *held = worker->held;
+    struct held *held = first_held(worker->in_state[HELD_FREE]);
 
     assert(worker->held_count < worker->held_size);
-    while (held->state != HELD_FREE)
-        held++;
+    if (held == NULL)
+        held = &worker->held[worker->held_end++];
+    disq_heap_remove(&held->by_state);
     *held = (struct held){
-        .state = HELD_FETCHED,
         .job = job,
         .beat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_BEAT_US,
     };
     worker->held_count++;
-    if (held == &worker->held[worker->held_end])
-        worker->held_end++;
+    *disq_held_find(worker, job) = held;
+    disq_held_set_state(worker, held, HELD_FETCHED);
 }
 
 static void finish_fetch(struct disq_worker *worker)
@@ -121,8 +155,10 @@ static void finish_job(struct disq_worker *worker, struct held *held, int rc)
     assert(held->state >= HELD_TO_ADD && worker->sent_count > 0);
     held->call = 0;
     worker->sent_count--;
-    if (held->state == HELD_TO_ACK && rc != 0 && !gives_up(worker, rc))
+    if (held->state == HELD_TO_ACK && rc != 0 && !gives_up(worker, rc)) {
+        disq_held_set_state(worker, held, HELD_TO_ACK);
         return;
+    }
     /* The old job is acknowledged only if the new one was certainly added: it may be handled twice, but it is
      * not lost. */
     if (held->state == HELD_TO_ADD && rc == 0) {
@@ -147,6 +183,7 @@ static void finish_beat(struct disq_worker *worker, struct held *held, int rc, i
         held->beat_at_us = worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, 1);
     else
         held->beat_at_us = DISQ_NEVER;
+    disq_held_set_state(worker, held, held->state);
 }
 
 void disq_worker_finish_calls(struct disq_worker *worker)
@@ -155,6 +192,7 @@ void disq_worker_finish_calls(struct disq_worker *worker)
 
     for (; worker->call_count > 0 && disq_is_done(client); worker->call_count--) {
         const struct disq_call *call = client->calls; /* valid until another one is finished */
+        struct held *held = call->done_ctx;           /* set for WORKING; the slot may have been reused */
         int rc;
 
         if (call->serial == worker->fetch) {
@@ -164,12 +202,10 @@ void disq_worker_finish_calls(struct disq_worker *worker)
         rc = disq_finish(client);
         if (call->command->flags & DISQ_ACKS)
             on_result(worker, rc);
-        for (size_t i = 0; i < worker->held_end; i++) {
-            if (worker->held[i].call == call->serial)
-                finish_job(worker, &worker->held[i], rc);
-            else if (worker->held[i].beat == call->serial)
-                finish_beat(worker, &worker->held[i], rc, call->number);
-        }
+        if (held != NULL && held->beat == call->serial)
+            finish_beat(worker, held, rc, call->number);
+        while ((held = first_held(worker->sent)) != NULL && held->call == call->serial)
+            finish_job(worker, held, rc);
     }
 }
 
@@ -177,41 +213,42 @@ void disq_worker_finish_calls(struct disq_worker *worker)
 
 struct held *disq_worker_next(struct disq_worker *worker)
 {
-    for (size_t i = 0; i < worker->held_end; i++)
-        if (worker->held[i].state == HELD_FETCHED)
-            return &worker->held[i];
-    return NULL;
+    return first_held(worker->in_state[HELD_FETCHED]);
 }
 
-int64_t disq_held_due_us(const struct held *held)
+bool disq_worker_has_unsent(const struct disq_worker *worker)
 {
-    int64_t beat_at_us = held->beat == 0 ? held->beat_at_us : DISQ_NEVER;
+    return worker->in_state[HELD_TO_ADD] != NULL || worker->in_state[HELD_TO_ACK] != NULL ||
+           worker->in_state[HELD_TO_NACK] != NULL;
+}
 
-    if (held->state != HELD_FETCHED && held->state != HELD_PENDING)
-        return DISQ_NEVER;
-    return held->nack_at_us > 0 ? disq_min(held->nack_at_us, beat_at_us) : beat_at_us;
+static void end_retry_pause(struct disq_worker *worker, struct held *held)
+{
+    worker->counts.failed++;
+    disq_held_set_state(worker, held, HELD_TO_NACK);
 }
 
 void disq_worker_start_beats(struct disq_worker *worker)
 {
     struct disq *client = worker->client;
 
-    for (size_t i = 0; i < worker->held_end; i++) {
-        struct held *held = &worker->held[i];
+    while (worker->retrying != NULL && worker->is_stopping)
+        end_retry_pause(worker, first_held(worker->retrying));
+    while (worker->timers != NULL && worker->timers->key <= client->now_us) {
+        struct held *held = DISQ_HEAP_ENTRY(worker->timers, struct held, by_time);
         int rc;
 
-        if (held->state == HELD_PENDING && held->nack_at_us > 0 &&
-            (held->nack_at_us <= client->now_us || worker->is_stopping)) {
-            worker->counts.failed++;
-            held->state = HELD_TO_NACK;
-        }
-        if (disq_held_due_us(held) > client->now_us)
+        if (held->nack_at_us > 0 && held->nack_at_us <= client->now_us) {
+            end_retry_pause(worker, held);
             continue;
+        }
         if ((rc = disq_working_start(client, held->job->id)) != 0) {
             finish_beat(worker, held, rc, 0);
             continue;
         }
         held->beat = client->call_serial;
+        client->calls_last->done_ctx = held;
+        disq_held_set_state(worker, held, held->state);
         worker->call_count++;
         worker->counts.heartbeats++;
     }
@@ -233,17 +270,21 @@ typedef int start_ids(struct disq *client, const char *const *ids, size_t count)
 /* Starts one call for all jobs in this state. */
 static void start_batch(struct disq_worker *worker, enum held_state state, start_ids *start)
 {
+    struct disq_heap *batch = NULL;
+    struct held *held;
     size_t count = 0;
+    bool started;
 
-    for (size_t i = 0; i < worker->held_end; i++)
-        if (worker->held[i].state == state && worker->held[i].call == 0)
-            worker->ids[count++] = worker->held[i].job->id;
-    if (count == 0 || !has_started(worker, start(worker->client, worker->ids, count)))
-        return;
-    worker->sent_count += count;
-    for (size_t i = 0; i < worker->held_end; i++)
-        if (worker->held[i].state == state && worker->held[i].call == 0)
-            worker->held[i].call = worker->client->call_serial;
+    while ((held = first_held(worker->in_state[state])) != NULL) {
+        worker->ids[count++] = held->job->id;
+        disq_heap_move(&batch, &held->by_state, 0);
+    }
+    started = count > 0 && has_started(worker, start(worker->client, worker->ids, count));
+    while ((held = first_held(batch)) != NULL) {
+        held->call = started ? worker->client->call_serial : 0;
+        worker->sent_count += started;
+        disq_held_set_state(worker, held, state);
+    }
 }
 
 /* Moves jobs to dead_queue. By default Disque wants a copy on each of three nodes, and adds nothing while one
@@ -259,16 +300,13 @@ static void start_adds(struct disq_worker *worker)
         options.replicate = options.at_most_once ? 1 : disq_min(nodes, 2);
     options.queue_size = worker->dead_queue->size;
     options.delay_s = 0;
-    for (size_t i = 0; i < worker->held_end; i++) {
-        struct held *held = &worker->held[i];
-
-        if (held->state != HELD_TO_ADD || held->call != 0)
-            continue;
+    for (struct held *held; (held = first_held(worker->in_state[HELD_TO_ADD])) != NULL;) {
         if (!has_started(worker, disq_addjob_start(worker->client, worker->dead_queue->data, held->job->body,
                                                    held->job->body_size, &options)))
             return;
         held->call = worker->client->call_serial;
         worker->sent_count++;
+        disq_held_set_state(worker, held, HELD_TO_ADD);
     }
 }
 
@@ -299,13 +337,10 @@ static int64_t fetch_ms(const struct disq_worker *worker)
 {
     int64_t now_us = worker->client->now_us, until_us = now_us + worker->options.poll_ms * 1000;
 
-    for (size_t i = 0; i < worker->held_end; i++) {
-        const struct held *held = &worker->held[i];
-        int64_t due_us = disq_held_due_us(held);
-
-        if (held->state == HELD_PENDING)
-            until_us = disq_min(until_us, due_us != DISQ_NEVER ? due_us : now_us + FIRST_BEAT_US);
-    }
+    if (worker->timers != NULL)
+        until_us = disq_min(until_us, worker->timers->key);
+    if (worker->untimed != NULL)
+        until_us = disq_min(until_us, now_us + FIRST_BEAT_US);
     return (until_us - now_us + 999) / 1000;
 }
 
@@ -313,19 +348,12 @@ static int64_t fetch_ms(const struct disq_worker *worker)
  * Otherwise no other job would ever be handled: those that are put back are delivered first. */
 static void make_place(struct disq_worker *worker)
 {
-    struct held *last = NULL;
+    struct held *last = first_held(worker->retrying);
 
-    if (worker->is_stopping || count_in_hand(worker) < worker->options.in_flight)
+    if (worker->is_stopping || count_in_hand(worker) < worker->options.in_flight ||
+        worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent(worker))
         return;
-    for (struct held *held = worker->held; held < worker->held + worker->held_end; held++) {
-        if (held->state == HELD_FREE || held->call != 0)
-            continue;
-        if (held->state != HELD_PENDING || held->nack_at_us == 0)
-            return;
-        if (held->has_retry && (last == NULL || held->nack_at_us > last->nack_at_us))
-            last = held;
-    }
-    if (last != NULL) {
+    if (last != NULL && last->has_retry) {
         worker->counts.left++;
         disq_held_free(worker, last);
     }
@@ -363,13 +391,11 @@ void disq_worker_start_calls(struct disq_worker *worker)
     worker->acks_again = false;
     start_batch(worker, HELD_TO_NACK, disq_nack_start);
     start_adds(worker);
-    for (size_t i = 0; i < worker->held_end && gives_up(worker, 0); i++) {
-        struct held *held = &worker->held[i];
-
-        if (held->state < HELD_TO_ADD || held->call != 0) /* else its call could not be started */
-            continue;
-        worker->counts.left += held->state != HELD_TO_ACK;
-        disq_held_free(worker, held);
+    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && gives_up(worker, 0); state++) {
+        while (worker->in_state[state] != NULL) { /* the call could not be started */
+            worker->counts.left += state != HELD_TO_ACK;
+            disq_held_free(worker, first_held(worker->in_state[state]));
+        }
     }
     make_place(worker);
     start_fetch(worker);

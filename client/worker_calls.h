@@ -19,6 +19,7 @@ enum held_state {
     HELD_TO_ADD,  /* to be added to dead_queue, and then acknowledged */
     HELD_TO_ACK,
     HELD_TO_NACK,
+    HELD_STATE_COUNT,
 };
 
 /* A job that the worker holds. Calls are known by their serial numbers; 0: none is under way. */
@@ -30,6 +31,10 @@ struct held {
     int64_t beat_at_us; /* when to send WORKING. DISQ_NEVER: not any more */
     int64_t nack_at_us; /* when to put back a pending job, set by disq_worker_retry. 0: never */
     bool has_retry;     /* it has a retry time: if it is left, it comes again */
+
+    struct disq_heap by_state; /* in worker->in_state, ->sent or ->retrying */
+    struct disq_heap by_time;  /* in worker->timers or ->untimed while HELD_FETCHED or HELD_PENDING */
+    struct held *next_in_bucket;
 };
 
 struct disq_worker {
@@ -44,7 +49,16 @@ struct disq_worker {
     size_t held_size;  /* slots: twice options.in_flight, since new jobs are fetched while old ones are
                           acknowledged */
     size_t held_count; /* slots that are not free */
-    size_t held_end;   /* all slots from here on are free */
+    size_t held_end;   /* slots from here on have never been used */
+
+    /* Indexes of `held`, so that no step scans it. disq_held_set_state maintains the heaps, in which equal
+     * keys are in slot order. */
+    struct disq_heap *in_state[HELD_STATE_COUNT]; /* slots that are in neither of the next two heaps */
+    struct disq_heap *sent;                       /* jobs with a `call`, oldest call first */
+    struct disq_heap *retrying; /* pending jobs with a nack_at_us: those with has_retry first, latest first */
+    struct disq_heap *timers;   /* by the time of the next WORKING or NACK */
+    struct disq_heap *untimed;  /* jobs with neither scheduled */
+    struct held **buckets;      /* hash table by job pointer, with held_size buckets */
 
     /* IDs of the last jobs that were done or moved to dead_queue. Each has one place, by a hash. */
     char (*finished)[DISQ_ID_SIZE];
@@ -81,10 +95,16 @@ bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq
 /* True if the job is not to be handled but moved to dead_queue. */
 bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job *job);
 
-/* When to send WORKING for this job or to put it back, or DISQ_NEVER. */
-int64_t disq_held_due_us(const struct held *held);
+/* Sets the state and updates the worker's heaps. Also call it after changing another field of `held`. */
+void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state);
+
+/* Returns the hash table's pointer to the slot of this job. That pointer is NULL if the job is not held. */
+struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *job);
 
 void disq_held_free(struct disq_worker *worker, struct held *held);
+
+/* True if the call for some job's outcome has not been started. */
+bool disq_worker_has_unsent(const struct disq_worker *worker);
 
 /* True if the worker has room for a job, and asks for none yet. */
 bool disq_worker_can_fetch(const struct disq_worker *worker);

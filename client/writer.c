@@ -31,6 +31,10 @@ static inline char *write_number(char *to, uint64_t number)
 {
     size_t count = 1;
 
+    if (number < 10) { /* the length of most arguments */
+        *to = (char)('0' + number);
+        return to + 1;
+    }
     for (uint64_t rest = number; rest >= 10; rest /= 10)
         count++;
     for (size_t i = count; i > 0; number /= 10)
@@ -80,18 +84,19 @@ void disq_writer_add_number(struct disq_writer *writer, int64_t number)
 
 int disq_writer_end(struct disq_writer *writer)
 {
-    char head[COUNT_ROOM];
-    char *end = head;
+    size_t count = writer->arg_count;
+    char *head;
 
     if (writer->has_failed)
         return DISQ_NO_MEMORY;
-    assert(writer->begin == COUNT_ROOM && writer->arg_count > 0);
-    *end++ = '*';
-    end = write_number(end, writer->arg_count);
-    *end++ = '\r';
-    *end++ = '\n';
-    writer->begin -= (size_t)(end - head);
-    memcpy(writer->buffer + writer->begin, head, (size_t)(end - head));
+    assert(writer->begin == COUNT_ROOM && count > 0);
+    head = writer->buffer + COUNT_ROOM; /* "*N\r\n" is written backwards from here */
+    *--head = '\n';
+    *--head = '\r';
+    for (; count > 0; count /= 10)
+        *--head = (char)('0' + count % 10);
+    *--head = '*';
+    writer->begin = (size_t)(head - writer->buffer);
     return 0;
 }
 

@@ -59,7 +59,7 @@ label_test(bench/lockstep-sanitized bench)
 # are separate because a second caller of the counter would stop the compiler from inlining it into the client.
 foreach(counter ${counters})
     set_source_files_properties(${counter_${counter}} PROPERTIES COMPILE_OPTIONS "${lto_flags}")
-    add_executable(loads-${counter} loads.c job_loads.c)
+    add_executable(loads-${counter} loads.c job_loads.c backlog_loads.c)
     add_executable(counter-loads-${counter} counter_load.c)
     foreach(program loads-${counter} counter-loads-${counter})
         target_sources(${program} PRIVATE load.c tally.c ${counter_${counter}})

@@ -9,6 +9,7 @@ static const struct load loads[] = {
     {"read_jobs_apart_counting", load_read_jobs_apart_counting, 1000,
      "the same, counting: jobs leave the window all the time"},
     {"job_in_mockd", load_job_in_mockd, 1000, "ADDJOB, GETJOB and ACKJOB of one job in a node of mockd"},
+    {"backlog", load_backlog, 500, "a call or job among many pending ones, with and without faults"},
     {0},
 };
 

@@ -26,6 +26,7 @@ load_fn load_read_jobs_counting;
 load_fn load_read_jobs_apart;
 load_fn load_read_jobs_apart_counting;
 load_fn load_job_in_mockd;
+load_fn load_backlog;
 
 /* Does the work between a tally's start and stop, and tells the report what that took. The bytes are those
  * which the counter holds by then; NULL: there is none. */

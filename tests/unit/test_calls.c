@@ -365,4 +365,73 @@ TEST(a_function_may_call_others_and_free_the_client, struct play *play)
     assert_string_equal(seen.text, "finish 0|qlen 2|dispatch 0|");
 }
 
+/* ---- disq_flush ---- */
+
+static void start_qlen(void *ctx, struct disq *client)
+{
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, ctx), 0);
+}
+
+static void free_client(void *ctx, struct disq *client)
+{
+    ((struct play *)ctx)->client = NULL;
+    disq_free(client);
+}
+
+TEST(flush_waits_for_calls_started_by_callbacks, struct play *play)
+{
+    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct seen seen = {{0}};
+
+    scripted_reply_after(play->a, 10 * MILLISECONDS, "+PONG\r\n");
+    scripted_reply_after(play->a, 20 * MILLISECONDS, ":2\r\n");
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), start_qlen, &seen), 0);
+
+    assert_int_equal(disq_flush(client, DISQ_NO_TIMEOUT), 0);
+    assert_string_equal(seen.text, "qlen 2|");
+    assert_int_equal(disq_pending(client), 0);
+    assert_int_equal(play_ms(play), 30);
+}
+
+TEST(flush_timeout_leaves_calls_pending, struct play *play)
+{
+    struct disq *client = play_connected(play, (struct disq_options){0});
+
+    scripted_reply(play->a, "+PONG\r\n");
+    scripted_reply_after(play->a, 1 * SECONDS, "-ERR no\r\n");
+    assert_int_equal(disq_ping_start(client), 0);
+    assert_int_equal(disq_ping_start(client), 0);
+
+    assert_int_equal(disq_flush(client, 0), DISQ_TIMEOUT);
+    assert_string_equal(scripted_requests(play->a), "PING|PING|");
+    assert_int_equal(disq_flush(client, 300), DISQ_TIMEOUT);
+    assert_int_equal(play_ms(play), 300);
+    assert_int_equal(disq_flush(client, 5000), 0);
+    assert_int_equal(play_ms(play), 1000);
+    assert_int_equal(disq_finish(client), 0);
+    assert_int_equal(disq_finish(client), DISQ_ERR);
+}
+
+TEST(flush_stops_when_callback_frees_client, struct play *play)
+{
+    struct disq *client = play_connected(play, (struct disq_options){0});
+
+    assert_int_equal(disq_flush(NULL, 0), DISQ_INVALID);
+    assert_int_equal(disq_flush(client, -2), DISQ_INVALID);
+    scripted_reply(play->a, "+PONG\r\n");
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), free_client, play), 0);
+    assert_int_equal(disq_ping_start(client), 0);
+    assert_int_equal(disq_flush(client, 1000), DISQ_CANCELLED);
+}
+
+TEST(flush_fails_calls_when_waiting_fails, struct play *play)
+{
+    struct disq *client = play_connected(play, (struct disq_options){0});
+
+    assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
+    scripted_fail_wait(play->world, DISQ_NO_MEMORY);
+    assert_int_equal(disq_flush(client, 1000), 0);
+    assert_int_equal(disq_finish(client), DISQ_MAYBE_SENT);
+}
+
 RUN_TESTS

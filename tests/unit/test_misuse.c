@@ -254,7 +254,7 @@ TEST(structs_that_programs_create_keep_their_size)
         size_t last, expected_last; /* where the field before `reserved` is, if there is one */
     } rows[] = {
         {sizeof(struct disq_env), 120, offsetof(struct disq_env, no_loop), 80},
-        {sizeof(struct disq_options), 232, offsetof(struct disq_options, name), 168},
+        {sizeof(struct disq_options), 232, offsetof(struct disq_options, max_pending), 176},
         {sizeof(struct disq_addjob_options), 104, offsetof(struct disq_addjob_options, may_repeat), 65},
         {sizeof(struct disq_getjob_options), 80, offsetof(struct disq_getjob_options, withcounters), 41},
         {sizeof(struct disq_qscan_options), 72, offsetof(struct disq_qscan_options, all_at_once), 32},
@@ -298,9 +298,9 @@ TEST(every_error_has_its_own_name)
 /* The call was not carried out, and what is in its way may end by itself. No other error suggests a retry. */
 TEST(refusals_that_may_end_are_retriable)
 {
-    static const int retriable[] = {DISQ_AGAIN,          DISQ_REFUSED, DISQ_NO_MEMORY,
-                                    DISQ_CANNOT_CONNECT, DISQ_PAUSED,  DISQ_MAXLEN,
-                                    DISQ_LEAVING,        DISQ_OOM,     DISQ_LOADING};
+    static const int retriable[] = {DISQ_AGAIN,   DISQ_REFUSED,     DISQ_NO_MEMORY, DISQ_CANNOT_CONNECT,
+                                    DISQ_PAUSED,  DISQ_MAXLEN,      DISQ_LEAVING,   DISQ_OOM,
+                                    DISQ_LOADING, DISQ_BACKLOG_FULL};
     int count = 0;
 
     for (size_t i = 0; i < sizeof(retriable) / sizeof(retriable[0]); i++)
@@ -393,7 +393,8 @@ TEST(invalid_options_make_no_handle)
         {.move_dwell_ms = -2},
         {.name = "two words"},
         {.name = "caf\xc3\xa9"},
-        {.reserved = {[6] = 1}},
+        {.max_pending = -1},
+        {.reserved = {[5] = 1}},
     };
     char address[DISQ_ADDRESS_SIZE + 1];
 

@@ -1044,4 +1044,18 @@ TEST(invalid_options_make_no_worker, struct play *play)
     disq_worker_free(NULL);
 }
 
+TEST_WITH(max_pending_does_not_delay_heartbeats, setup, teardown, struct fixture *f)
+{
+    disq_free(f->client);
+    f->client = disq_new(&(struct disq_options){.nodes = "A", .env = &f->lab->env, .max_pending = 1});
+    for (int i = 0; i < 3; i++)
+        add(f, "x", (struct disq_addjob_options){.retry_s = 10});
+    f->shift.takes_us = 600 * MILLISECONDS;
+    f->shift.stop_after = 3;
+
+    assert_int_equal(disq_worker_run(hire(f, (struct disq_worker_options){0})), 0);
+    assert_int_equal(disq_worker_counts(f->worker).heartbeats, 3); /* all at 500 ms */
+    assert_int_equal(known_jobs(f), 0);
+}
+
 RUN_TESTS
