@@ -26,13 +26,17 @@ target_link_libraries(torture PRIVATE house $<TARGET_FILE:scn_runner> $<TARGET_F
                                       ${hiredis_renamed} $<TARGET_FILE:mockd> PkgConfig::EVENT)
 target_link_options(torture PRIVATE LINKER:--wrap=disq_new)
 
+# The benchmarks are excluded: they repeat the same calls thousands of times, and each call would be tortured.
+file(GLOB tortured CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/scenarios/*)
+list(FILTER tortured EXCLUDE REGEX "/(bench|scn|README.md)$")
+
 # A part of it in `make test`, a larger one in `make test-all`; the whole is `make torture`.
-add_test(NAME system/torture COMMAND torture --every 40 scenarios WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-add_test(NAME system/torture_all COMMAND torture --every 5 scenarios WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_test(NAME system/torture COMMAND torture --every 40 ${tortured} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_test(NAME system/torture_all COMMAND torture --every 5 ${tortured} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 label_test(system/torture system)
 label_test(system/torture_all system)
 mark_slow(system/torture_all)
 
-add_custom_target(torture-all COMMAND ${CMAKE_COMMAND} -E time $<TARGET_FILE:torture> scenarios WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+add_custom_target(torture-all COMMAND ${CMAKE_COMMAND} -E time $<TARGET_FILE:torture> ${tortured} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
                   USES_TERMINAL VERBATIM)
 add_dependencies(torture-all torture)
