@@ -166,7 +166,7 @@ defects: deps-build
 PROCESSORS ?= x86_64 aarch64
 # Build mockd and scn for any Linux on x86-64 and arm64, without libraries: build/static/PROCESSOR/bin has them.
 static:
-	@.ci/deps $(patsubst %,gcc-%-linux-gnu,$(subst _,-,$(filter-out $(shell uname -m),$(PROCESSORS))))
+	@.ci/deps valgrind $(patsubst %,gcc-%-linux-gnu,$(subst _,-,$(filter-out $(shell uname -m),$(PROCESSORS))))
 	@.ci/debian-files build/static/files $(patsubst %,musl-dev:%,$(subst x86_64,amd64,$(subst aarch64,arm64,$(PROCESSORS)))) \
 		libevent hiredis
 	@for processor in $(PROCESSORS); do \
