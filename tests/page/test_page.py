@@ -14,8 +14,8 @@ import pictures
 from browser import BrowserTest
 
 SCN = os.path.abspath(sys.argv.pop(1))
-COPY = "scenarios/requeue/a-copy-takes-over-when-the-owner-is-gone.scn"
-PARTITION = "scenarios/acks/an-ack-during-a-partition-stops-the-other-side-afterwards.scn"
+COPY = "scenarios/requeue/replica-requeues-after-origin-crash.scn"
+PARTITION = "scenarios/acks/ack-propagates-after-partition.scn"
 JOB, OTHER_JOB = (f"D-dcb833cf-{body}-05a1" for body in ("8YL1NT17e9+wsA/09NqxscQI", "ofpdXUoi4mO+PumkpN1VFZdI"))
 HOSTILE = "<img src=x onerror=document.title='owned'></script><script>document.title='owned'</script><!--"
 

@@ -60,7 +60,7 @@ REPLACED = {
     "-- pytest tests/test_shop.py": SHORT_SWEEP,
     "-- tests/system/add_and_work.sh python3 docs/workers/worker.py": SHORT_SWEEP,
     "-- tests/system/worker.sh ./worker": '--quick --only GETJOB -- tests/system/worker.sh "$BIN/../examples/worker"',
-    "FILE.scn": "scenarios/requeue/a-job-survives-the-crash-of-its-node.scn",
+    "FILE.scn": "scenarios/requeue/job-survives-node-crash.scn",
     "/etc/disque.conf": "disque.conf",
     "--for 10m": "--for 1s",
     "1..5000000": "1..20",

@@ -3,7 +3,7 @@
 # "COMPILER FLAG ...", which it makes in BINARY/seeds.
 cmake_minimum_required(VERSION 3.25)
 
-set(scenario scenarios/chaos/no-job-is-lost-in-chaos.scn)
+set(scenario scenarios/chaos/replicated-jobs-survive-chaos.scn)
 set(folder ${BINARY}/seeds)
 
 function(run what)

@@ -76,16 +76,16 @@ grep -qF "crashes and stays down, and a client's connection breaks\", \"counts\"
 grep -q '"A job is delivered after its ACKJOB", "isBad": false' "$folder/report.html" || fail "the page calls a result bad that is accepted"
 [ "$(cd "$folder/cases" && echo short-*)" = "short-lost-gone.scn short-twice-break.scn" ] ||
     fail "two faults get a case though one of them alone does the same, or a fault gets none"
-expect 1 '/waited-twice.scn$' --only gone scenarios/guarantees/waited.scn
-[ ! -e "$folder/cases/waited-twice-gone.scn" ] || fail "a fault gets a case for what happens without it too"
-rm -f "$folder/cases/waited-twice.scn"
-expect 0 '^gone ' --only gone --allow twice,after-ack,lost scenarios/guarantees/waited.scn
-[ ! -e "$folder/cases/waited-twice.scn" ] || fail "a result that is accepted gets a case"
+expect 1 '/late-fetch-twice.scn$' --only gone scenarios/guarantees/late-fetch.scn
+[ ! -e "$folder/cases/late-fetch-twice-gone.scn" ] || fail "a fault gets a case for what happens without it too"
+rm -f "$folder/cases/late-fetch-twice.scn"
+expect 0 '^gone ' --only gone --allow twice,after-ack,lost scenarios/guarantees/late-fetch.scn
+[ ! -e "$folder/cases/late-fetch-twice.scn" ] || fail "a result that is accepted gets a case"
 # Of pairs, faults last for half of RETRY, or until RETRY and the node timeout are over.
 printf 'cluster 1\nA> ADDJOB q b 0 RETRY 2\n  $job\n' >"$folder/pairs.scn"
 restarts() { survive --faults 2 --only crash "$@" "$folder/pairs.scn" | grep '^crash and crash '; }
 [ "$(restarts)" = "$(restarts --durations 1s,18s)" ] || fail "faults of pairs do not last for 1s and for 18s"
-expect 0 '^message-lost .* 14 +0 +14 ' --only message-lost scenarios/guarantees/a-node-leaves.scn
+expect 0 '^message-lost .* 14 +0 +14 ' --only message-lost scenarios/guarantees/leaving-node.scn
 expect 1 '^message-lost .* 14 +0 +13 +1 ' --only leave,message-lost,break,killed scenarios/guarantees/replicate-2.scn # without a NEEDJOBS
 in_page
 expect 1 'The time was over: 0 of [0-9]* faults were tried, and no pairs' --for 1us --faults 2 scenarios/guarantees/replicate-1.scn
@@ -126,7 +126,7 @@ expect 1 '^leave .* 1$' --only leave scenarios/guarantees/retry-0.scn # S-08
 expect 1 'passed, 0 failed' --html "$folder/report.html" scenarios/guarantees/library.scn
 grep -q 'delivered twice' "$folder/report.html" || fail "the report does not draw the cases"
 grep -q '"end": true, "table": {.*"not-added"' "$folder/report.html" || fail "the report lacks the table"
-expect 0 '^message-lost ' --only message-lost --html "$folder/none.html" scenarios/guarantees/a-node-leaves.scn
+expect 0 '^message-lost ' --only message-lost --html "$folder/none.html" scenarios/guarantees/leaving-node.scn
 [ -s "$folder/none.html" ] || fail "there is no report if there is no bad result"
 cat >"$folder/blocked.scn" <<'EOF'
 cluster 1
@@ -143,9 +143,9 @@ EOF
 expect 1 '^crash and break ' --faults 2 --only crash,break "$folder/blocked.scn" # some calls never end
 printf 'cluster 1\nA> ADDJOB q b 0\nA.worker> GETJOB FROM q\n  _\nA.worker close\n' >"$folder/closes.scn"
 expect 1 '^gone .* [1-9][0-9]*$' --only gone "$folder/closes.scn" # the connection may not be open
-expect 1 '^killed ' --only killed scenarios/client/a-worker-handles-a-job.scn # some steps of the file fail then
-expect 1 '^break ' --only break,killed scenarios/conformance/ack/acks-in-a-pipeline.scn
-expect 1 '^gone ' --only gone scenarios/client-faults/how-a-value-is-written.scn
+expect 1 '^killed ' --only killed scenarios/client/worker-sends-working-and-ackjob.scn # some steps of the file fail then
+expect 1 '^break ' --only break,killed scenarios/conformance/ack/pipelined-ackjobs-run-in-order.scn
+expect 1 '^gone ' --only gone scenarios/client-faults/reply-value-syntax.scn
 "$scn" run --quiet "$folder/cases" || fail "a case that was written does not pass"
 
 printf 'cluster 30\nA> ADDJOB q b 0 REPLICATE 2 RETRY 2\n  $job\nB> GETJOB FROM q\n  _\nB> ACKJOB $job\n  1\n' >"$folder/large.scn"

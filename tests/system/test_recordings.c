@@ -82,9 +82,9 @@ static bool replays(const char *name, const struct buffer *scenario, bool is_sam
  * whole request, whether a reply was already sent when the next request came, when a request was sent to a
  * node that reads it later, and names of connections that are numbers. */
 static const char *const not_replayed[] = {
-    "scenarios/client-faults/a-client-without-a-name-has-a-number.scn",
-    "scenarios/nodes/within-waits-for-the-end-of-a-node.scn",
-    "scenarios/server/client-list-has-a-line-for-each-client.scn",
+    "scenarios/client-faults/scope-by-client-number.scn",
+    "scenarios/nodes/within-matches-connection-errors.scn",
+    "scenarios/server/client-list-reports-all-fields.scn",
     "scenarios/why/a-getjob-that-is-read-late.scn",
     "scenarios/why/a-getjob-that-is-read-when-a-fault-has-begun.scn",
     "scenarios/why/a-getjob-that-was-not-read.scn",
@@ -100,23 +100,23 @@ static const char *const not_replayed[] = {
  * only MONITOR, are left out; replies that came at the same time are awaited in another order; or an `expect`
  * is left out, as it may have a password. */
 static const char *const differing[] = {
-    "scenarios/checks/what-a-node-was-sent-is-counted.scn",
-    "scenarios/client-faults/a-delay-goes-on-although-the-client-sends-more.scn",
-    "scenarios/client-faults/a-fault-spares-the-replies-before-it.scn",
-    "scenarios/client-faults/a-fault-strikes-no-more-often-than-it-may.scn",
-    "scenarios/client-faults/a-reply-that-dribbles.scn",
-    "scenarios/client-faults/a-reply-that-is-late.scn",
-    "scenarios/client-faults/ending-a-fault-lets-all-replies-go.scn",
-    "scenarios/conformance/protocol/a-request-in-pieces.scn",
-    "scenarios/conformance/protocol/half-a-request-is-forgotten.scn",
+    "scenarios/checks/expect-counts-received-commands.scn",
+    "scenarios/client-faults/delay-unaffected-by-further-input.scn",
+    "scenarios/client-faults/earlier-pipelined-replies-unaffected.scn",
+    "scenarios/client-faults/count-limit-with-pending-replies.scn",
+    "scenarios/client-faults/dribble-sends-reply-in-chunks.scn",
+    "scenarios/client-faults/delay-postpones-reply.scn",
+    "scenarios/client-faults/cancel-resumes-pipelined-commands.scn",
+    "scenarios/conformance/protocol/fragmented-request.scn",
+    "scenarios/conformance/protocol/disconnect-discards-partial-request.scn",
     "scenarios/conformance/server/monitor-shows-commands.scn",
-    "scenarios/conformance/server/monitor-shows-one-node.scn",
-    "scenarios/queues/a-consumer-that-had-to-wait-gets-one-job.scn",
-    "scenarios/server/a-monitor-sees-long-arguments.scn",
-    "scenarios/server/a-second-monitor-has-no-reply.scn",
-    "scenarios/server/client-list-tells-what-clients-do.scn",
-    "scenarios/server/monitor-answers-once.scn",
-    "scenarios/server/replies-keep-a-client-alive.scn",
+    "scenarios/conformance/server/monitor-shows-only-local-commands.scn",
+    "scenarios/queues/blocked-getjob-ignores-count.scn",
+    "scenarios/server/monitor-shows-long-arguments.scn",
+    "scenarios/server/monitor-shows-executed-commands.scn",
+    "scenarios/server/client-list-shows-flags.scn",
+    "scenarios/server/repeated-monitor-gets-no-reply.scn",
+    "scenarios/server/traffic-resets-idle-timeout.scn",
 };
 
 static bool is_in(const char *path, const char *const *paths, size_t count)

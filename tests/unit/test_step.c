@@ -232,7 +232,7 @@ TEST(steps_at_the_ends_of_their_ranges_are_valid)
     assert_null(mockd_unfinished(*state));
 }
 
-/* As in scenarios: see scenarios/client-faults/how-a-value-is-written.scn. */
+/* As in scenarios: see scenarios/client-faults/reply-value-syntax.scn. */
 TEST(a_value_is_read_as_in_a_scenario)
 {
     static const struct {

@@ -9,15 +9,15 @@ const TOUR = [
     ['replication/addjob-replies-after-replication.scn', 'Replication', 'A producer gets its answer once three nodes hold the job. ' +
         'Look for REPLJOB, the copy, and GOTJOB, its receipt. Then change REPLICATE 3 to REPLICATE 1 and press Run: ' +
         'A sends no REPLJOB and replies immediately.'],
-    ['requeue/a-copy-takes-over-when-the-owner-is-gone.scn', 'Requeue', 'Node A takes a job and crashes. ' +
+    ['requeue/replica-requeues-after-origin-crash.scn', 'Requeue', 'Node A takes a job and crashes. ' +
         'B has a copy: when the retry time of 10 seconds is over, B queues the job and a worker gets it.'],
-    ['federation/the-last-job-is-handed-over.scn', 'Federation', 'The job is on A, its consumer on B. ' +
+    ['federation/last-job-is-exported.scn', 'Federation', 'The job is on A, its consumer on B. ' +
         'B asks the other nodes with NEEDJOBS, and A hands the job over with YOURJOBS.'],
-    ['requeue/both-sides-of-a-partition-queue-the-job.scn', 'A partition', 'A and B no longer hear each other. ' +
+    ['requeue/partition-requeues-on-both-sides.scn', 'A partition', 'A and B no longer hear each other. ' +
         'Neither knows whether the other still works on the job, so both queue it. Delivery is at least once: a worker on each side could now get the job.'],
-    ['leaving/a-leaving-node-goes-on-with-its-jobs.scn', 'A leaving node', 'Node A is about to leave the cluster, ' +
+    ['leaving/leaving-node-serves-existing-jobs.scn', 'A leaving node', 'Node A is about to leave the cluster, ' +
         'but it still requeues, delivers and acknowledges the job that it already holds.'],
-    ['acks/an-ack-that-is-lost-is-told-again.scn', 'An ack that is lost', 'A worker has acknowledged a job, but the message that tells B is lost. ' +
+    ['acks/lost-setack-is-resent.scn', 'An ack that is lost', 'A worker has acknowledged a job, but the message that tells B is lost. ' +
         'A keeps the job and tells B again a second later. Then both forget it.'],
 ];
 
