@@ -121,7 +121,7 @@ bench-update: deps-test ## record the baseline for `make bench` in BASELINE=test
 	@cmake --preset release >/dev/null && build/release/tools/bench --update "$(BASELINE)"
 
 overhead: deps-test ## report what counting costs, to the instruction; INTO=docs: for the page there
-	@cmake --preset release >/dev/null && build/release/tools/overhead --into $(INTO)
+	@cmake --preset release >/dev/null && build/release/tools/overhead --output-dir $(INTO)
 
 profile: deps-test ## list the hottest functions of WORKLOAD=read_jobs_counting and the hottest lines in SOURCE=client/counter.c
 	@cmake --preset release >/dev/null && build/release/tools/hotspots --source "$(SOURCE)" $(WORKLOAD)
@@ -147,7 +147,7 @@ fuzz:
 explore: deps-build ## run random scenarios for FOR=10m, from seed FROM=1 on; those that fail are made short and written to build/explore
 	@cmake --preset release -B build/explore -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g" >/dev/null
 	@.ci/build build/explore --target explore
-	@build/explore/tests/explore/explore --seeds $(FROM).. --for $(FOR) --into build/explore
+	@build/explore/tests/explore/explore --seeds $(FROM).. --budget $(FOR) --output-dir build/explore
 
 # Try each fault at each moment, and compare with docs/guarantees.md; WITH=--write: write its tables anew.
 guarantees: deps-build

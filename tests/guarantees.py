@@ -74,7 +74,7 @@ def find_case(scn, path):
     """Returns the case with its two lines of comment, and the steps that the command in the second one finds."""
     title, command, _ = path.read_text(encoding="utf-8").split("\n", 2)
     with tempfile.TemporaryDirectory(prefix="guarantees-") as folder:
-        run_survive(scn, "--into", folder, *command.split()[3:])  # after "# scn survive"
+        run_survive(scn, "--output-dir", folder, *command.split()[3:])  # after "# scn survive"
         [case] = pathlib.Path(folder).glob("*.scn")
         return "\n".join([title, command, case.read_text(encoding="utf-8").split("\n", 2)[2]])
 
@@ -86,7 +86,7 @@ def main():
     found, problems = {}, []
     for name in names:
         path = f"scenarios/guarantees/{name}.scn"
-        found[name] = {**survive(scn, path), **survive(scn, "--faults", "2", "--only", "gone,crash", path)}
+        found[name] = {**survive(scn, path), **survive(scn, "--max-faults", "2", "--only", "gone,crash", path)}
         problems += find_worse(scn, name, found[name])
     wanted = {path: find_case(scn, path) for path in cases}
     wanted[PAGE] = fill_outputs(fill_tables(PAGE.read_text(encoding="utf-8"), found), scn)

@@ -30,8 +30,8 @@ def arguments(argv):
     parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # given by the program in build/PRESET/tools
     parser.add_argument("--counter", default="ours", help="the counter to measure with: ours, sorted_list, append_list, "
                         "no_expiry or slowed_down")
-    parser.add_argument("--compare", type=pathlib.Path, metavar="FOLDER", help="compare with the figures of this toolchain")
-    parser.add_argument("--update", type=pathlib.Path, metavar="FOLDER", help="save the figures as those of this toolchain")
+    parser.add_argument("--compare", type=pathlib.Path, metavar="DIR", help="compare with the figures of this toolchain")
+    parser.add_argument("--update", type=pathlib.Path, metavar="DIR", help="save the figures as those of this toolchain")
     return parser.parse_args(argv)
 
 

@@ -24,7 +24,7 @@ LIST_UNITS = 100
 def arguments(argv):
     parser = argparse.ArgumentParser(prog="overhead", description=__doc__)
     parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # given by the program in build/PRESET/bin
-    parser.add_argument("--into", type=pathlib.Path, metavar="FOLDER",
+    parser.add_argument("--output-dir", type=pathlib.Path, metavar="DIR",
                         help="write overhead.md and overhead.svg there")
     return parser.parse_args(argv)
 
@@ -74,8 +74,8 @@ def main(argv):
     options = arguments(argv)
     build = measure.Build(options.build)
     document = {"toolchain": build.toolchain(), "counters": measure_all(build)}
-    if options.into:
-        write(options.into, document)
+    if options.output_dir:
+        write(options.output_dir, document)
     print(overhead_report.text(document))
     return 0
 

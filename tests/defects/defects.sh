@@ -19,7 +19,7 @@ failed=0
 printf '%-24s %5s %6s  %s\n' defect seeds lines found
 for defect; do
     mkdir "$folder/$defect"
-    DEFECT=$defect "$explore" --seeds 1..3000 --jobs 1 --first --into "$folder/$defect" \
+    DEFECT=$defect "$explore" --seeds 1..3000 --jobs 1 --first --output-dir "$folder/$defect" \
         $([ $shorten = yes ] || echo --as-drawn) >"$folder/said"
     file=$(echo "$folder/$defect"/*.scn)
     if [ ! -f "$file" ]; then

@@ -63,9 +63,9 @@ static bool read_seeds(const char *value, void *field)
 /* clang-format off */
 static const struct cli_option table[] = {
     {"--seeds",    "FROM..TO", "a range such as 1..5000 or 1..", "try these seeds; without TO all from FROM on (1..)", read_seeds, offsetof(struct explore_options, seeds)},
-    {"--for",      "DURATION", "a duration such as 10m",         "stop after this time (1m, unless there is a last seed)", option_read_duration, offsetof(struct explore_options, duration_us)},
+    {"--budget",      "DURATION", "a duration such as 10m",         "stop after this time (1m, unless there is a last seed)", option_read_duration, offsetof(struct explore_options, duration_us)},
     {"--jobs",     "N",        "a number from 1 to 1024",        "run so many processes (one for each processor)", option_read_jobs, offsetof(struct explore_options, jobs)},
-    {"--into",     "FOLDER",   "a folder to write to",           "write the scenarios that fail to this folder (.)", option_read_folder, offsetof(struct explore_options, folder)},
+    {"--output-dir",     "DIR",   "a folder to write to",           "write the scenarios that fail to this folder (.)", option_read_folder, offsetof(struct explore_options, folder)},
     {"--first",    NULL,       NULL,                             "end at the first failure", NULL, offsetof(struct explore_options, ends_early)},
     {"--as-drawn", NULL,       NULL,                             "do not make scenarios shorter", NULL, offsetof(struct explore_options, is_as_drawn)},
     {"--help",     NULL,       NULL,                             "print this help", NULL, offsetof(struct explore_options, shows_help)},

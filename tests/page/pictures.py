@@ -11,7 +11,7 @@ import tempfile
 
 from browser import Browser
 
-FOLDER = pathlib.Path("docs/pictures")
+DIR = pathlib.Path("docs/pictures")
 
 
 def find_names():
@@ -38,16 +38,16 @@ def sweep(scn, report):
 def photograph(browser, report, name, height):
     browser.look(1280, height)
     browser.open(report)
-    browser.save_screenshot(FOLDER / f"{name}.png")
+    browser.save_screenshot(DIR / f"{name}.png")
 
 
 def main():
-    FOLDER.mkdir(exist_ok=True)
-    for path in FOLDER.glob("*.svg"):
+    DIR.mkdir(exist_ok=True)
+    for path in DIR.glob("*.svg"):
         path.unlink()
     with Browser() as browser:
         for name in find_names():
-            (FOLDER / f"{name}.svg").write_text(draw(browser, sys.argv[1], name), encoding="utf-8")
+            (DIR / f"{name}.svg").write_text(draw(browser, sys.argv[1], name), encoding="utf-8")
         with tempfile.TemporaryDirectory(prefix="page-") as folder:
             sweep(sys.argv[1], f"{folder}/report.html")
             photograph(browser, f"{folder}/report.html", "sweep", 640)

@@ -95,7 +95,7 @@ class PageTest(BrowserTest):
 
     def test_a_job_that_survive_has_lost_is_no_success(self):
         report = self.path("report.html")
-        subprocess.run([SCN, "survive", "--only", "gone", "--into", self.folder.name, "--html", report,
+        subprocess.run([SCN, "survive", "--only", "gone", "--output-dir", self.folder.name, "--html", report,
                         "scenarios/guarantees/retry-0.scn"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.browser.open(report)
 
@@ -460,9 +460,9 @@ class PageTest(BrowserTest):
 
     def test_the_pictures_in_the_documentation_are_of_today(self):
         names = pictures.find_names()
-        self.assertEqual(sorted(path.stem for path in pictures.FOLDER.glob("*.svg")), names)
+        self.assertEqual(sorted(path.stem for path in pictures.DIR.glob("*.svg")), names)
         for name in names:
-            is_same = (pictures.FOLDER / f"{name}.svg").read_text(encoding="utf-8") == pictures.draw(self.browser, SCN, name)
+            is_same = (pictures.DIR / f"{name}.svg").read_text(encoding="utf-8") == pictures.draw(self.browser, SCN, name)
             self.assertTrue(is_same, f"docs/pictures/{name}.svg is not what the page draws now: run `make pictures`")
 
     def test_a_connection_that_closes_without_an_answer_is_shown(self):

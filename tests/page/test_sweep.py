@@ -80,7 +80,7 @@ class SweepTest(BrowserTest):
                                               "The program sends it again, so it takes effect twice.")
         self.assertEqual(self.texts(".ran"), ["1", "2"])
         self.assertEqual(self.texts(".talk mark"), ["tea", "tea"])
-        self.assertIn("--repeat 'fault any on ADDJOB : execute-then reset'", self.text(".repeat code"))
+        self.assertIn("--fault 'fault any on ADDJOB : execute-then reset'", self.text(".repeat code"))
 
     def test_what_the_server_has_refused_did_not_run(self):
         sweep = json.loads(self.data)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs shell commands in a fresh Debian, in a folder of this machine. All that they write elsewhere is gone afterwards.
-# usage: fresh.sh RELEASE FOLDER COMMANDS
+# usage: fresh.sh RELEASE DIR COMMANDS
 set -eu
 . tests/support/debian_root.sh
 base=$PWD/build/debian/$1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Uses the files of `make release` as their readers do, without a network. usage: test_release.py FOLDER
+"""Uses the files of `make release` as their readers do, without a network. usage: test_release.py DIR
 
 Prints how long it takes from `pip install` to a passed test, and the sizes of the files. What is for arm64 runs in QEMU."""
 import hashlib

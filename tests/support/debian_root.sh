@@ -1,4 +1,4 @@
-# For scripts that need another Debian: `. tests/support/debian_root.sh`, then `install_debian RELEASE FOLDER` installs it
+# For scripts that need another Debian: `. tests/support/debian_root.sh`, then `install_debian RELEASE DIR` installs it
 # there, from where this machine's apt gets its packages. Needs root.
 
 install_debian() {

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Judges the sentences that event logs end with. usage: causes.py SCN FOLDER FIRST COUNT
+"""Judges the sentences that event logs end with. usage: causes.py SCN DIR FIRST COUNT
 
 A cause is what, when taken away, changes the result. This runs small random scenarios with one job, numbered from FIRST. If the job
 was delivered twice, lost or left over, the scenario runs again without each fault, with a worker that acknowledges in time, and with

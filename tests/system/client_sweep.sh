@@ -35,7 +35,7 @@ has() {
 # A good client passes. Each mistake is found, and failures that look alike are one.
 # What --quick has not tried stays known.
 echo "closed at ACKJOB" >"$folder/known"
-expect 0 "^\([1-9][0-9]*\) runs in .* \1 passed, 0 failed" --quick --accept "$folder/known" --update -- $shop
+expect 0 "^\([1-9][0-9]*\) runs in .* \1 passed, 0 failed" --quick --allow-file "$folder/known" --update -- $shop
 has known "^closed at ACKJOB$"
 expect 1 "^✗ added twice in 6 runs: jobs added to queue orders: 4 instead of 3; the same ADDJOB was sent again$" \
     --only ADDJOB,reply-lost,reply-cut -- $shop resend
@@ -62,16 +62,16 @@ has said "2 of 3 runs, 2 failed, [1-9][0-9]* s left"
 unset COLUMNS
 expect 2 "^  127.0.0.1:\([0-9]*\),127.0.0.1:\([0-9]*\) \1 \2 \(127.0.0.1:[0-9]*\) \3 2 seed=7 160$" --cluster "2 seed=7" -- \
     sh -c 'echo "$DISQUE_NODES $* $DISQUE_CONTROL $DISQUE_CLUSTER $COLUMNS"; exit 1' sh "{port}" "{port2}" "{control}"
-expect 1 "^closed at ADDJOB 1$" --repeat "fault any on ADDJOB : close" -- sh -c "$shop; [ -z \"\$DISQUE_FAULT\" ] || { echo \"\$DISQUE_FAULT\"; exit 1; }"
+expect 1 "^closed at ADDJOB 1$" --fault "fault any on ADDJOB : close" -- sh -c "$shop; [ -z \"\$DISQUE_FAULT\" ] || { echo \"\$DISQUE_FAULT\"; exit 1; }"
 (export COLUMNS=70 && expect 2 "^  70$" -- sh -c 'echo "$COLUMNS"; exit 1')
 
 # Every `fault` step must trigger unless it is optional. The test sends one PING, so only one fault can.
 ping="exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'PING\r\n' >&3; read -r _ <&3"
-expect 1 "^never triggered: fault any on PING : close$" --repeat "fault any on PING : close" --repeat "fault any on QLEN : reset" \
-    --repeat "fault any : delay 1ms" --repeat "fault any : delay 1ms" -- bash -c "$ping"
+expect 1 "^never triggered: fault any on PING : close$" --fault "fault any on PING : close" --fault "fault any on QLEN : reset" \
+    --fault "fault any : delay 1ms" --fault "fault any : delay 1ms" -- bash -c "$ping"
 [ "$(grep -c "^never triggered" "$folder/said")" = 3 ] || { cat "$folder/said"; exit 1; }
-expect 0 "^passed$" --repeat 'fault any on QLEN optional : close' --repeat 'fault any on QLEN 50% : close' \
-    --repeat 'fault busy = any  on ping : error "-ERR wait then retry" for 1h then crash B' -- bash -c "$ping"
+expect 0 "^passed$" --fault 'fault any on QLEN optional : close' --fault 'fault any on QLEN 50% : close' \
+    --fault 'fault busy = any  on ping : error "-ERR wait then retry" for 1h then crash B' -- bash -c "$ping"
 
 # Without a mockd beside scn, that in the PATH will do.
 cp "$scn" "$folder/scn"
@@ -81,7 +81,7 @@ chmod +x "$folder/mockd"
 (scn=$folder/scn && expect 2 "mockd does not start" -- true)
 expect 2 "unknown option: --frob" --frob -- $shop
 expect 2 "expected a command" --quick
-expect 2 "cannot read $folder/none" --accept "$folder/none" -- $shop
+expect 2 "cannot read $folder/none" --allow-file "$folder/none" -- $shop
 [ "${4-}" != --quick ] || exit 0
 
 expect 1 "^    reply-lost at ACKJOB 1, 2, 3$" --only ACKJOB,reply-lost -- $shop early
@@ -138,7 +138,7 @@ expect 1 "^silent  *1 hung  *1 likewise$" --quick --only GETJOB,ACKJOB,silent --
 # An example shows what was said, and the command that repeats it shows everything.
 expect 1 "^        # Hit by fault any on ADDJOB : execute-then reset$" --only ADDJOB,reply-lost -- $shop resend
 expect 1 "^        \.\.\. [0-9]* more lines$" --quick --only ADDJOB,reply-lost -- $shop resend
-(cd "$folder" && expect 1 "^added twice: jobs added" --repeat "fault any on ADDJOB after 2 : execute-then reset" \
+(cd "$folder" && expect 1 "^added twice: jobs added" --fault "fault any on ADDJOB after 2 : execute-then reset" \
     --save "my shop.scn" -- $shop resend)
 has "my shop.scn" "^# Hit by fault any on ADDJOB after 2 "
 
@@ -157,15 +157,15 @@ expect 1 "lost" --only ADDJOB,closed --allow 'closed at ADDJOB' -- $shop forget
 expect 0 "3 of these are known" --only ADDJOB,closed --allow 'lost closed' -- $shop forget
 echo "# why" >"$folder/known"
 # A line that is added during the sweep stays.
-expect 0 "3 known" --only ACKJOB,reply-lost --accept "$folder/known" --update -- \
+expect 0 "3 known" --only ACKJOB,reply-lost --allow-file "$folder/known" --update -- \
     sh -c "grep -q mine '$folder/known' || echo '# mine' >>'$folder/known'; $shop early"
-expect 0 "3 known" --only ADDJOB,leaving --accept "$folder/known" --update -- $shop ignore
+expect 0 "3 known" --only ADDJOB,leaving --allow-file "$folder/known" --update -- $shop ignore
 printf '# why\n# mine\nfailed reply-lost at ACKJOB\nfailed leaving at ADDJOB\n' | cmp - "$folder/known"
-expect 1 '"reply-cut at ACKJOB".*<failure' --only ACKJOB,reply-lost,reply-cut --accept "$folder/known" \
+expect 1 '"reply-cut at ACKJOB".*<failure' --only ACKJOB,reply-lost,reply-cut --allow-file "$folder/known" \
     --summary "$folder/summary" --format junit -- $shop early
 has summary "^### scn sweep: 3 failures$"
 echo "failed at all places" >>"$folder/known"
-expect 2 "known:5: expected a result, .* got 'failed at all places'" --accept "$folder/known" -- $shop
+expect 2 "known:5: expected a result, .* got 'failed at all places'" --allow-file "$folder/known" -- $shop
 expect 2 "--allow:2: expected a result, .* got 'thrice'" --allow added-twice,thrice -- $shop
 
 # A client that chooses nodes at random meets a refused connection too. This one does not expect it.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Runs the commands that the documentation shows, page by page. usage: documentation.py SOURCE FOLDER BIN PAGE...
+"""Runs the commands that the documentation shows, page by page. usage: documentation.py SOURCE DIR BIN PAGE...
 
-BIN has the programs of this build, FOLDER is for the files of this test. Each page has a shell, a network and processes of
+BIN has the programs of this build, DIR is for the files of this test. Each page has a shell, a network and processes of
 its own, in a copy of the source tree. The path of that copy has a blank, as users' folders may have. An indented block is one of these:
 
 - `$ COMMAND` and its output, in which `...` stands for any lines;
@@ -18,8 +18,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-SOURCE, FOLDER, BIN = (Path(argument).resolve() for argument in sys.argv[1:4])
-TREE, OUTPUT = FOLDER / "a tree", FOLDER / "output"
+SOURCE, DIR, BIN = (Path(argument).resolve() for argument in sys.argv[1:4])
+TREE, OUTPUT = DIR / "a tree", DIR / "output"
 
 # Blocks that begin like this, and why they are not run.
 NOT_RUN = {
@@ -62,7 +62,7 @@ REPLACED = {
     "-- tests/system/worker.sh ./worker": '--quick --only GETJOB -- tests/system/worker.sh "$BIN/../examples/worker"',
     "FILE.scn": "scenarios/requeue/job-survives-node-crash.scn",
     "/etc/disque.conf": "disque.conf",
-    "--for 10m": "--for 1s",
+    "--budget 10m": "--budget 1s",
     "1..5000000": "1..20",
     "5000001..10000000": "21..40",
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A sweep of BullMQ or Celery finds what docs/sweep-redis.md says, and the tests in docs/queues keep it.
-# usage: queues.sh SCN FOLDER bullmq|celery|rq; FOLDER is for files of this test
+# usage: queues.sh SCN DIR bullmq|celery|rq; DIR is for files of this test
 set -eu
 scn=$1
 folder=$2
@@ -48,6 +48,6 @@ celery)
     needs python3-celery /usr/bin/python3 -c "import celery, redis"
     expect 1 "^✗ failed in 1 run: not handled: tea$" --only BRPOP,reply-lost /usr/bin/python3 docs/queues/orders.py
     expect 1 "^✗ failed in 1 run: not handled: cups spoons tea$" --only BRPOP,silent /usr/bin/python3 docs/queues/orders.py
-    expect 1 "^failed: exit status 1$" --repeat "fault any on BRPOP : hang" /usr/bin/python3 docs/queues/orders.py
+    expect 1 "^failed: exit status 1$" --fault "fault any on BRPOP : hang" /usr/bin/python3 docs/queues/orders.py
     ;;
 esac

@@ -98,7 +98,7 @@ if said != ['+OK', *expected[os.environ['DISQUE_FAULT'].split(' ')[0]], '+OK']:
     sys.exit(str(said))"
 
 # After the command, nobody can connect for a while. Who has connected before is still served.
-expect 0 "^passed$" --repeat "fault any on SET : refuse A for 1300ms" -- "$python" -c "import os, socket, sys, time
+expect 0 "^passed$" --fault "fault any on SET : refuse A for 1300ms" -- "$python" -c "import os, socket, sys, time
 first = socket.create_connection(('127.0.0.1', {port}), timeout=3)
 first.sendall(b'SET a 1\r\n')
 said, second, refusals = first.recv(99), None, 0
@@ -115,9 +115,9 @@ sys.exit(said != b'+OK\r\n' + 2 * b'\$1\r\n1\r\n' or (refusals > 0) != bool(os.e
 
 # A fault that is shadowed by a later one, or is misspelled, fails the run.
 ping="exec 3<>/dev/tcp/127.0.0.1/{port}; echo PING >&3; read -r _ <&3"
-expect 1 "^never triggered: fault any on PING : close$" --repeat "fault any on PING : close" --repeat "fault any always : delay 1ms" -- \
+expect 1 "^never triggered: fault any on PING : close$" --fault "fault any on PING : close" --fault "fault any always : delay 1ms" -- \
     bash -c "$ping"
-expect 1 "^never triggered: fault any on PNIG : close$" --repeat "fault any on PNIG : close" -- bash -c "$ping"
+expect 1 "^never triggered: fault any on PNIG : close$" --fault "fault any on PNIG : close" -- bash -c "$ping"
 
 # A server with other data, which SAVE would overwrite.
 own=$spawn
@@ -142,9 +142,9 @@ wait $! || code=$?
 [ "${3-}" != --quick ] || finish
 
 # Two commands of a kind are hit, unless another one is asked for. The report says what else there is.
-expect 1 "^1 of 2 different places were hit. Not hit: RPUSH 2 behind RPUSH; try --quick --seed 2$" --quick --only RPUSH,reply-lost -- \
+expect 1 "^1 of 2 different places were hit. Not hit: RPUSH 2 behind RPUSH; try --quick --occurrence 2$" --quick --only RPUSH,reply-lost -- \
     $shop resend
-expect 1 "^    reply-lost at RPUSH 3$" --quick --seed 3 --only RPUSH,reply-lost -- $shop resend
+expect 1 "^    reply-lost at RPUSH 3$" --quick --occurrence 3 --only RPUSH,reply-lost -- $shop resend
 
 # Whoever tries again loses only what a failover forgets.
 expect 1 " 17 passed, 2 failed$" --only connect,adds-an-order,refused,$faults -- $shop
@@ -312,10 +312,10 @@ fault=\${DISQUE_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $folder/\$fault ] || { to
 
 # Once it is known, it stays so, also if the test fails each time.
 rm "$folder/runs"
-expect 0 "1 of these are known" --quick --only INCR,closed --accept "$folder/known" --update -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
+expect 0 "1 of these are known" --quick --only INCR,closed --allow-file "$folder/known" --update -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
 echo INCR a >&3; read -r _ <&3; [ -n \"\$DISQUE_FAULT\" ] || exit 0
 echo >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
-expect 0 "1 of these are known" --quick --only INCR,closed --accept "$folder/known" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
+expect 0 "1 of these are known" --quick --only INCR,closed --allow-file "$folder/known" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
 echo INCR a >&3; read -r _ <&3; [ -z \"\$DISQUE_FAULT\" ]"
 
 # That is said too if the signal comes while failures are repeated, here in the second run with a fault.
@@ -334,7 +334,7 @@ expect 2 "^scn: the server tells the test another address than {port}, in its re
 spawn=$own
 
 # The server counts what the test has sent, and nothing else. It refuses what it would refuse without the proxy.
-expect 0 "calls=2," --repeat "fault any on PING optional : close" -- "$python" -c "import socket, sys
+expect 0 "calls=2," --fault "fault any on PING optional : close" -- "$python" -c "import socket, sys
 def ask(request):
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
     stream.sendall(request)
@@ -358,7 +358,7 @@ lines = stream.makefile('rb')
 sys.exit(ask(b'EXISTS a', 1) != [b':1\r\n'])"
 
 # A command that is only queued changes nothing, so nothing is forgotten, and what comes behind it takes effect.
-expect 0 "^b':1" --repeat "fault any on SADD optional : forget" -- "$python" -c "import socket
+expect 0 "^b':1" --fault "fault any on SADD optional : forget" -- "$python" -c "import socket
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'MULTI\r\nSADD a b\r\nEXEC\r\n')
 stream.shutdown(socket.SHUT_WR)
@@ -437,11 +437,11 @@ except OSError:
 ask ok PING,reply-lost "sys.exit(b'b' not in ask(b'SUBSCRIBE a b;PING', 12)[10])"
 
 # A single run has the same result as in the sweep: the port opens again, and a command is sent again.
-expect 0 "^passed$" --repeat "refuse A for 1300ms" -- $shop
-expect 1 "^failed: exit status 1; the same RPUSH was sent again$" --repeat "fault any on RPUSH : execute-then reset" -- $shop resend
+expect 0 "^passed$" --fault "refuse A for 1300ms" -- $shop
+expect 1 "^failed: exit status 1; the same RPUSH was sent again$" --fault "fault any on RPUSH : execute-then reset" -- $shop resend
 
 # The server does not run a command that the fault refuses.
-expect 0 "^b'-MISCONF no disk.* b':0" --repeat 'fault any on SET : error "-MISCONF no disk"' -- "$python" -c "import socket
+expect 0 "^b'-MISCONF no disk.* b':0" --fault 'fault any on SET : error "-MISCONF no disk"' -- "$python" -c "import socket
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'SET a 1\r\nEXISTS a\r\n')
 lines = stream.makefile('rb')
@@ -462,8 +462,8 @@ spawn=$own
 
 # What cannot be swept.
 expect 2 "must connect to {port} or REDIS_URL, now redis://127.0.0.1:" -- true
-expect 2 "not a fault for a real server: crash A" --repeat "crash A" -- $shop
-expect 2 "before its colon, not 'conn=3'$" --repeat "fault any conn=3 : close" -- $shop
+expect 2 "not a fault for a real server: crash A" --fault "crash A" -- $shop
+expect 2 "before its colon, not 'conn=3'$" --fault "fault any conn=3 : close" -- $shop
 spawn="${scn%/*}/disque-server --port {port}"
 expect 2 "no fault fits --only ADDJOB,demoted$" --only ADDJOB,demoted -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'ADDJOB orders tea 0\r\n' >&3; read -r _ <&3"

@@ -45,8 +45,8 @@ expect(0 "^scn [0-9]" --version)
 expect(2 "--format needs .*, not 'j'" run --format j good.scn)
 expect(0 "^usage" survive --jobs 1024 --help)
 expect(2 "--jobs needs a number from 1 to 1024, not '1025'" survive --jobs 1025 --help)
-expect(2 "--for needs a duration such as 5m, not '0s'" survive --for 0s --help)
-expect(0 "^usage" survive --for 5m --help)
+expect(2 "--budget needs a duration such as 5m, not '0s'" survive --budget 0s --help)
+expect(0 "^usage" survive --budget 5m --help)
 # What follows the command of a sweep is for that command.
 expect(2 "exit status 3" sweep sh -c "exit 3")
 

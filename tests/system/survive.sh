@@ -15,7 +15,7 @@ fail() {
 }
 
 durations=()
-survive() { "$scn" survive --into "$folder/cases" "${durations[@]}" "$@"; }
+survive() { "$scn" survive --output-dir "$folder/cases" "${durations[@]}" "$@"; }
 
 # expect STATUS PATTERN ARGUMENT...
 expect() {
@@ -69,7 +69,7 @@ expect 1 '^gone .* [1-9][0-9]*$' --only gone "$folder/detour.scn"
 grep -E 'PING|QLEN' "$folder/cases/detour-lost-gone.scn" && fail "a case has steps that it does not need"
 expect 1 '^gone .* [1-9][0-9]*$' --only gone --allow twice,after-ack "$folder/detour.scn"
 printf 'cluster 1\nA> ADDJOB q b 0\n  $job\n' >"$folder/short.scn"
-expect 1 '^gone and break .* [1-9][0-9]*$' --faults 2 --only gone,break --allow after-ack --html "$folder/report.html" "$folder/short.scn"
+expect 1 '^gone and break .* [1-9][0-9]*$' --max-faults 2 --only gone,break --allow after-ack --html "$folder/report.html" "$folder/short.scn"
 counts=$(sed -n 's/^gone and break  *[0-9]*  *//p' "$folder/said" | sed 's/  */, /g')
 grep -qF "crashes and stays down, and a client's connection breaks\", \"counts\": [$counts]" "$folder/report.html" ||
     fail "the page has not the same table"
@@ -83,12 +83,12 @@ expect 0 '^gone ' --only gone --allow twice,after-ack,lost scenarios/guarantees/
 [ ! -e "$folder/cases/late-fetch-twice.scn" ] || fail "a result that is accepted gets a case"
 # Of pairs, faults last for half of RETRY, or until RETRY and the node timeout are over.
 printf 'cluster 1\nA> ADDJOB q b 0 RETRY 2\n  $job\n' >"$folder/pairs.scn"
-restarts() { survive --faults 2 --only crash "$@" "$folder/pairs.scn" | grep '^crash and crash '; }
+restarts() { survive --max-faults 2 --only crash "$@" "$folder/pairs.scn" | grep '^crash and crash '; }
 [ "$(restarts)" = "$(restarts --durations 1s,18s)" ] || fail "faults of pairs do not last for 1s and for 18s"
 expect 0 '^message-lost .* 14 +0 +14 ' --only message-lost scenarios/guarantees/leaving-node.scn
 expect 1 '^message-lost .* 14 +0 +13 +1 ' --only leave,message-lost,break,killed scenarios/guarantees/replicate-2.scn # without a NEEDJOBS
 in_page
-expect 1 'The time was over: 0 of [0-9]* faults were tried, and no pairs' --for 1us --faults 2 scenarios/guarantees/replicate-1.scn
+expect 1 'The time was over: 0 of [0-9]* faults were tried, and no pairs' --budget 1us --max-faults 2 scenarios/guarantees/replicate-1.scn
 printf 'cluster 1\nA> PING\n' >"$folder/no-job.scn"
 expect 2 'no step adds a job' "$folder/no-job.scn"
 printf 'cluster 1\nfrob\n' >"$folder/unread.scn" # then nobody knows whether a step adds a job
@@ -99,22 +99,22 @@ expect 2 'fails without a fault' "$folder/fails.scn"
 printf 'cluster 1\nA> ADDJOB q b 0\n  $job\nA> DELJOB $job\n' >"$folder/deleted.scn"
 expect 2 'lost without a fault' "$folder/deleted.scn"
 expect 2 'one file at a time' a.scn b.scn
-expect 2 'expected a scenario' --faults 2
+expect 2 'expected a scenario' --max-faults 2
 expect 2 "needs kinds of faults such as crash,freeze, not 'fire'" --only fire a.scn
 expect 2 "needs durations such as 500ms,3s, not '1s,,2s'" --durations 1s,,2s a.scn
 expect 2 "needs durations such as 500ms,3s, not '0s'" --durations 0s a.scn
 mkdir "$folder/here"
 (cd "$folder/here" && "$scn" survive --only gone "$OLDPWD/scenarios/guarantees/replicate-2.scn") >"$folder/said"
-grep -q -e '--into FOLDER' "$folder/said" || fail "scn survive does not say how to get a case"
+grep -q -e '--output-dir DIR' "$folder/said" || fail "scn survive does not say how to get a case"
 [ -z "$(ls "$folder/here")" ] || fail "scn survive writes files though nobody has named a folder"
-"$scn" survive --html "$folder/none.html" a.scn 2>&1 | grep -q -e '--into FOLDER' || fail "--html without --into draws nothing"
+"$scn" survive --html "$folder/none.html" a.scn 2>&1 | grep -q -e '--output-dir DIR' || fail "--html without --output-dir draws nothing"
 "$scn" run --quiet "$folder/cases" || fail "a case that was written does not pass"
 [ "${2-}" != --quick ] || exit $failed
 
 # The ends of faults were tried above. Trying all of them takes minutes with sanitizers.
 durations=(--durations 1s,18s)
 
-pairs="--faults 2 --only gone,message-lost,killed scenarios/guarantees/replicate-2.scn"
+pairs="--max-faults 2 --only gone,message-lost,killed scenarios/guarantees/replicate-2.scn"
 survive --jobs 1 $pairs >"$folder/one"
 survive --jobs 2 $pairs | cmp - "$folder/one" || fail "two processes find something else than one"
 
@@ -140,7 +140,7 @@ worker<
 worker: ackjob $job
   1
 EOF
-expect 1 '^crash and break ' --faults 2 --only crash,break "$folder/blocked.scn" # some calls never end
+expect 1 '^crash and break ' --max-faults 2 --only crash,break "$folder/blocked.scn" # some calls never end
 printf 'cluster 1\nA> ADDJOB q b 0\nA.worker> GETJOB FROM q\n  _\nA.worker close\n' >"$folder/closes.scn"
 expect 1 '^gone .* [1-9][0-9]*$' --only gone "$folder/closes.scn" # the connection may not be open
 expect 1 '^killed ' --only killed scenarios/client/worker-sends-working-and-ackjob.scn # some steps of the file fail then

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Looks for the causes that event logs end with in the events before them. usage: why.py SCN FOLDER SEEDS, in the source tree
+"""Looks for the causes that event logs end with in the events before them. usage: why.py SCN DIR SEEDS, in the source tree
 
 docs/why-twice.md must explain the sentences of all scenarios in scenarios/why. The page shows the events that a sentence speaks of: all of them must be
 named behind it, and no others. Then it runs a scenario in which much goes wrong, once with each seed. Each job that was delivered twice must have a cause, and the

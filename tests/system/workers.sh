@@ -1,6 +1,6 @@
 #!/bin/bash
 # The program of docs/workers in this language survives each fault that `scn sweep` tries.
-# usage: workers.sh SCN FOLDER LANGUAGE; FOLDER is for files of this test
+# usage: workers.sh SCN DIR LANGUAGE; DIR is for files of this test
 set -eu
 scn=$1
 folder=$2

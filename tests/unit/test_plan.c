@@ -276,14 +276,14 @@ TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
 
     /* The next sample hits what is missed. */
     assert_ptr_equal(coverage.missed, &f->plan.requests[5]);
-    f->plan.sample = coverage.seed;
+    f->plan.sample = coverage.occurrence;
     assert_plan(f, "SET,closed", "closed at SET 5");
     f->plan.trials[0].result = TRIAL_FAILED;
     coverage = plan_measure_coverage(&f->plan);
     assert_int_equal(coverage.places, 4);
     assert_int_equal(coverage.hit, 1);
     assert_ptr_equal(coverage.missed, &f->plan.requests[0]);
-    assert_int_equal(coverage.seed, 1);
+    assert_int_equal(coverage.occurrence, 1);
 
     /* Who cannot connect has sent no request that could be hit. */
     f->plan.sample = 1;

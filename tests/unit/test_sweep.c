@@ -553,7 +553,7 @@ TEST_ALONE(a_signal_ends_the_sweep_with_a_report)
          ": 0 passed, 0 failed, 1 hung\nThe sweep was stopped before all failures were repeated alone: some "
          "can "
          "be due to a busy machine.\n"
-         "1 of 2 different places were hit. Not hit: SET 2 behind SET; try --quick --seed 2\n"},
+         "1 of 2 different places were hit. Not hit: SET 2 behind SET; try --quick --occurrence 2\n"},
     };
     static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
 
@@ -681,7 +681,7 @@ TEST_ALONE(the_result_says_what_was_wrong)
          {SHOP},
          {SHOP, .status = FAILS},
          1,
-         "    scn sweep --repeat 'refuse A B for 1300ms' -- ./test\n"},
+         "    scn sweep --fault 'refuse A B for 1300ms' -- ./test\n"},
         /* Of a real server, only what the client that was hit has said is shown. */
         {"--only closed,SET",
          {.sends = "2:PING 1:SET 2:PING"},
@@ -772,7 +772,7 @@ static void assert_update(const char *before, const char *arguments, const char 
 
     assert_int_equal(write(fd, before, strlen(before)), strlen(before));
     close(fd);
-    snprintf(all, sizeof(all), "--update --accept %s %s", path, arguments);
+    snprintf(all, sizeof(all), "--update --allow-file %s %s", path, arguments);
     run(&world, known_acts, all, 0);
     assert_int_equal(file_read(path, &text), 0);
     buffer_add_text(&text, ""); /* ends it with a NUL */
@@ -812,7 +812,7 @@ TEST_ALONE(the_exit_status_tells_whether_something_new_has_failed)
         {"--only crash", 0, ""},
         {"--only closed,reply-lost --allow failed,added-twice", 0, ""},
         {"--only closed,reply-lost --allow failed", 1, ""},
-        {"--only closed --allow failed --accept /dev/null", 0, ""},
+        {"--only closed --allow failed --allow-file /dev/null", 0, ""},
         {"--only closed,reply-lost --allow failed,thrice", 2,
          "scn: --allow:2: expected a result, a fault and a command, such as added-twice reply-lost at "
          "ADDJOB, or a "
@@ -821,8 +821,8 @@ TEST_ALONE(the_exit_status_tells_whether_something_new_has_failed)
         {"--only crash --summary /dev/full", 2, "scn: cannot write /dev/full: No space left on device\n"},
         {"--only closed --summary /dev/full", 2, "scn: cannot write /dev/full: No space left on device\n"},
         {"--only crash --html /dev/full", 2, "scn: cannot write /dev/full: No space left on device\n"},
-        {"--only closed --accept /dev/null/x", 2, "scn: cannot read /dev/null/x: Not a directory\n"},
-        {"--only closed --accept /tmp/no/such/file", 2,
+        {"--only closed --allow-file /dev/null/x", 2, "scn: cannot read /dev/null/x: Not a directory\n"},
+        {"--only closed --allow-file /tmp/no/such/file", 2,
          "scn: cannot read /tmp/no/such/file: No such file or directory\n"},
     };
 
@@ -880,7 +880,7 @@ TEST_ALONE(junit_leaves_standard_output_to_itself)
                              "    What was said at closed at ADDJOB 2:\n        # Hit by fault "
                              "any on ADDJOB after 1 : close\n"
                              "        A.1&#62; ADDJOB\n          _\n\n"
-                             "    scn sweep --repeat 'fault any on ADDJOB after 1 : close' -- "
+                             "    scn sweep --fault 'fault any on ADDJOB after 1 : close' -- "
                              "./test\n</failure></testcase>\n" CASE(
                                  "reply-lost") "<skipped message=\"missed\">missed</skipped></testcase>\n"
                                                "</testsuite>\n</testsuites>\n");
@@ -900,46 +900,46 @@ TEST_ALONE(a_single_run_shows_all_that_was_said)
         int code;
         const char *begun, *output, *asked;
     } cases[] = {
-        {"--repeat fault~any~on~ADDJOB~:~close", {SHOP}, 0, "closed at ADDJOB 1", SAID "\npassed\n", ""},
-        {"--repeat fault~any~on~ADDJOB~:~close",
+        {"--fault fault~any~on~ADDJOB~:~close", {SHOP}, 0, "closed at ADDJOB 1", SAID "\npassed\n", ""},
+        {"--fault fault~any~on~ADDJOB~:~close",
          {SHOP, .status = FAILS, .why = "left D-1: A has it"},
          1,
          "closed at ADDJOB 1",
          SAID "a job D-1 was left over: A has it\n\nfailed: exit status 1\n",
          ""},
-        {"--repeat fault~any~on~ADDJOB~:~close",
+        {"--fault fault~any~on~ADDJOB~:~close",
          {.sends = "1:ADDJOB 1:GETJOB"},
          1,
          "closed at ADDJOB 1",
          SAID "\nlost: jobs added to queue a: 0 instead of 1\n",
          ""},
-        {"--repeat fault~any~on~GETJOB~:~close",
+        {"--fault fault~any~on~GETJOB~:~close",
          {SHOP},
          0,
          "closed at GETJOB 1",
          "\nA.1> ADDJOB\n  _\n# Hit by fault any on GETJOB : close\nA.1> GETJOB\n  _\n\n\npassed\n",
          ""},
-        {"--repeat crash~A --save shop.scn",
+        {"--fault crash~A --save shop.scn",
          {SHOP},
          0,
          "crash A",
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\npassed\n",
          "50: save shop.scn\n"},
-        {"--repeat fault~any~on~ADDJOB~:~close",
+        {"--fault fault~any~on~ADDJOB~:~close",
          {.sends = "1:ADDJOB 2:ADDJOB", .jobs = "a", .status = FAILS},
          1,
          "closed at ADDJOB 1",
          "\n# Hit by fault any on ADDJOB : close\nA.1> ADDJOB\n  _\nA.2> ADDJOB\n  _\n\n\n"
          "failed: exit status 1; the same ADDJOB was sent again\n",
          ""},
-        {"--repeat crash~A --repeat crash~B",
+        {"--fault crash~A --fault crash~B",
          {SHOP},
          0,
          "crash A then crash B",
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\npassed\n",
          ""},
         /* Nobody sends what it would hit. */
-        {"--spawn x{port} --repeat fault~any~on~QLEN~:~close",
+        {"--spawn x{port} --fault fault~any~on~QLEN~:~close",
          {SHOP, .status = FAILS},
          1,
          "fault any on QLEN : close",
@@ -966,19 +966,19 @@ TEST_ALONE(a_single_run_shows_all_that_was_said)
 TEST_ALONE(options_that_exclude_each_other_are_refused)
 {
     static const char *const cases[][2] = {
-        {"--update", "--update needs --accept FILE"},
+        {"--update", "--update needs --allow-file FILE"},
         {"--spawn x", "the command of --spawn needs {port}, at which the server must listen: redis-server "
                       "--port {port} --bind 127.0.0.1"},
         {"--spawn port", "the command of --spawn needs {port}, at which the server must listen: redis-server "
                          "--port {port} --bind 127.0.0.1"},
         {"--spawn x{port} --cluster 5",
          "--spawn excludes --cluster and --save, which need a simulated cluster"},
-        {"--spawn x{port} --repeat x --save y",
+        {"--spawn x{port} --fault x --save y",
          "--spawn excludes --cluster and --save, which need a simulated cluster"},
-        {"--repeat x --html /dev/null",
+        {"--fault x --html /dev/null",
          "--html is for a whole sweep; `scn run --html` draws what --save has kept of a single run"},
-        {"--save x", "--save needs --repeat STEP"},
-        {"--save x --html /dev/null", "--save needs --repeat STEP"},
+        {"--save x", "--save needs --fault STEP"},
+        {"--save x --html /dev/null", "--save needs --fault STEP"},
         {"--only GETJOB,restart", "no fault fits --only GETJOB,restart"},
     };
     static const struct act act = {SHOP};

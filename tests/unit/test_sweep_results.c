@@ -138,8 +138,8 @@ TEST(only_the_first_failures_have_an_example, struct fixture *f)
         add(f, "closed", commands[i], 1, TRIAL_FAILED, commands[i]);
     last = strstr(report(f), "failed in 1 run: K\n    closed at K 1\n");
     assert_non_null(last);
-    assert_null(strstr(last, "--repeat"));
-    assert_said(f, "--repeat 'fault any on J : close'");
+    assert_null(strstr(last, "--fault"));
+    assert_said(f, "--fault 'fault any on J : close'");
     assert_said(f, "Only the first 10 failures have an example here");
 }
 
@@ -211,20 +211,20 @@ TEST(a_failure_is_shown_by_an_example, struct fixture *f)
     assert_said(f, "\n\n    After closed at ADDJOB 2 the test printed:\n        1\n        2\n");
     assert_said(f, "\n        8\n\n    After closed at ADDJOB 2:\n        a job is lost\n\n"
                    "    What was said at closed at ADDJOB 2:\n        A.1> PING\n          closed\n\n"
-                   "    scn sweep --repeat 'fault any on ADDJOB after 1 : close' -- ./test '{nodes}'\n");
+                   "    scn sweep --fault 'fault any on ADDJOB after 1 : close' -- ./test '{nodes}'\n");
 
     /* Only the last eight lines. */
     buffer_add_text(&trial->output, "9\n");
     f->sweep.options.cluster = "5 loss=1%";
     report(f);
     assert_said(f, "printed:\n        ... after 1 more line:\n        2\n");
-    assert_said(f, "scn sweep --cluster '5 loss=1%' --repeat");
+    assert_said(f, "scn sweep --cluster '5 loss=1%' --fault");
     buffer_add_text(&trial->output, "10\n");
     f->sweep.options.cluster = DEFAULT_CLUSTER;
     f->sweep.options.spawn = "redis-server --port {port}";
     report(f);
     assert_said(f, "... after 2 more lines:\n        3\n");
-    assert_said(f, "scn sweep --spawn 'redis-server --port {port}' --repeat");
+    assert_said(f, "scn sweep --spawn 'redis-server --port {port}' --fault");
 }
 
 /* ---- Totals ---- */
@@ -278,8 +278,9 @@ TEST(a_sweep_says_what_it_has_left_out, struct fixture *f)
     f->sweep.plan.request_count = 1;
     report(f);
     assert_said(f, "\nThe sweep was stopped before all failures were repeated");
-    assert_said(f, "\nNot tried: forgotten, as nothing is saved\n"
-                   "0 of 1 different places were hit. Not hit: SET 4 behind GET; try --quick --seed 1\n");
+    assert_said(f,
+                "\nNot tried: forgotten, as nothing is saved\n"
+                "0 of 1 different places were hit. Not hit: SET 4 behind GET; try --quick --occurrence 1\n");
 }
 
 /* ---- JUnit ---- */
@@ -386,7 +387,7 @@ TEST(the_page_gets_all_runs, struct fixture *f)
                    "\"victim\": \"ADDJOB\", "
                    "\"why\": \"4 jobs\", \"reasons\": \"sent again\", \"news\": \"oh\", \"printed\": \"oh "
                    "no\", \"said\": \"A.1> PING\", "
-                   "\"repeat\": \"scn sweep --repeat 'fault any on ADDJOB after 1 : execute-then reset' -- "
+                   "\"repeat\": \"scn sweep --fault 'fault any on ADDJOB after 1 : execute-then reset' -- "
                    "./test '{nodes}'\"}");
 }
 

@@ -173,7 +173,7 @@ void options_print_docs_dir(FILE *out)
 
 void options_help(FILE *out)
 {
-    fputs("usage: scn run [OPTION ...] FILE|FOLDER ...\n"
+    fputs("usage: scn run [OPTION ...] FILE|DIR ...\n"
           "       scn survive [OPTION ...] FILE\n"
           "       scn sweep [OPTION ...] -- COMMAND [ARGUMENT ...]\n"
           "       scn bench [OPTION ...] FILE ...\n"

@@ -85,11 +85,11 @@ static void print_table(const struct search *search)
     if (search->tried < search->strikes.count)
         printf("The time was over: %" PRIu64 " of %zu %s were tried%s.\n", search->tried,
                search->strikes.count, search->has_pairs ? "first faults of pairs" : "faults",
-               search->options.faults == 2 && !search->has_pairs ? ", and no pairs" : "");
-    if (search->options.faults == 1)
-        puts("Each fault struck alone. --faults 2 tries pairs too.");
-    if (search->options.folder == NULL)
-        puts("--into FOLDER writes a case of each bad result.");
+               search->options.max_faults == 2 && !search->has_pairs ? ", and no pairs" : "");
+    if (search->options.max_faults == 1)
+        puts("Each fault struck alone. --max-faults 2 tries pairs too.");
+    if (search->options.output_dir == NULL)
+        puts("--output-dir DIR writes a case of each bad result.");
 }
 
 /* Appends the file name of the case for an outcome and a row, which is -1 for the baseline run. */
@@ -229,7 +229,7 @@ static void write_case(const struct search *search, struct files *found, int fat
     const char *problem;
     struct output output;
 
-    buffer_printf(&path, "%s/", search->options.folder);
+    buffer_printf(&path, "%s/", search->options.output_dir);
     add_case_name(&path, search, fate, row);
     if (row >= 0)
         add_kinds(&kinds, row, true, ", and ");
@@ -271,12 +271,12 @@ bool results_show(const struct search *search)
 
     print_table(search);
     describe_table(search, &table);
-    if (search->options.folder != NULL && is_bad(search, (int)search->calm))
+    if (search->options.output_dir != NULL && is_bad(search, (int)search->calm))
         write_case(search, &found, (int)search->calm, -1);
     for (int fate = FATE_COUNT - 1; fate > FATE_ONCE; fate--) {
         for (int row = 0; row < ROW_COUNT; row++) {
             has_bad |= is_bad(search, fate) && search->rows[row].count[fate] > 0;
-            if (search->options.folder != NULL && is_news(search, row, fate))
+            if (search->options.output_dir != NULL && is_news(search, row, fate))
                 write_case(search, &found, fate, row);
         }
     }

@@ -10,8 +10,8 @@
 const char *fate_name(int index);
 const char *kind_name(int index);
 
-/* Prints the results, and writes a case of each bad one to the folder of --into. Returns false if there is a
- * bad one. */
+/* Prints the results, and writes a case of each bad one to the folder of --output-dir. Returns false if there
+ * is a bad one. */
 bool results_show(const struct search *search);
 
 #endif

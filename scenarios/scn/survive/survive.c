@@ -54,13 +54,13 @@ static bool read_durations(const char *value, void *field)
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--faults", "1|2",         "1 or 2",                            "how many faults strike together (1)", option_read_faults, offsetof(struct survive_options, faults)},
+    {"--max-faults", "1|2",         "1 or 2",                            "how many faults strike together (1)", option_read_faults, offsetof(struct survive_options, max_faults)},
     {"--only",   "KIND,...",    "kinds of faults such as crash,freeze", "try only these kinds of faults", read_kinds, offsetof(struct survive_options, kinds)},
     {"--allow",  "RESULT,...",  "results such as twice,after-ack",   "accept these results", read_fates, offsetof(struct survive_options, allowed)},
     {"--durations", "DURATION,...", "durations such as 500ms,3s", "how long faults last (all that makes a difference)", read_durations, offsetof(struct survive_options, durations)},
-    {"--for",    "DURATION",    "a duration such as 5m",             "stop after this time", option_read_duration, offsetof(struct survive_options, duration_us)},
+    {"--budget",    "DURATION",    "a duration such as 5m",             "stop after this time", option_read_duration, offsetof(struct survive_options, budget_us)},
     {"--jobs",   "N",           "a number from 1 to 1024",           "run so many processes (one for each processor)", option_read_jobs, offsetof(struct survive_options, jobs)},
-    {"--into",   "FOLDER",      "a folder to write to",              "write a case of each bad result to this folder", option_read_folder, offsetof(struct survive_options, folder)},
+    {"--output-dir",   "DIR",      "a folder to write to",              "write a case of each bad result to this folder", option_read_folder, offsetof(struct survive_options, output_dir)},
     {"--html",   "FILE",        OPTION_HTML,                         "write a report that draws these cases", option_read_html, offsetof(struct survive_options, html)},
     {"--help",   NULL,          NULL,                                "print this help", NULL, offsetof(struct survive_options, shows_help)},
     {0},
@@ -94,8 +94,8 @@ static bool read_options(struct survive_options *options, char **argv)
         fputs("scn: scn survive tries one file at a time\n", stderr);
     else if (count == 0 && !options->shows_help)
         fputs("scn: expected a scenario (see scn survive --help)\n", stderr);
-    else if (options->html != NULL && options->folder == NULL) {
-        fputs("scn: --html draws the cases that --into FOLDER writes: add it\n", stderr);
+    else if (options->html != NULL && options->output_dir == NULL) {
+        fputs("scn: --html draws the cases that --output-dir DIR writes: add it\n", stderr);
         return false;
     }
     return count == 1 || (count == 0 && options->shows_help);
@@ -250,7 +250,7 @@ static void show_progress(void *ctx, uint64_t tried)
  * process. */
 static bool search_run(struct search *search)
 {
-    int64_t duration_us = search->options.duration_us;
+    int64_t duration_us = search->options.budget_us;
     struct processes processes = {.count = search->options.jobs,
                                   .over_at_us = duration_us > 0 ? search->begin_us + duration_us : 0,
                                   .ctx = search,
@@ -309,7 +309,7 @@ static int search_all(struct search *search)
     }
     print_strikes(&search->strikes, &search->subject);
     ok = search_run(search);
-    if (ok && search->options.faults == 2 && search->tried == search->strikes.count) {
+    if (ok && search->options.max_faults == 2 && search->tried == search->strikes.count) {
         search->has_pairs = true;
         ok = search_run(search);
     }
@@ -340,7 +340,7 @@ static int survive_file(struct search *search)
 int survive(char **argv, int (*run)(const struct options *options))
 {
     struct search search = {
-        .options = {.faults = 1, .kinds = UINT32_MAX, .jobs = processes_default()},
+        .options = {.max_faults = 1, .kinds = UINT32_MAX, .jobs = processes_default()},
         .run = run,
         .begin_us = real_now_us(),
     };

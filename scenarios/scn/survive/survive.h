@@ -15,13 +15,13 @@ enum { PAIRS = STRIKE_KIND_COUNT, ROW_COUNT = PAIRS + STRIKE_KIND_COUNT * STRIKE
 /* The command line. */
 struct survive_options {
     const char *file;
-    uint64_t faults;
+    uint64_t max_faults;
     unsigned kinds;             /* a bit mask */
     unsigned allowed;           /* fates, as a bit mask */
     struct durations durations; /* how long faults last; see search.finds_durations */
-    int64_t duration_us;        /* how much real time the search may take; 0: until all was tried */
+    int64_t budget_us;          /* how much real time the search may take; 0: until all was tried */
     uint64_t jobs;
-    const char *folder;
+    const char *output_dir;
     const char *html;
     bool shows_help;
 };

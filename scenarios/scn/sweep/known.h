@@ -5,8 +5,8 @@
 /* Failures that are no news.
  *
  * An entry is a result, a fault and a command, such as `added-twice reply-lost at ADDJOB`, or a part of that,
- * such as `added-twice` or `hung at GETJOB`. In the file of --accept each has a line; lines that begin with #
- * are comments. */
+ * such as `added-twice` or `hung at GETJOB`. In the file of --allow-file each has a line; lines that begin
+ * with # are comments. */
 
 #include "scenarios/scn/sweep/plan.h"
 

@@ -340,7 +340,7 @@ static bool can_be_hit(const struct plan *plan, const struct request *request)
 
 struct coverage plan_measure_coverage(const struct plan *plan)
 {
-    struct coverage coverage = {.seed = 1};
+    struct coverage coverage = {.occurrence = 1};
 
     for (size_t i = 0; i < plan->request_count && plan->is_real; i++) {
         const struct request *request = &plan->requests[i];
@@ -355,9 +355,9 @@ struct coverage plan_measure_coverage(const struct plan *plan)
             coverage.missed = request;
     }
     for (size_t i = 0; i < plan->request_count && coverage.missed != NULL; i++)
-        coverage.seed += plan->requests[i].rank < coverage.missed->rank &&
-                         bytes_equal(plan->requests[i].command, coverage.missed->command) &&
-                         can_be_hit(plan, &plan->requests[i]);
+        coverage.occurrence += plan->requests[i].rank < coverage.missed->rank &&
+                               bytes_equal(plan->requests[i].command, coverage.missed->command) &&
+                               can_be_hit(plan, &plan->requests[i]);
     return coverage;
 }
 

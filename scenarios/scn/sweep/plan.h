@@ -78,7 +78,7 @@ struct trial {
     struct trial *repeats; /* the trial of which it is the repetition; or NULL */
     int passed_again;      /* how many repetitions have passed */
     bool is_sent_again;    /* the test has sent the request again that the fault has hit */
-    bool is_accepted;      /* it did not pass, but --allow or the file of --accept names it */
+    bool is_accepted;      /* it did not pass, but --allow or the file of --allow-file names it */
 };
 
 static inline bool trial_has_failed(const struct trial *trial)
@@ -116,7 +116,7 @@ struct coverage {
     size_t places;
     size_t hit;
     const struct request *missed; /* the most useful place that was not hit; or NULL */
-    uint64_t seed;                /* --quick hits `missed` with this seed */
+    uint64_t occurrence;          /* --quick hits `missed` with this seed */
 };
 
 struct plan {

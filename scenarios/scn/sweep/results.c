@@ -15,7 +15,7 @@ bool results_accept_known(struct sweep *sweep)
 
     return (options->allow == NULL ||
             known_accept(&sweep->plan, bytes_of(options->allow), ',', "--allow", &sweep->error)) &&
-           known_accept(&sweep->plan, buffer_bytes(&sweep->known), '\n', options->accept, &sweep->error);
+           known_accept(&sweep->plan, buffer_bytes(&sweep->known), '\n', options->allow_file, &sweep->error);
 }
 
 /* True if the test has waited for ever for a reply, as it did at another command: its client has no time
@@ -220,7 +220,7 @@ void results_add_command(struct buffer *out, const struct sweep *sweep, const st
         add_option(out, "--spawn", sweep->options.spawn);
     if (strcmp(sweep->options.cluster, DEFAULT_CLUSTER) != 0)
         add_option(out, "--cluster", sweep->options.cluster);
-    add_option(out, "--repeat", trial->step);
+    add_option(out, "--fault", trial->step);
     buffer_add_text(out, "--");
     for (char *const *word = sweep->argv; *word != NULL; word++) {
         buffer_add_char(out, ' ');
@@ -342,7 +342,7 @@ void results_add_omissions(struct buffer *out, const struct sweep *sweep)
                   coverage.places, BYTES_ARG(missed->command), missed->earlier + 1);
     if (missed->previous.size > 0)
         buffer_printf(out, " behind %.*s", BYTES_ARG(missed->previous));
-    buffer_printf(out, "; try --quick --seed %" PRIu64 "\n", coverage.seed);
+    buffer_printf(out, "; try --quick --occurrence %" PRIu64 "\n", coverage.occurrence);
 }
 
 static void add_totals(struct buffer *out, const struct sweep *sweep)

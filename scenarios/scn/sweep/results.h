@@ -6,8 +6,8 @@
 
 #include "scenarios/scn/sweep/sweep.h"
 
-/* Marks the failures that --allow and the file of --accept name. Returns false and sets sweep->error if an
- * entry makes no sense. */
+/* Marks the failures that --allow and the file of --allow-file name. Returns false and sets sweep->error if
+ * an entry makes no sense. */
 bool results_accept_known(struct sweep *sweep);
 
 /* Returns how many trials failed that are not accepted. */

@@ -123,10 +123,10 @@ static int report_sweep(struct sweep *sweep)
 
     if (options->updates) {
         sweep->known.size = 0;
-        file_read(options->accept, &sweep->known);
+        file_read(options->allow_file, &sweep->known);
         known_update(&sweep->plan, &sweep->known,
                      options->is_quick || options->only[0] != '\0' || runs_are_stopped(sweep));
-        write_file(sweep, options->accept, &known, &sweep->known);
+        write_file(sweep, options->allow_file, &known, &sweep->known);
     }
     count = results_count_new(&sweep->plan);
     results_write(sweep, &text);
@@ -150,10 +150,10 @@ static int report_sweep(struct sweep *sweep)
 static bool read_known(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
-    int rc = options->accept != NULL ? file_read(options->accept, &sweep->known) : 0;
+    int rc = options->allow_file != NULL ? file_read(options->allow_file, &sweep->known) : 0;
 
     if (rc != 0 && (rc != ENOENT || !options->updates))
-        buffer_printf(&sweep->error, "cannot read %s: %s", options->accept, strerror(rc));
+        buffer_printf(&sweep->error, "cannot read %s: %s", options->allow_file, strerror(rc));
     return sweep->error.size == 0 && results_accept_known(sweep); /* are the entries valid? */
 }
 
@@ -161,7 +161,7 @@ static int sweep_faults(struct sweep *sweep)
 {
     struct plan *plan = &sweep->plan;
 
-    plan->sample = sweep->options.is_quick ? sweep->options.seed : 0;
+    plan->sample = sweep->options.is_quick ? sweep->options.occurrence : 0;
     if (!plan_check_only(plan, &sweep->error))
         return EXIT_INVALID;
     plan_make(plan);
@@ -216,7 +216,7 @@ static bool must_trigger(struct bytes step)
  */
 static bool list_untriggered(struct sweep *sweep, struct buffer *out)
 {
-    struct bytes steps = buffer_bytes(&sweep->options.repeat);
+    struct bytes steps = buffer_bytes(&sweep->options.fault);
     struct value requests;
 
     if (!server_ask(&sweep->slots[0].server, "requests", &sweep->plan.arena, &requests))
@@ -240,15 +240,15 @@ static int repeat_trial(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
     struct trial trial = {
-        .victim = bytes_of("command"), .title = options->repeat.data, .step = options->repeat.data};
+        .victim = bytes_of("command"), .title = options->fault.data, .step = options->fault.data};
     const struct trial *known;
-    struct bytes steps = buffer_bytes(&options->repeat);
+    struct bytes steps = buffer_bytes(&options->fault);
     struct proxy_step step;
     struct buffer untriggered = {0};
     int code = EXIT_INVALID;
 
     plan_make(&sweep->plan);
-    known = plan_find_step(&sweep->plan, options->repeat.data);
+    known = plan_find_step(&sweep->plan, options->fault.data);
     if (known != NULL)
         trial = *known;
     else if (sweep->plan.is_real && proxy_step_read(proxy_step_next(&steps), &step, &sweep->error))
@@ -292,19 +292,19 @@ static bool read_summary_option(const char *value, void *field)
 static const struct cli_option table[] = {
     {"--only",    "NAME,...",    "names such as GETJOB,reply-lost", "only these commands, and only these faults", cli_read_text, offsetof(struct sweep_options, only)},
     {"--quick",   NULL,          NULL,                              "one run for each pair of a fault and a command", NULL, offsetof(struct sweep_options, is_quick)},
-    {"--seed",    "N",           "a number from 1 on",              "with --quick: at the N-th such command (1)", option_read_number, offsetof(struct sweep_options, seed)},
+    {"--occurrence",    "N",           "a number from 1 on",              "with --quick: at the N-th such command (1)", option_read_number, offsetof(struct sweep_options, occurrence)},
     {"--jobs",    "N",           "a number from 1 to 1024",         "how many runs take place at a time (twice the processors)", option_read_jobs, offsetof(struct sweep_options, jobs)},
     {"--budget",  "DURATION",    "a duration such as 3m",           "stop after this time, and report what was tried: losses come first", option_read_duration, offsetof(struct sweep_options, budget_us)},
     {"--timeout", "DURATION",    "a duration such as 30s",          "end a run that does nothing new for this time (10s, or less if the test has shorter timeouts; with --spawn 20s more than twice the usual time)", option_read_duration, offsetof(struct sweep_options, timeout_us)},
     {"--spawn",   "COMMAND",     "a command",                       "sweep over a real server: this starts one, such as redis-server --port {port} --bind 127.0.0.1", cli_read_text, offsetof(struct sweep_options, spawn)},
     {"--cluster", "OPTIONS",     "options such as 3 seed=2",        "the options of `new` at the control port of mockd (3)", cli_read_text, offsetof(struct sweep_options, cluster)},
     {"--allow",   "RESULT,...",  "results such as added-twice",     "these are no failures: added-twice, `hung at GETJOB`", cli_read_text, offsetof(struct sweep_options, allow)},
-    {"--accept",  "FILE",        "a file",                          "nor are those in this file, one a line", cli_read_text, offsetof(struct sweep_options, accept)},
-    {"--update",  NULL,          NULL,                              "write all failures to the file of --accept", NULL, offsetof(struct sweep_options, updates)},
+    {"--allow-file",  "FILE",        "a file",                          "nor are those in this file, one a line", cli_read_text, offsetof(struct sweep_options, allow_file)},
+    {"--update",  NULL,          NULL,                              "write all failures to the file of --allow-file", NULL, offsetof(struct sweep_options, updates)},
     {"--format",  "plain|junit", "plain or junit",                  "format of the results (plain)", option_read_junit, offsetof(struct sweep_options, is_junit)},
     {"--summary", "FILE",        "a new file or an older summary",  "also write the results in Markdown", read_summary_option, offsetof(struct sweep_options, summary)},
-    {"--repeat",  "STEP",        "a step such as crash A",          "run the test once, with this fault, or with several, and show all that was said", read_repeat_option, offsetof(struct sweep_options, repeat)},
-    {"--save",    "FILE",        "a file",                          "with --repeat: keep that as a scenario", cli_read_text, offsetof(struct sweep_options, save)},
+    {"--fault",  "STEP",        "a step such as crash A",          "run the test once, with this fault, or with several, and show all that was said", read_repeat_option, offsetof(struct sweep_options, fault)},
+    {"--save",    "FILE",        "a file",                          "with --fault: keep that as a scenario", cli_read_text, offsetof(struct sweep_options, save)},
     {"--html",    "FILE",        OPTION_HTML,                       "write a report for browsers", option_read_html, offsetof(struct sweep_options, html)},
     {"--help",    NULL,          NULL,                              "print this help", NULL, offsetof(struct sweep_options, shows_help)},
     {0},
@@ -364,21 +364,21 @@ static bool read_sweep_options(struct sweep *sweep, char **argv)
         return count >= 0;
     if (count == 0)
         note("expected a command: scn sweep -- COMMAND");
-    else if (options->updates && options->accept == NULL)
-        note("--update needs --accept FILE");
+    else if (options->updates && options->allow_file == NULL)
+        note("--update needs --allow-file FILE");
     else if (options->spawn != NULL && strstr(options->spawn, "{port}") == NULL)
         note("the command of --spawn needs {port}, at which the server must listen: redis-server --port "
              "{port} --bind 127.0.0.1");
     else if (options->spawn != NULL &&
              (options->save != NULL || strcmp(options->cluster, DEFAULT_CLUSTER) != 0))
         note("--spawn excludes --cluster and --save, which need a simulated cluster");
-    else if (options->html != NULL && options->repeat.size > 0)
+    else if (options->html != NULL && options->fault.size > 0)
         note(
             options->spawn != NULL
-                ? "--html is for a whole sweep, not for --repeat"
+                ? "--html is for a whole sweep, not for --fault"
                 : "--html is for a whole sweep; `scn run --html` draws what --save has kept of a single run");
-    else if (options->save != NULL && options->repeat.size == 0)
-        note("--save needs --repeat STEP");
+    else if (options->save != NULL && options->fault.size == 0)
+        note("--save needs --fault STEP");
     else
         return true;
     return false;
@@ -388,7 +388,7 @@ static int run_sweep(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
     int code = EXIT_INVALID;
-    struct bytes steps = buffer_bytes(&options->repeat);
+    struct bytes steps = buffer_bytes(&options->fault);
     struct proxy_step step;
 
     sweep->begin_us = real_now_us();
@@ -403,7 +403,7 @@ static int run_sweep(struct sweep *sweep)
         sweep->slot_count = 1;
         if (measure_without_fault(sweep)) {
             sweep->plan.nodes = sweep->slots[0].server.names.data;
-            code = options->repeat.size > 0 ? repeat_trial(sweep) : sweep_faults(sweep);
+            code = options->fault.size > 0 ? repeat_trial(sweep) : sweep_faults(sweep);
         } else if (runs_are_stopped(sweep) && sweep->error.size == 0) {
             note("the sweep was stopped before it had tried a fault");
         }
@@ -426,12 +426,13 @@ static int run_sweep(struct sweep *sweep)
 int sweep(char **argv)
 {
     struct sweep sweep = {
-        .options = {.cluster = DEFAULT_CLUSTER, .only = "", .seed = 1, .jobs = 2 * processes_default()}};
+        .options = {
+            .cluster = DEFAULT_CLUSTER, .only = "", .occurrence = 1, .jobs = 2 * processes_default()}};
     int code = EXIT_INVALID;
 
     if (read_sweep_options(&sweep, argv))
         code = sweep.options.shows_help ? print_help() : run_sweep(&sweep);
-    buffer_fini(&sweep.options.repeat);
+    buffer_fini(&sweep.options.fault);
     buffer_fini(&sweep.error);
     return code;
 }

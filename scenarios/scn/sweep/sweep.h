@@ -25,13 +25,13 @@ struct sweep_options {
     const char *cluster;
     const char *only;
     const char *allow;
-    const char *accept;
+    const char *allow_file;
     const char *summary;
-    struct buffer repeat; /* steps with `then` between them; empty: sweep */
+    struct buffer fault; /* steps with `then` between them; empty: sweep */
     const char *save;
     const char *html;
     uint64_t jobs;
-    uint64_t seed;
+    uint64_t occurrence;
     int64_t timeout_us; /* 0: the default */
     int64_t budget_us;  /* 0: none */
     bool is_quick;
@@ -51,7 +51,7 @@ struct sweep {
     bool is_unconfirmed;   /* it was stopped before all failures were repeated alone */
     bool has_announced;    /* failures were printed when they were found */
     bool shows_all;        /* print what the test prints, and the whole conversation */
-    struct buffer known;   /* the file of --accept */
+    struct buffer known;   /* the file of --allow-file */
     struct buffer error;   /* why the sweep cannot go on, or empty */
 
     /* What is known of a run without a fault; all zero at first. */
