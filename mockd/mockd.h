@@ -91,7 +91,7 @@ struct mockd_options {
     /* For MOCKD_AUTO: 5000000. A connected client that has got a job may be at work on it. Before time jumps
      * past the RETRY of that job, all clients must have been silent for this much real time. Negative: none.
      */
-    int64_t silence_us;
+    int64_t idle_timeout_us;
 
     /* Called with each line of the event log, which is described below. NULL: there is no log. The line has
      * no newline, and is valid until the function returns.
@@ -192,7 +192,7 @@ void mockd_end_log(struct mockd *cluster);
     "[check_delivery=yes|no] [config.NAME=VALUE ...]"
 
 /* The same for a cluster that is served. */
-#define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [silence=DURATION]"
+#define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [idle_timeout=DURATION]"
 
 /* Sets the options that the words of such a line name; the others keep their values. Returns 0, or
  * MOCKD_INVALID: then outcome->word is the index of the wrong word, and outcome->text says what is wrong.

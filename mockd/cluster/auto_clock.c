@@ -163,7 +163,7 @@ static int64_t auto_clock_run(struct task *task)
     quiet_us = loop->real_us - auto_clock->quiet_since_real_us;
     if (loop->is_idle && quiet_us < QUIET_US)
         quiet_us = QUIET_US;
-    is_silent = quiet_us >= auto_clock->cluster->options.silence_us;
+    is_silent = quiet_us >= auto_clock->cluster->options.idle_timeout_us;
     if (quiet_us >= STEP_US && (now_us >= auto_clock->look_again_at_us || now_us >= auto_clock->retry_at_us))
         look(auto_clock, now_us, is_silent);
     loop->follow_until_us = wait_for_worker(auto_clock, now_us, is_silent);

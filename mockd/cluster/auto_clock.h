@@ -13,8 +13,8 @@
  * fault delays a reply, time does not jump: a client with a shorter timeout gives up.
  *
  * A client that has got a job may be at work on it. As long as it is connected, the clock stops before that
- * job is queued again: until all clients have been silent for a longer time (mockd_options.silence_us), or
- * until a real cluster would have queued it again.
+ * job is queued again: until all clients have been silent for a longer time (mockd_options.idle_timeout_us),
+ * or until a real cluster would have queued it again.
  */
 
 struct mockd;

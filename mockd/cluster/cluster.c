@@ -41,8 +41,8 @@ static struct mockd_options with_defaults(const struct mockd_options *given, boo
                                                               : 0;
     if (options.link_delay_us < 0)
         options.link_delay_us = 0;
-    if (options.silence_us == 0)
-        options.silence_us = SILENCE_US;
+    if (options.idle_timeout_us == 0)
+        options.idle_timeout_us = SILENCE_US;
     if (options.base_port == 0)
         options.base_port = BASE_PORT;
     return options;

@@ -67,7 +67,7 @@ void http_answer_request(const struct http_site *site, const struct http_request
         resource++;
     if (!is_from_own_page(site->names, request))
         refuse(server, ctx, 403,
-               "open this page at localhost or at an IP address, or allow its name: --web-name\n");
+               "open this page at localhost or at an IP address, or allow its name: --web-hosts\n");
     else if (resource->path == NULL)
         refuse(server, ctx, 404, "there is no such page\n");
     else if (resource->posted != NULL && (type == NULL || strcmp(type, resource->posted) != 0))

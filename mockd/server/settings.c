@@ -106,7 +106,7 @@ static bool read_clock(const char *text, void *field)
 
 static bool read_silence(const char *text, void *field)
 {
-    return read_for_cluster("silence", text, field);
+    return read_for_cluster("idle_timeout", text, field);
 }
 
 #define TO(field) offsetof(struct settings, field)
@@ -123,17 +123,17 @@ static const struct cli_option table[] = {
     {"--control",      "PORT",             "a number from 0 to 65535",    "port for faults and checks, which redis-cli can send. 0: any free port", read_port, TO(control_port)},
     {"--web",          "PORT",             "a number from 0 to 65535",    "port of a web page that shows the cluster and runs steps. 0: any free port", read_port, TO(web_port)},
     {"--control-bind", "ADDR",             "IP addresses or names",       "addresses of --control and --web, which have no password (127.0.0.1 and ::1)", read_hosts, TO(control_hosts)},
-    {"--web-name",     "NAME",             "host names",                  "other names at which the web page can be opened, separated by commas (none)", cli_read_text, TO(web_names)},
+    {"--web-hosts",     "NAME",             "host names",                  "other names at which the web page can be opened, separated by commas (none)", cli_read_text, TO(web_hosts)},
     {"--clock",        "wall|manual|auto", "wall, manual or auto",        "time passes as usual, by `advance` only, or while clients wait (wall)", read_clock, TO(cluster)},
     {"--speed",        "X",                "a number from 0.001 to 1000", "make time pass X times as fast (1)", read_speed, TO(speed)},
-    {"--silence",      "TIME",             "a duration such as 50ms",     "--clock auto: how long clients must be silent until a job that one has is queued again (5s)", read_silence, TO(cluster)},
+    {"--idle-timeout",      "TIME",             "a duration such as 50ms",     "--clock auto: how long clients must be silent until a job that one has is queued again (5s)", read_silence, TO(cluster)},
     {"--dir",          "DIR",              "a path",                      "keep the nodes' files in DIR, or in DIR/NAME if there are several", cli_read_text, TO(directory)},
     {"--log",          "FILE",             "a path",                      "write the event log to this file", cli_read_text, TO(log_path)},
     {"--record",       "FILE",             "a path",                      "write all that happens to this file, as a scenario for scn; FILE.2 and so on after `new`", cli_read_text, TO(record_path)},
     {"--ready-fd",     "FD",               "an open descriptor",          "write the line of JSON to this descriptor, and close it", read_descriptor, TO(ready_fd)},
     {"--daemonize",    NULL,               NULL,                          "go to the background when ready", NULL, TO(is_background)},
     {"--pidfile",      "FILE",             "a path",                      "write the process ID to this file", cli_read_text, TO(pidfile)},
-    {"--with-parent",  NULL,               NULL,                          "end when the process that started it ends", NULL, TO(is_bound_to_parent)},
+    {"--exit-with-parent",  NULL,               NULL,                          "end when the process that started it ends", NULL, TO(is_bound_to_parent)},
     {"--help",         NULL,               NULL,                          "print this and exit", NULL, TO(shows_help)},
     {"--version",      NULL,               NULL,                          "print the version and exit", NULL, TO(shows_version)},
     {0},

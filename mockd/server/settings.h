@@ -16,7 +16,7 @@ struct settings {
     bool takes_steps;      /* somebody can send steps, to the control port or from the web page */
     int control_port;      /* 0: any free port; -1: none */
     int web_port;          /* the port of the web page; 0: any free port; -1: none */
-    const char *web_names; /* host names of the web page, with commas between them; or NULL */
+    const char *web_hosts; /* host names of the web page, with commas between them; or NULL */
     const char *bus;       /* --bus: "yes" or "no"; NULL: yes, unless time is virtual */
     double speed;          /* how much faster than real time the cluster's time passes; 0: as fast */
     const char *directory; /* the directory of the nodes' files; NULL: keep them in memory */

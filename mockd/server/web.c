@@ -131,7 +131,7 @@ static const struct http_resource resources[] = {
 bool web_start(struct service *service, char error[LISTENERS_ERROR_SIZE])
 {
     const struct settings *settings = service->settings;
-    const struct http_site site = {settings->web_names, resources, service};
+    const struct http_site site = {settings->web_hosts, resources, service};
 
     service->web = http_new(service->loop, settings->control_hosts, settings->web_port, &site, error,
                             LISTENERS_ERROR_SIZE);

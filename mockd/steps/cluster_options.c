@@ -84,8 +84,8 @@ static bool take_option(struct args *args, struct mockd_options *options, struct
         return take_clock(args, &options->clock);
     if (args_take_key(args, "link"))
         return take_duration(args, &options->link_delay_us);
-    if (args_take_key(args, "silence"))
-        return take_duration(args, &options->silence_us);
+    if (args_take_key(args, "idle_timeout"))
+        return take_duration(args, &options->idle_timeout_us);
     if (args_take_key(args, "jitter"))
         return take_switch(args, "on", "off", &options->no_jitter, false);
     if (args_take_key(args, "joined"))

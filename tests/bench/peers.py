@@ -32,7 +32,7 @@ def arguments(argv):
 @contextlib.contextmanager
 def server(mockd):
     """A node on a port of the system's choice: where it is, in words of a command line."""
-    with subprocess.Popen([mockd, "--port", "0", "--with-parent"], stdout=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen([mockd, "--port", "0", "--exit-with-parent"], stdout=subprocess.PIPE, text=True) as process:
         try:
             node = json.loads(process.stdout.readline())["nodes"][0]
             yield [node["host"], str(node["port"])]

@@ -309,15 +309,15 @@ static void the_pidfile_exists_while_the_daemon_runs(void **state)
     assert_int_not_equal(access(path, F_OK), 0);
 }
 
-/* With --with-parent the daemon ends even if this test fails. */
+/* With --exit-with-parent the daemon ends even if this test fails. */
 static void daemonize_returns_when_the_nodes_are_ready(void **state)
 {
     struct world *world = *state;
     char path[96], number[32], ready[4096], err[4096];
 
     path_in(world, "pid", path, sizeof(path));
-    start_process(
-        world, (const char *const[]){"--port", "0", "--daemonize", "--pidfile", path, "--with-parent", NULL});
+    start_process(world, (const char *const[]){"--port", "0", "--daemonize", "--pidfile", path,
+                                               "--exit-with-parent", NULL});
     read_until(world->out, NULL, ready, sizeof(ready));
     read_ports(world, ready);
     assert_int_equal(end_of(world, err, sizeof(err)), 0);
@@ -353,7 +353,7 @@ static pid_t start_by_another(int out)
         return parent;
     if (fork() == 0) {
         dup2(out, STDOUT_FILENO);
-        execl(MOCKD, MOCKD, "--port", "0", "--with-parent", NULL);
+        execl(MOCKD, MOCKD, "--port", "0", "--exit-with-parent", NULL);
     }
     pause();
     _exit(0);
@@ -382,7 +382,7 @@ static void with_parent_leaves_ctrl_c_to_the_parent(void **state)
 {
     struct world *world = *state;
 
-    START(world, "--port", "0", "--with-parent");
+    START(world, "--port", "0", "--exit-with-parent");
     kill(world->pid, SIGINT);
 
     say(new_client(world, 0), "PING\r\n");
@@ -401,7 +401,7 @@ static void with_parent_ends_the_daemon_if_nobody_reads_its_ports(void **state)
     daemon = fork();
     if (daemon == 0) {
         dup2(ends[1], STDOUT_FILENO);
-        execl(MOCKD, MOCKD, "--port", "0", "--with-parent", NULL);
+        execl(MOCKD, MOCKD, "--port", "0", "--exit-with-parent", NULL);
         _exit(127);
     }
     close(ends[1]);
@@ -410,7 +410,7 @@ static void with_parent_ends_the_daemon_if_nobody_reads_its_ports(void **state)
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
 }
 
-/* Only --with-parent would end it. The command returns when the daemon is in the background. */
+/* Only --exit-with-parent would end it. The command returns when the daemon is in the background. */
 static void a_daemon_serves_though_nobody_reads_its_ports(void **state)
 {
     struct world *world = *state;

@@ -110,7 +110,7 @@ static void two_servers_cannot_use_one_directory(void **state)
     struct world *world = *state;
     char err[4096];
 
-    START(world, "--port", "0", "--with-parent", "--dir", world->folder);
+    START(world, "--port", "0", "--exit-with-parent", "--dir", world->folder);
     start_process(world, (const char *const[]){"--port", "0", "--dir", world->folder, NULL});
 
     assert_int_equal(end_of(world, err, sizeof(err)), 1);

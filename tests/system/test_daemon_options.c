@@ -225,7 +225,7 @@ static void bad_options_are_named(void **state)
         {{"--speed", "fast"}, "not 'fast'"},
         {{"--speed", "2x"}, "not '2x'"},
         {{"--speed", "1001"}, "not '1001'"},
-        {{"--silence", "5"}, "not '5'"},
+        {{"--idle-timeout", "5"}, "not '5'"},
         {{"--ready-fd", "99"}, "--ready-fd needs an open descriptor, not '99'"},
         {{"--bind", ","}, "--bind needs IP addresses or names, not ','"},
         {{"--control-bind", ""}, "--control-bind needs IP addresses or names, not ''"},

@@ -97,7 +97,7 @@ static void each_answer_says_what_it_is(void **state)
 {
 #define FOREIGN "Host: example.com\r\n"
 #define NO_PAGE "there is no such page\n"
-#define NO_NAME "open this page at localhost or at an IP address, or allow its name: --web-name\n"
+#define NO_NAME "open this page at localhost or at an IP address, or allow its name: --web-hosts\n"
     static const struct {
         const char *what, *headers, *body;
         int status;
@@ -197,7 +197,7 @@ static void the_page_may_be_opened_at_names_that_are_allowed(void **state)
 {
     struct world *world = *state;
 
-    START(world, "--port", "0", "--web", "0", "--web-name", "mockd,Disque.test");
+    START(world, "--port", "0", "--web", "0", "--web-hosts", "mockd,Disque.test");
 
     assert_web(world, "POST /step", "Host: mockd:8080\r\nOrigin: http://mockd:8080\r\n" STEP, "heal", 200,
                "+OK");

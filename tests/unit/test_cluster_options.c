@@ -84,12 +84,12 @@ TEST_ALONE(zero_is_the_default_of_each_option)
 {
     static const struct mockd_options given[] = {
         {0},
-        {.nodes = 2, .seed = 3, .link_delay_us = 4, .silence_us = 5, .base_port = 6},
-        {.link_delay_us = -1, .silence_us = -1}};
+        {.nodes = 2, .seed = 3, .link_delay_us = 4, .idle_timeout_us = 5, .base_port = 6},
+        {.link_delay_us = -1, .idle_timeout_us = -1}};
     static const struct mockd_options expected[] = {
-        {.nodes = 1, .seed = 1, .link_delay_us = 1000, .silence_us = 5000000, .base_port = 7711},
-        {.nodes = 2, .seed = 3, .link_delay_us = 4, .silence_us = 5, .base_port = 6},
-        {.nodes = 1, .seed = 1, .link_delay_us = 0, .silence_us = -1, .base_port = 7711}};
+        {.nodes = 1, .seed = 1, .link_delay_us = 1000, .idle_timeout_us = 5000000, .base_port = 7711},
+        {.nodes = 2, .seed = 3, .link_delay_us = 4, .idle_timeout_us = 5, .base_port = 6},
+        {.nodes = 1, .seed = 1, .link_delay_us = 0, .idle_timeout_us = -1, .base_port = 7711}};
 
     for (size_t i = 0; i < sizeof(given) / sizeof(given[0]); i++) {
         struct mockd *cluster = mockd_new(&given[i]);
@@ -97,7 +97,7 @@ TEST_ALONE(zero_is_the_default_of_each_option)
         assert_int_equal(cluster->options.nodes, expected[i].nodes);
         assert_int_equal(cluster->options.seed, expected[i].seed);
         assert_int_equal(cluster->options.link_delay_us, expected[i].link_delay_us);
-        assert_int_equal(cluster->options.silence_us, expected[i].silence_us);
+        assert_int_equal(cluster->options.idle_timeout_us, expected[i].idle_timeout_us);
         assert_int_equal(cluster->options.base_port, expected[i].base_port);
         mockd_free(cluster);
     }
@@ -133,8 +133,8 @@ TEST_ALONE(each_word_sets_its_option)
         {"clock=auto", "3 9 auto -7 8 101 hz 20"},
         {"link=5ms", "3 9 auto 5000 8 101 hz 20"},
         {"link=0ms", "3 9 auto -1 8 101 hz 20"}, /* no time; 0 would be the default */
-        {"silence=2s", "3 9 auto -7 2000000 101 hz 20"},
-        {"silence=0s", "3 9 auto -7 -1 101 hz 20"},
+        {"idle_timeout=2s", "3 9 auto -7 2000000 101 hz 20"},
+        {"idle_timeout=0s", "3 9 auto -7 -1 101 hz 20"},
         {"jitter=on", "3 9 auto -7 8 001 hz 20"},
         {"jitter=off", "3 9 auto -7 8 101 hz 20"},
         {"joined=no", "3 9 auto -7 8 111 hz 20"},
@@ -151,7 +151,7 @@ TEST_ALONE(each_word_sets_its_option)
         struct mockd_options o = {.seed = 9,
                                   .clock = MOCKD_AUTO,
                                   .link_delay_us = -7,
-                                  .silence_us = 8,
+                                  .idle_timeout_us = 8,
                                   .no_jitter = true,
                                   .checks_delivery = true,
                                   .config = "hz 20"};
@@ -159,7 +159,8 @@ TEST_ALONE(each_word_sets_its_option)
         assert_int_equal(
             mockd_read_options(&o, &config, 2, (const char *const[]){"3", rows[i].word}, &outcome), 0);
         snprintf(options, sizeof(options), "%d %d %s %d %d %d%d%d %s", o.nodes, (int)o.seed, clocks[o.clock],
-                 (int)o.link_delay_us, (int)o.silence_us, o.no_jitter, o.apart, o.checks_delivery, o.config);
+                 (int)o.link_delay_us, (int)o.idle_timeout_us, o.no_jitter, o.apart, o.checks_delivery,
+                 o.config);
         assert_string_equal(options, rows[i].options);
         free(config);
     }

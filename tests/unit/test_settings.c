@@ -42,7 +42,7 @@ static char *describe(const struct settings *settings, const struct settings *us
     NUMBER(is_seed_given);
     NUMBER(cluster.apart);
     NUMBER(cluster.clock);
-    NUMBER(cluster.silence_us);
+    NUMBER(cluster.idle_timeout_us);
     NUMBER(cluster.checks_delivery);
     NUMBER(cluster.is_recorded);
     NUMBER(takes_steps);
@@ -52,7 +52,7 @@ static char *describe(const struct settings *settings, const struct settings *us
     NUMBER(listening.has_bus);
     NUMBER(control_port);
     NUMBER(web_port);
-    TEXT(web_names);
+    TEXT(web_hosts);
     TEXT(control_hosts);
     describe_number(&text, "thousandths", (int64_t)(settings->speed * 1000), (int64_t)(usual->speed * 1000));
     TEXT(directory);
@@ -149,22 +149,22 @@ TEST_ALONE(each_option_changes_what_it_says)
         {{"--control", "0"}, STEPS "control_port=0 "},
         {{"--control", "65535"}, STEPS "control_port=65535 "},
         {{"--web", "0"}, STEPS "web_port=0 "},
-        {{"--web-name", "a,b"}, "web_names=a,b "},
+        {{"--web-hosts", "a,b"}, "web_hosts=a,b "},
         {{"--control-bind", "::1"}, "control_hosts=::1 "},
         {{"--clock", "wall"}, ""},
         {{"--clock", "auto"}, "cluster.clock=2 listening.has_bus=0 "},
         {{"--clock", "manual", "--web", "0"}, "cluster.clock=1 " STEPS "listening.has_bus=0 web_port=0 "},
-        {{"--clock", "auto", "--silence", "50ms"},
-         "cluster.clock=2 cluster.silence_us=50000 listening.has_bus=0 "},
-        {{"--clock", "auto", "--silence", "0s"},
-         "cluster.clock=2 cluster.silence_us=-1 listening.has_bus=0 "},
+        {{"--clock", "auto", "--idle-timeout", "50ms"},
+         "cluster.clock=2 cluster.idle_timeout_us=50000 listening.has_bus=0 "},
+        {{"--clock", "auto", "--idle-timeout", "0s"},
+         "cluster.clock=2 cluster.idle_timeout_us=-1 listening.has_bus=0 "},
         {{"--speed", "0.001"}, "thousandths=1 "},
         {{"--speed", "1000"}, "thousandths=1000000 "},
         {{"--dir", "d"}, "directory=d "},
         {{"--log", "l"}, "log_path=l "},
         {{"--record", "r"}, "cluster.is_recorded=1 record_path=r "},
         {{"--ready-fd", "2"}, "ready_fd=2 "},
-        {{"--pidfile", "p", "--daemonize", "--with-parent"},
+        {{"--pidfile", "p", "--daemonize", "--exit-with-parent"},
          "is_background=1 pidfile=p is_bound_to_parent=1 "},
     };
     struct settings settings, usual;
@@ -215,7 +215,7 @@ TEST_ALONE(an_option_that_is_wrong_is_explained)
         {{"--clock", "manual", "--bus", "yes", "--web", "0"},
          "--bus yes needs --clock wall, as nodes of other processes do not wait\n"},
         {{"--control", "0", "--frob"}, "unknown option: --frob; see --help\n"},
-        {{"--with-parent", "yes"}, "unknown option: yes; see --help\n"},
+        {{"--exit-with-parent", "yes"}, "unknown option: yes; see --help\n"},
     };
     char text[512];
 

@@ -34,8 +34,8 @@ static bool start_mockd(struct server *server)
 {
     static const char key[] = "\"control\": ";
     char path[4096], line[4096] = "";
-    char *argv[] = {path,   "--port",    "0",    "--control",     "0", "--clock",
-                    "auto", "--silence", "50ms", "--with-parent", NULL};
+    char *argv[] = {path,   "--port",         "0",    "--control",          "0", "--clock",
+                    "auto", "--idle-timeout", "50ms", "--exit-with-parent", NULL};
     int ends[2], rc;
     const char *port;
     FILE *output;
