@@ -188,7 +188,7 @@ void mockd_end_log(struct mockd *cluster);
 /* The syntax of options as text. The first step of a scenario, `new` at the control port and the functions
  * below take them. */
 #define MOCKD_OPTIONS_USAGE                                                                                  \
-    "N [seed=S] [jitter=on|off] [joined=yes|no] [link=DURATION] "                                            \
+    "N [seed=S] [jitter=on|off] [joined=yes|no] [link_delay=DURATION] "                                      \
     "[check_delivery=yes|no] [config.NAME=VALUE ...]"
 
 /* The same for a cluster that is served. */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 enum {
-    LASTING_MS = 3000, /* the default of lasting= */
+    LASTING_MS = 3000, /* the default of duration= */
     MEAN_MAX_MS = 3600000,
     KIND_COUNT = 5,
 };
@@ -118,12 +118,12 @@ static bool take_option(struct args *args, struct chaos *chaos)
     for (size_t i = 0; i < KIND_COUNT; i++)
         if (args_take_key(args, kinds[i].name))
             return take_rate(args, &chaos->gaps_ms[i]);
-    if (!args_take_key(args, "lasting"))
-        return args_expected(args, "crash=, stop=, freeze=, partition=, link= or lasting=");
+    if (!args_take_key(args, "duration"))
+        return args_expected(args, "crash=, stop=, freeze=, partition=, link= or duration=");
     if (!args_take_positive_duration(args, &lasting_us))
         return false;
     chaos->lasting_ms = (uint64_t)lasting_us / 1000;
-    return chaos->lasting_ms <= MEAN_MAX_MS || args_expected(args_back(args), "lasting= of at most 1h");
+    return chaos->lasting_ms <= MEAN_MAX_MS || args_expected(args_back(args), "duration= of at most 1h");
 }
 
 bool step_chaos_read(struct args *args, struct mockd_step *step)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The options of a cluster as text: "3 seed=7 link=5ms". */
+/* The options of a cluster as text: "3 seed=7 link_delay=5ms". */
 #include "mockd/steps/args.h"
 
 #include <ctype.h>
@@ -82,7 +82,7 @@ static bool take_option(struct args *args, struct mockd_options *options, struct
         return take_seed(args, &options->seed);
     if (args_take_key(args, "clock"))
         return take_clock(args, &options->clock);
-    if (args_take_key(args, "link"))
+    if (args_take_key(args, "link_delay"))
         return take_duration(args, &options->link_delay_us);
     if (args_take_key(args, "idle_timeout"))
         return take_duration(args, &options->idle_timeout_us);

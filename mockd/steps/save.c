@@ -414,13 +414,13 @@ static void add_time(const struct recording *recording, int64_t at_us, struct bu
     duration_print((at_us - recording->start_us + 999) / 1000 * 1000, out);
 }
 
-/* Appends the step that makes the cluster: "cluster 3 seed=7 link=5ms". */
+/* Appends the step that makes the cluster: "cluster 3 seed=7 link_delay=5ms". */
 static void add_cluster(struct writer *writer, struct buffer *out)
 {
     const struct mockd_options *options = &writer->recording->options;
     struct bytes lines = bytes_of(options->config != NULL ? options->config : "");
 
-    buffer_printf(out, "cluster %d seed=%" PRIu64 "%s%s link=", options->nodes, options->seed,
+    buffer_printf(out, "cluster %d seed=%" PRIu64 "%s%s link_delay=", options->nodes, options->seed,
                   options->no_jitter ? " jitter=off" : "", options->apart ? " joined=no" : "");
     duration_print(options->link_delay_us, out);
     while (lines.size > 0) {
@@ -449,9 +449,9 @@ static void add_header(const struct writer *writer, struct bytes cluster, struct
     }
     buffer_add_bytes(out, cluster);
     if (mockd_unfinished(writer->cluster) != NULL)
-        buffer_add_text(out, " open_end=yes");
+        buffer_add_text(out, " allow_unfinished=yes");
     if (writer->patience_us > PATIENCE_US) {
-        buffer_add_text(out, " patience=");
+        buffer_add_text(out, " reply_timeout=");
         duration_print(writer->patience_us, out);
     }
     buffer_add_text(out, "\n");

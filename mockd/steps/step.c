@@ -57,7 +57,7 @@ static const struct step_kind kinds[] = {
      step_background_read, step_background_run, BEGINS_FAULT},
     {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_background_read,
      step_background_run, BEGINS_FAULT},
-    {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [lasting=D]", step_chaos_read,
+    {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [duration=D]", step_chaos_read,
      step_chaos_run, UNRECORDED},
     {"after", "after D STEP, which is about nodes or links", step_after_read, step_after_run, 0},
     {"wait", "wait D", step_wait_read, step_wait_run, UNRECORDED},

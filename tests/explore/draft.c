@@ -39,13 +39,13 @@ static void draft_cluster(struct draft *draft)
     draft->nodes = 1 + (int)choose(choices, DRAFT_NODES_MAX);
     draft->jitter_ms = has_jitter ? 250 : 0;
     draft->link_ms = 1 + choose_rarely(choices, 20) * 9;
-    buffer_printf(draft->out, "cluster %d open_end=yes", draft->nodes);
+    buffer_printf(draft->out, "cluster %d allow_unfinished=yes", draft->nodes);
     if (seed != 1)
         buffer_printf(draft->out, " seed=%u", seed);
     if (!has_jitter)
         buffer_add_text(draft->out, " jitter=off");
     if (draft->link_ms != 1)
-        buffer_printf(draft->out, " link=%" PRId64 "ms", draft->link_ms);
+        buffer_printf(draft->out, " link_delay=%" PRId64 "ms", draft->link_ms);
     draft->has_file = choose_rarely(choices, 20);
     if (draft->has_file)
         buffer_add_text(draft->out, " config.appendonly=yes");

@@ -118,7 +118,7 @@ class PageTest(BrowserTest):
                                                                     "A.w asks: GETJOB NOHANG FROM mail"])
 
     def test_the_same_cause_at_other_nodes_is_one_line(self):
-        self.open_scenario("cluster 2 open_end=yes check_delivery=no\n" + "".join(
+        self.open_scenario("cluster 2 allow_unfinished=yes check_delivery=no\n" + "".join(
             f"{node}> ADDJOB {node} hello 0 RETRY 1 REPLICATE 1\n  _\n{node}.w> GETJOB FROM {node}\n  _\n"
             f"wait 2s\n{node}.w> GETJOB FROM {node}\n  _\n" for node in "AB"))
         self.assertEqual(self.browser.run("document.querySelectorAll('.why li').length"), 1)
@@ -132,7 +132,7 @@ class PageTest(BrowserTest):
 
     def test_all_columns_can_be_seen(self):
         jobs = "".join(f"repeat 9 as i\n{node}> ADDJOB mail hello 5000 REPLICATE 3\n  _\nend\n{node}.other> PING\n  _\n" for node in "ABCDE")
-        for scenario in ("cluster 9\nA> ADDJOB mail hello 0\n  _\nA.w> GETJOB FROM mail\n  _\n", "cluster 5 open_end=yes\n" + jobs):
+        for scenario in ("cluster 9\nA> ADDJOB mail hello 0\n  _\nA.w> GETJOB FROM mail\n  _\n", "cluster 5 allow_unfinished=yes\n" + jobs):
             self.open_scenario(scenario)
             self.assertLessEqual(self.browser.run("page.view.chart.panes[0].diagram.width"),
                                  self.browser.run("document.querySelector('.chart').clientWidth - 360"))
@@ -194,7 +194,7 @@ class PageTest(BrowserTest):
         return self.text(".rows").splitlines()
 
     def test_a_click_on_a_cause_leads_to_the_event_that_decided(self):
-        self.open_scenario("cluster 9 open_end=yes check_delivery=no\nA> ADDJOB mail hello 5000 REPLICATE 5 RETRY 5\n  $job\nI.w> GETJOB FROM mail\n  _\n"
+        self.open_scenario("cluster 9 allow_unfinished=yes check_delivery=no\nA> ADDJOB mail hello 5000 REPLICATE 5 RETRY 5\n  $job\nI.w> GETJOB FROM mail\n  _\n"
                            "partition A B C D | E F G H I\nI.w> FASTACK $job\n  1\nwait 8s\nA.v> GETJOB FROM mail\n  _\n")
         decisive = "DELJOB of job 1 from I to C is held back: partition A B C D | E F G H I."
         self.assertEqual(self.text(".row.decisive .what"), decisive)  # the page opens there
@@ -231,7 +231,7 @@ class PageTest(BrowserTest):
         self.assertIn("A cluster of 2 nodes.", self.rows())
 
     def test_a_producer_that_adds_a_job_twice_is_shown(self):
-        self.open_scenario("cluster 1 open_end=yes\nfault A.shop on ADDJOB : execute-then close\nA.shop> ADDJOB mail hello 5000\n  closed\n"
+        self.open_scenario("cluster 1 allow_unfinished=yes\nfault A.shop on ADDJOB : execute-then close\nA.shop> ADDJOB mail hello 5000\n  closed\n"
                            "A.shop> ADDJOB mail hello 5000\n  _\n")
         self.browser.click(".why li > a")
         self.assertIn("so A.shop added the job again: job 2.", self.text(".why .shown"))

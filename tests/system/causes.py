@@ -59,7 +59,7 @@ def make_case(number):
 
 def write(case):
     """The case as a scenario. It waits for no reply, so its steps run at the same times whatever happens."""
-    lines = [f"cluster {case.nodes} open_end=yes", f"A> ADDJOB mail x 5000 REPLICATE {case.copies} {case.options}", "  $job"]
+    lines = [f"cluster {case.nodes} allow_unfinished=yes", f"A> ADDJOB mail x 5000 REPLICATE {case.copies} {case.options}", "  $job"]
     steps = [*case.faults, (case.worker_ms, f"{case.worker}.w> GETJOB TIMEOUT 50000 FROM mail"),
              (case.other[0], f"{case.other[1]}.v> GETJOB TIMEOUT 50000 FROM mail")]
     for at, worker in case.acks:

@@ -91,7 +91,7 @@ file(WRITE ${folder}/endless.scn "# It never ends.\ncluster 1\nrepeat 1000000000
 file(WRITE ${folder}/long.scn "# It works for long.\ncluster 1\nproduce A queue=q count=1000000000 every=1ms\nwait 36500d\n")
 expect(1 "endless\\.scn:4: A> PING.*✓ good\\.scn" run --timeout 1s endless.scn good.scn)
 expect(1 "long\\.scn:4: wait 36500d.*more than 1\\.000 s of real time.*✓ good\\.scn" run --timeout 1s long.scn good.scn)
-file(WRITE ${folder}/patient.scn "# It waits for nothing.\ncluster 1 patience=3650d\nclient w nodes=A\nproduce A queue=q count=1000000000 every=1ms\n"
+file(WRITE ${folder}/patient.scn "# It waits for nothing.\ncluster 1 reply_timeout=3650d\nclient w nodes=A\nproduce A queue=q count=1000000000 every=1ms\n"
      "w: getjob other\n  blocked\nw<\n  nothing\nA> PING\n")
 expect(1 "patient\\.scn:7: w<.*more than 1\\.000 s of real time" run --timeout 1s patient.scn)
 expect(0 "1 passed" run --timeout 0s good.scn)
@@ -151,7 +151,7 @@ skip(1 1 "needs 1 node, --target names 2")
 skip(2 3 "needs 3 nodes, --target names 2")
 skip(3 "2 jitter=off" "jitter=off needs a simulated cluster")
 skip(4 "2 joined=no" "joined=no needs a simulated cluster")
-skip(5 "2 link=0ms" "link= needs a simulated cluster")
+skip(5 "2 link_delay=0ms" "link_delay= needs a simulated cluster")
 skip(6 "2 config.hz=20" "config. needs a simulated cluster")
 skip(7 "2\nA> PING\ncrash A" "line 4 needs a simulated cluster")
 skip(8 "2\nA> PING\nA> CONFIG SET hz 20" "line 4 changes the server for all clients; --spawn runs it on a server of its own")

@@ -120,7 +120,7 @@ survive --jobs 2 $pairs | cmp - "$folder/one" || fail "two processes find someth
 
 expect 1 '^killed .* [1-9][0-9]*$' --only killed scenarios/guarantees/retry-0.scn # a job is not done if its worker dies
 expect 1 '^crash .* [1-9][0-9]*$' --only crash scenarios/guarantees/replicate-1.scn
-sed 's/^cluster 3/cluster 1 patience=1s/; s/nodes=.*/nodes=A/; s/=3/=1/' scenarios/guarantees/worker.scn >"$folder/given-up.scn"
+sed 's/^cluster 3/cluster 1 reply_timeout=1s/; s/nodes=.*/nodes=A/; s/=3/=1/' scenarios/guarantees/worker.scn >"$folder/given-up.scn"
 expect 0 '^freeze ' --only freeze --allow twice "$folder/given-up.scn" # a job is not lost if its worker waits too long for a reply
 expect 1 '^leave .* 1$' --only leave scenarios/guarantees/retry-0.scn # S-08
 expect 1 'passed, 0 failed' --html "$folder/report.html" scenarios/guarantees/library.scn

@@ -148,7 +148,7 @@ static void an_error_names_what_is_wrong(void **state)
         {"new 3 port=1", "ERR", "port=1"},
         {"new 3 seed=0", "ERR", "seed"},
         {"new 3 jitter=some", "ERR", "some"},
-        {"new 3 link=1", "ERR", "duration"},
+        {"new 3 link_delay=1", "ERR", "duration"},
         {"new 3 config.maxmemory=lots", "ERR", "maxmemory lots"},
     };
     struct world *world = *state;
@@ -427,7 +427,7 @@ static void a_transcript_can_be_played_as_it_is(void **state)
 
     START(world, "--nodes", "2", "--port", "0", "--control", "0", "--clock", "manual");
     control = connect_port(world, world->control);
-    assert_asks(control, "new 2 seed=5 link=2ms config.maxmemory=1gb", "+OK\r\n");
+    assert_asks(control, "new 2 seed=5 link_delay=2ms config.maxmemory=1gb", "+OK\r\n");
     consumer = new_client(world, 0);
     producer = new_client(world, 0);
     other = new_client(world, 0);
@@ -483,7 +483,8 @@ static void new_takes_the_options_of_a_cluster(void **state)
     struct world *world = *state;
     int control = start_three(world);
 
-    assert_asks(control, "new 2 seed=18446744073709551615 joined=no jitter=off link=0ms config.maxmemory=1mb",
+    assert_asks(control,
+                "new 2 seed=18446744073709551615 joined=no jitter=off link_delay=0ms config.maxmemory=1mb",
                 "+OK\r\n");
 
     assert_asks(new_client(world, 0), "CONFIG GET maxmemory", "*2\r\n$9\r\nmaxmemory\r\n$7\r\n1048576\r\n");

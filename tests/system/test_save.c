@@ -189,7 +189,7 @@ static void a_recording_has_what_chaos_did(void **state)
     world->starts_in_folder = true;
     START(world, "--port", "0", "--control", "0", "--clock", "auto");
     control = connect_port(world, world->control);
-    assert_asks(control, "chaos for 10s crash=1/100ms lasting=1s", "+OK\r\n");
+    assert_asks(control, "chaos for 10s crash=1/100ms duration=1s", "+OK\r\n");
     assert_asks(control, "settle", "+OK\r\n");
     save(world, control, path, sizeof(path));
 

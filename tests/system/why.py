@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 SCENARIO = """
-cluster 4 open_end=yes
+cluster 4 allow_unfinished=yes
 fault any on ACKJOB 5% always optional : close
 fault any on GETJOB 3% always optional : execute-then reset
 produce A queue=mail count=200 every=100ms retry=3 replicate=2
@@ -21,7 +21,7 @@ consume B queue=mail work=20ms
 consume C queue=mail work=1s
 consume D queue=mail work=4s
 consume A queue=mail ack=no count=50
-chaos for 30s crash=1/10s freeze=1/10s partition=1/10s link=1/5s lasting=4s
+chaos for 30s crash=1/10s freeze=1/10s partition=1/10s link=1/5s duration=4s
 settle within 5m
 wait 5s
 """

@@ -32,7 +32,7 @@ TEST_ALONE(a_line_makes_the_cluster_that_it_says)
 {
     struct mockd_outcome outcome;
     struct mockd *cluster = new_from(
-        "2 seed=7 jitter=off joined=no link=5ms check_delivery=yes config.maxmemory=1mb config.hz=20",
+        "2 seed=7 jitter=off joined=no link_delay=5ms check_delivery=yes config.maxmemory=1mb config.hz=20",
         &outcome);
     struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
 
@@ -58,7 +58,7 @@ TEST_ALONE(a_wrong_word_is_told_by_its_index)
         {"3 seed=0", "from 1 to 2^64 - 1", 1},
         {"3 seed=18446744073709551616", "from 1 to 2^64 - 1", 1},
         {"3 joined=yes size=4", "got \"size=4\"", 2},
-        {"3 link=5", "expected a duration", 1},
+        {"3 link_delay=5", "expected a duration", 1},
         {"3 \"joined=yes", "quote", 0},
         {"3 check_delivery=perhaps", "expected yes or no", 1},
         {"3 config.port=1", "CONFIG SET", 1},
@@ -131,8 +131,8 @@ TEST_ALONE(each_word_sets_its_option)
         {"CLOCK=wall", "3 9 wall -7 8 101 hz 20"},
         {"clock=manual", "3 9 manual -7 8 101 hz 20"},
         {"clock=auto", "3 9 auto -7 8 101 hz 20"},
-        {"link=5ms", "3 9 auto 5000 8 101 hz 20"},
-        {"link=0ms", "3 9 auto -1 8 101 hz 20"}, /* no time; 0 would be the default */
+        {"link_delay=5ms", "3 9 auto 5000 8 101 hz 20"},
+        {"link_delay=0ms", "3 9 auto -1 8 101 hz 20"}, /* no time; 0 would be the default */
         {"idle_timeout=2s", "3 9 auto -7 2000000 101 hz 20"},
         {"idle_timeout=0s", "3 9 auto -7 -1 101 hz 20"},
         {"jitter=on", "3 9 auto -7 8 001 hz 20"},

@@ -221,7 +221,7 @@ TEST(the_requests_of_clients_are_told, struct fixture *f)
 #define FIRST  "\"A.1> QLEN q\", \"  0\""
 #define SECOND "\"A.w> QLEN r\", \"  0\""
 #define THIRD  "\"B.1> TIME\""
-#define AFTER  "\"cluster 2 seed=7 jitter=off link=0ms\", "
+#define AFTER  "\"cluster 2 seed=7 jitter=off link_delay=0ms\", "
     static const struct exchange rows[] = {
         {"transcript",
          "[\"# Recorded by mockd: 3 requests in 0ms\", " AFTER FIRST ", " SECOND ", " THIRD "]"},

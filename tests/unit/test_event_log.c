@@ -125,7 +125,7 @@ TEST(each_message_ends_and_each_change_of_a_job_has_a_cause, struct told *told)
 
 TEST(chaos_has_each_kind_of_fault, struct told *told)
 {
-    do_step(told, "chaos for 1m stop=1/5s freeze=1/5s partition=1/5s link=1/5s lasting=1s");
+    do_step(told, "chaos for 1m stop=1/5s freeze=1/5s partition=1/5s link=1/5s duration=1s");
     assert_told(told, " chaos stop ");
     assert_told(told, " chaos freeze ");
     assert_told(told, " chaos thaw ");

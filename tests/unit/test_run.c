@@ -142,7 +142,7 @@ static void assert_each_fails(struct fixture *f, const struct failing *rows, siz
         const struct failure *failure = &f->run.failure;
         struct buffer text = {0}, why = {0};
 
-        buffer_printf(&text, "cluster 2 jitter=off patience=2s\n%s", rows[i].steps);
+        buffer_printf(&text, "cluster 2 jitter=off reply_timeout=2s\n%s", rows[i].steps);
         run(f, text.data);
         if (f->passed)
             fail_msg("%s passes", rows[i].steps);
@@ -228,12 +228,13 @@ TEST(time_passes_exactly_as_long_as_a_step_takes, struct fixture *f)
     } rows[] = {
         {"cluster 1\nA> PING\nwait 1s\nrepeat 3\nwait 1500ms\nend\n", 5500},
         {"cluster 1\nwait 3d\n", 3 * 86400000},
-        {"cluster 1 open_end=yes\nfault A on PING : close\nproduce A queue=q count=9 every=1s\nwait 1s\n",
+        {"cluster 1 allow_unfinished=yes\nfault A on PING : close\nproduce A queue=q count=9 every=1s\nwait "
+         "1s\n",
          1000},
         {"cluster 1\nA> GETJOB FROM q\n  blocked\nA close\n", 2},
-        {"cluster 1 link=50ms\nA> GETJOB FROM q\n  blocked\nA close\n", 100},
-        {"cluster 1 link=0ms\nA> GETJOB FROM q\n  blocked\nA close\n", 0},
-        {"cluster 2 link=50ms\nA> ADDJOB q b 0 REPLICATE 2\n", 100},
+        {"cluster 1 link_delay=50ms\nA> GETJOB FROM q\n  blocked\nA close\n", 100},
+        {"cluster 1 link_delay=0ms\nA> GETJOB FROM q\n  blocked\nA close\n", 0},
+        {"cluster 2 link_delay=50ms\nA> ADDJOB q b 0 REPLICATE 2\n", 100},
         {"cluster 1\nA>> \"PI\"\nA<\n  nothing\n", 2 + 2},
         {"cluster 1\nproduce A queue=q count=3 every=10ms\nexpect A ADDJOB x3 within 1s\n", 20},
         {"cluster 1\nfault A on PING : delay 1500us\nA> PING\n", 1},

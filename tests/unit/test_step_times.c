@@ -271,7 +271,7 @@ TEST_ALONE(chaos_depends_on_the_seed)
     for (int i = 0; i < 3; i++) {
         clusters[i] =
             mockd_new(&(struct mockd_options){.nodes = 2, .seed = i < 2 ? 7 : 8, .on_event = ignore_event});
-        assert_int_equal(mockd_step(clusters[i], "chaos for 20s crash=1/1s lasting=1s"), 0);
+        assert_int_equal(mockd_step(clusters[i], "chaos for 20s crash=1/1s duration=1s"), 0);
         events[i] = mockd_events(clusters[i]);
     }
     assert_int_equal(events[0].size, events[1].size);
@@ -293,7 +293,7 @@ TEST_ALONE(chaos_has_the_rate_and_duration_that_it_was_given)
     double begin_s[500] = {0}, sum_s = 0, longest_s = 0;
     int begun = 0, ended = 0, number;
 
-    assert_int_equal(mockd_step(cluster, "chaos for 1000s link=3/10s lasting=2s"), 0);
+    assert_int_equal(mockd_step(cluster, "chaos for 1000s link=3/10s duration=2s"), 0);
     events = mockd_events(cluster);
     for (const char *line = events.data; line < events.data + events.size; line += strlen(line) + 1) {
         double at_s = strtod(line + 5, NULL);

@@ -312,7 +312,7 @@ TEST(clients_and_workers_go_on_after_a_fault)
             strikes[j].client -= strikes[j].line[0] != '\0';
             strikes[j].lasts_us = strikes[j].lasts_us > 0 ? strikes[j].lasts_us : INT64_MAX;
         }
-        read_subject_in(f, "cluster 2 patience=10s", rows[i].steps);
+        read_subject_in(f, "cluster 2 reply_timeout=10s", rows[i].steps);
         fate = attempt(&f->subject, strikes, count, NULL, &script);
         assert_int_equal(attempt(&f->subject, strikes, count, NULL, NULL),
                          fate); /* the first changes nothing */

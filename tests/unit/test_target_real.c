@@ -213,10 +213,10 @@ TEST(a_clock_that_stands_still_is_blamed)
     char address[32];
 
     snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
-    assert_got(address, "cluster 1 patience=10ms\nA> GETJOB FROM q\n",
+    assert_got(address, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
                "no reply in 0.010 s: the time of this node stands still");
     mockd_server_free(server);
-    assert_got(((struct fixture *)*state)->second, "cluster 1 patience=10ms\nA> GETJOB FROM q\n",
+    assert_got(((struct fixture *)*state)->second, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
                "no reply in 0.010 s");
 }
 

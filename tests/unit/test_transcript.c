@@ -79,7 +79,7 @@ TEST_ALONE(a_transcript_has_requests_replies_steps_and_times)
 
     assert_transcript(acts, ARRAY_LEN(acts),
                       "# Recorded by mockd: 8 requests in 3520ms\n"
-                      "cluster 2 seed=1 jitter=off link=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> ADDJOB mail \"tea for two\" 0 REPLICATE 1\n"
                       "  $job1\n"
                       "wait 1s\n"
@@ -125,7 +125,7 @@ TEST_ALONE(a_transcript_does_not_depend_on_ids_ports_and_passwords)
 
     assert_transcript(acts, ARRAY_LEN(acts),
                       "# Recorded by mockd: 5 requests in 0ms\n"
-                      "cluster 2 seed=1 jitter=off link=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> CLUSTER MYID\n"
                       "  $A.id\n"
                       "A.w> TIME\n"
@@ -154,7 +154,7 @@ TEST_ALONE(a_transcript_has_one_name_for_each_connection)
 
     assert_transcript(acts, ARRAY_LEN(acts),
                       "# Recorded by mockd: 4 requests in 0ms\n"
-                      "cluster 2 seed=1 jitter=off link=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> CLIENT SETNAME w\n"
                       "  +OK\n"
                       "A.2> CLIENT SETNAME w\n"
@@ -176,8 +176,9 @@ TEST_ALONE(a_transcript_has_requests_that_no_node_got)
     for (int i = 0; i < 2; i++)
         mockd_record_refused(cluster, "A.w", "*2\r\n$4\r\nQLEN\r\n$1\r\nq\r\n", 21);
     text = mockd_transcript(cluster);
-    assert_string_equal(text, "# Recorded by mockd: 2 requests in 0ms\ncluster 1 seed=1 link=1ms\nrefuse A\n"
-                              "A.w> QLEN q\n  refused\nA.w> QLEN q\n  refused\n");
+    assert_string_equal(text,
+                        "# Recorded by mockd: 2 requests in 0ms\ncluster 1 seed=1 link_delay=1ms\nrefuse A\n"
+                        "A.w> QLEN q\n  refused\nA.w> QLEN q\n  refused\n");
     free(text);
     mockd_free(cluster);
 }
@@ -194,7 +195,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, NULL, "!hits f 1 within 2s"},
           {0, NULL, "hits f 0"}},
          "# Recorded by mockd: 0 requests in 2s\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "fault f = A on PING optional : close\n"
          "wait 2s\n"
          "# This step failed: expected 1 hits of f, got 0\n"
@@ -207,7 +208,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, NULL, "drain within 9s"},
           {0, NULL, "expect A ACKJOB"}},
          "# Recorded by mockd: 1 request in 2s\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> ADDJOB q b 0 REPLICATE 1\n"
          "  $job1\n"
          "consume A queue=q count=1 work=2s\n"
@@ -218,14 +219,14 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
         /* The end of a fault is a part of its step. Of `chaos`, only what it did. */
         {{{0, NULL, "partition A | B for 2s"}, {0, NULL, "crash B for 1500us"}, {3000, NULL, "heal"}},
          "# Recorded by mockd: 0 requests in 3s\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "partition A | B for 2s\n"
          "crash B for 1500us\n"
          "wait 3s\n"
          "heal\n"},
-        {{{0, NULL, "chaos for 9s crash=1/1s lasting=3s"}, {0, NULL, "settle"}},
+        {{{0, NULL, "chaos for 9s crash=1/1s duration=3s"}, {0, NULL, "settle"}},
          "# Recorded by mockd: 0 requests in 9068ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "wait 2068ms\n"
          "crash B\n"
          "wait 1414ms\n"
@@ -248,7 +249,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, NULL, "expect A Hello 3 AUTH x x0"},
           {0, NULL, "expect A PING a x0"}},
          "# Recorded by mockd: 1 request in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> AUTH password1\n"
          "  -ERR Client sent AUTH, but no password is set\n"
          "# expect A AUTH, without the rest, which may have passwords\n"
@@ -260,7 +261,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, "A.w", "AUTH me sesame"},
           {0, NULL, "!drain '\"q\"' within 0s"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> HELLO 3 AUTH password1 password2 password3 password4\n"
          "  -ERR wrong number of arguments for 'hello' command\n"
          "A.w> AUTH password1 password2\n"
@@ -276,7 +277,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, "A.w", "ADDJOB q '\"" ID "\" or x" ID "' 0 REPLICATE 1"},
           {0, "A.w", "QPEEK q -1"}},
          "# Recorded by mockd: 6 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> QLEN D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1\n"
          "  0\n"
          "A.w> ADDJOB q D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1 0 REPLICATE 1\n"
@@ -295,7 +296,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, "A.w", "QLEN q"},
           {0, "A.w", "QPEEK q 1"}},
          "# Recorded by mockd: 3 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> ADDJOB q \"say \\\"D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1\" 0 REPLICATE 1\n"
          "  $job1\n"
          "fault A on QLEN : reply [+D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1, 1]\n"
@@ -311,7 +312,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, NULL, "wait 1500us"},
           {0, "A.w", "QLEN 'a b'"}},
          "# Recorded by mockd: 1 request in 2ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "fault A on PING optional : reply [1, \"a b\"]\n"
          "expect A QLEN \"/a b/\" /ab/ \"a b\" x0\n"
          "wait 1500us\n"
@@ -323,7 +324,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, "A.v", "PING\r\nQLEN q"},
           {2000, "A.w", "QLEN r"}},
          "# Recorded by mockd: 6 requests in 2s\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> PING\n"
          "  +PONG\n"
          "A.w> GETJOB TIMEOUT 900 FROM q\n"
@@ -345,7 +346,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {5, NULL, "thaw A"},
           {0, "B.w", "PING"}},
          "# Recorded by mockd: 4 requests in 5ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "freeze A\n"
          "A.w> QLEN q\n"
          "  later\n"
@@ -367,7 +368,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
         /* A monitor is left out. */
         {{{0, "A", "MONITOR"}, {0, "A.w", "PING"}, {0, "A", NULL}, {0, "A.w", "QLEN q"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> PING\n"
          "  +PONG\n"
          "A.w> QLEN q\n"
@@ -376,7 +377,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
         /* Connections are closed if the replay would differ otherwise. */
         {{{0, "A", "PING"}, {0, "A", NULL}, {0, "B", "GETJOB FROM q"}, {5, "B", NULL}, {5, "B.x", "PING"}},
          "# Recorded by mockd: 3 requests in 10ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.1> PING\n"
          "  +PONG\n"
          "B.1> GETJOB FROM q\n"
@@ -389,7 +390,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
 
         {{{0, NULL, "fault A on QLEN : close"}, {0, "A.w", "QLEN q"}, {0, "A.w", NULL}, {0, "A.w", "PING"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "fault A on QLEN : close\n"
          "# Hit by fault A on QLEN : close\n"
          "A.w> QLEN q\n"
@@ -400,7 +401,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
         /* A scenario cannot have this name. */
         {{{0, "A", "CLIENT SETNAME Ada"}, {0, "A", "PING"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.1> CLIENT SETNAME Ada\n"
          "  +OK\n"
          "A.1> PING\n"
@@ -412,7 +413,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {95000, "A.w", "GETJOB TIMEOUT 70000 FROM q"},
           {80000, NULL, "fault f = B on QLEN : close"}},
          "# Recorded by mockd: 3 requests in 175s\n"
-         "cluster 2 seed=1 jitter=off link=1ms open_end=yes patience=90100ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms allow_unfinished=yes reply_timeout=90100ms\n"
          "A.w> GETJOB TIMEOUT 50000 FROM q\n"
          "  later\n"
          "A.v> GETJOB TIMEOUT 90000 FROM q\n"
@@ -431,7 +432,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
           {0, "A.w", "CLUSTER FORGET x"},
           {0, "A.w", "TIME 1"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link=1ms\n"
+         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> CLUSTER FORGET x\n"
          "  -ERR Invalid node identifier\n"
          "A.w> TIME 1\n"
@@ -508,7 +509,7 @@ TEST_ALONE(a_transcript_has_replies_where_they_were_sent)
 
     assert_transcript(acts, ARRAY_LEN(acts),
                       "# Recorded by mockd: 7 requests in 36ms\n"
-                      "cluster 2 seed=1 jitter=off link=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "fault A on PING x2 : delay 20ms\n"
                       "fault A on QLEN x2 : late\n"
                       "fault any on SHOW : hang\n"
@@ -560,7 +561,7 @@ TEST_ALONE(a_transcript_has_what_came_while_a_node_stood_still)
 
     assert_transcript(acts, ARRAY_LEN(acts),
                       "# Recorded by mockd: 5 requests in 30ms\n"
-                      "cluster 2 seed=1 jitter=off link=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> PING\n"
                       "  +PONG\n"
                       "freeze A\n"
@@ -601,10 +602,10 @@ TEST_ALONE(a_transcript_begins_with_the_options_of_the_cluster)
                                           .is_recorded = true};
 
     assert_ends(&options, "PING",
-                "\ncluster 3 seed=7 jitter=off joined=no link=5ms config.hz=20\nA.w> PING\n  +PONG\n");
+                "\ncluster 3 seed=7 jitter=off joined=no link_delay=5ms config.hz=20\nA.w> PING\n  +PONG\n");
     assert_ends(&(struct mockd_options){.is_recorded = true, .config = "requirepass sesame\nhz 20\n"},
                 "AUTH sesame",
-                "\ncluster 1 seed=1 link=1ms config.requirepass=password1 config.hz=20\n"
+                "\ncluster 1 seed=1 link_delay=1ms config.requirepass=password1 config.hz=20\n"
                 "A.w> AUTH password1\n  +OK\n");
 }
 
@@ -620,7 +621,7 @@ TEST_ALONE(a_transcript_has_a_fault_at_the_request_that_it_has_hit)
 
     assert_transcript(acts, ARRAY_LEN(acts),
                       "# Recorded by mockd: 3 requests in 0ms\n"
-                      "cluster 2 seed=1 jitter=off link=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "# Hit by fault A.w on GETJOB : close\n"
                       "A.w> GETJOB FROM mail\n"
                       "  later\n"

@@ -80,7 +80,8 @@ bool faults_check_end(struct run *run)
 {
     const struct scenario *scenario = run->scenario;
     struct mockd *cluster = run->target->mock;
-    const char *unfinished = cluster != NULL && !scenario->has_open_end ? mockd_unfinished(cluster) : NULL;
+    const char *unfinished =
+        cluster != NULL && !scenario->allow_unfinished ? mockd_unfinished(cluster) : NULL;
 
     if (unfinished == NULL)
         return true;

@@ -50,7 +50,7 @@ struct scenario {
     struct bytes title;           /* the first comment, or empty */
     struct mockd_options cluster; /* seed 0: the file does not give one */
     int64_t patience_us;          /* the longest wait for a reply; -1: the file does not say */
-    bool has_open_end;            /* faults may be unused and background clients running when it ends */
+    bool allow_unfinished;        /* faults may be unused and background clients running when it ends */
     struct step *steps;
     size_t step_count;
     struct scenario_client {

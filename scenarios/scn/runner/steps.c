@@ -45,13 +45,13 @@ static bool take_own_options(struct parser *parser)
     for (size_t i = 0; i < words->count; i++) {
         struct bytes text = word_literal(&words->list[i]), name = bytes_cut(&text, '=');
 
-        if (bytes_is(name, "patience")) {
+        if (bytes_is(name, "reply_timeout")) {
             if (!cursor_duration(&parser->cursor, text, &scenario->patience_us))
                 return false;
-        } else if (bytes_is(name, "open_end")) {
-            scenario->has_open_end = bytes_is(text, "yes");
-            if (!scenario->has_open_end && !bytes_is(text, "no"))
-                return cursor_fail(&parser->cursor, text.data, "open_end must be yes or no");
+        } else if (bytes_is(name, "allow_unfinished")) {
+            scenario->allow_unfinished = bytes_is(text, "yes");
+            if (!scenario->allow_unfinished && !bytes_is(text, "no"))
+                return cursor_fail(&parser->cursor, text.data, "allow_unfinished must be yes or no");
         } else {
             words->list[count++] = words->list[i];
         }
@@ -213,7 +213,7 @@ static bool repeat_run(struct run *run, const struct step *step)
 /* clang-format off */
 static const struct line_kind kinds[] = {
     {STEP_BARE,   "cluster", 0,               0,       cluster_parse, NULL,
-     "cluster " MOCKD_OPTIONS_USAGE " [patience=DURATION] [open_end=yes|no]"},
+     "cluster " MOCKD_OPTIONS_USAGE " [reply_timeout=DURATION] [allow_unfinished=yes|no]"},
     {STEP_NODE,   ">",       STEP_CAN_REPEAT, COMMAND, send_parse, send_run,
      "NODE[.CONN]> COMMAND ARG ..."},
     {STEP_NODE,   "<",       STEP_COLLECTS,   REPLY,   parse_end_of_line, recv_run,
