@@ -209,7 +209,7 @@ int step_background_run(struct mockd *cluster, struct mockd_step *step, struct m
         client->work.body = arena_copy(&client->arena, bytes_of(work->body)).data;
     client->entry =
         active_add(&cluster->active, step->name, step->text,
-                   is_endless(client) ? "it runs until `settle` or `unfault`" : "it is still running", client,
+                   is_endless(client) ? "it runs until `settle` or `cancel`" : "it is still running", client,
                    end_client);
     list_append(&cluster->background_clients, &client->in_list);
     clock_arm(cluster->clock, &client->timer, clock_now_us(cluster->clock));

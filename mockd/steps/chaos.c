@@ -183,7 +183,7 @@ static void begin_incident(struct mockd *cluster, struct mockd_step *step, const
     chaos->count++;
     if (kind->write != NULL) {
         kind->write(cluster, &chaos->rng, chaos->count, &begin);
-        snprintf(incident->end, sizeof(incident->end), "unfault chaos-%u", chaos->count);
+        snprintf(incident->end, sizeof(incident->end), "cancel chaos-%u", chaos->count);
     } else {
         int node = draw_node(cluster, &chaos->rng);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The step `fault`: reads which requests it applies to, and what the clients get. And the steps on all active
- * faults and background clients, by name: `unfault` and `hits`. */
+ * faults and background clients, by name: `cancel` and `hits`. */
 #include "mockd/base/pattern.h"
 #include "mockd/base/reply.h"
 #include "mockd/command/command.h"
@@ -187,7 +187,7 @@ int step_fault_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
 
 /* ---- All active faults and background clients ---- */
 
-bool step_unfault_read(struct args *args, struct mockd_step *step)
+bool step_cancel_read(struct args *args, struct mockd_step *step)
 {
     return args_take_name(args, &step->name);
 }
@@ -198,7 +198,7 @@ static int not_found(const struct mockd_step *step, struct mockd_outcome *outcom
     return step_fail(outcome, MOCKD_INVALID, "there is no fault with the name %s", step->name);
 }
 
-int step_unfault_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_cancel_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     if (active_find(&cluster->active, step->name) == NULL)
         return not_found(step, outcome);

@@ -51,7 +51,7 @@ static const struct step_kind kinds[] = {
      "    cut N, dribble N every D[..D], delay D[..D] or late; or a step on nodes or links, such as\n"
      "    crash A",
      step_fault_read, step_fault_run, BEGINS_FAULT | HAS_END},
-    {"unfault", "unfault NAME", step_unfault_read, step_unfault_run, 0},
+    {"cancel", "cancel NAME", step_cancel_read, step_cancel_run, 0},
     {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [body=TEXT] [every=D] [timeout=D]\n"
      "    [OPTION=N]: an option of ADDJOB, such as retry=5",
      step_background_read, step_background_run, BEGINS_FAULT},
@@ -269,7 +269,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
         step->fault = fault;
     /* A step on nodes, such as `crash A for 5s`, plans its own end. */
     if (rc == 0 && begins_fault && step->name != NULL)
-        step_undo_later(cluster, step->for_us, "unfault", step->name);
+        step_undo_later(cluster, step->for_us, "cancel", step->name);
     if (waits(step) && rc != MOCKD_AGAIN)
         recorded = record(cluster, step);
     if (recorded != NULL)

@@ -110,8 +110,8 @@ step_run_fn step_link_run, step_release_run, step_heal_run;
 
 /* fault.c. step_take_command takes the name of a command of Disque. */
 bool step_take_command(struct args *args, const struct command **command);
-step_read_fn step_fault_read, step_unfault_read, step_hits_read;
-step_run_fn step_fault_run, step_unfault_run, step_hits_run;
+step_read_fn step_fault_read, step_cancel_read, step_hits_read;
+step_run_fn step_fault_run, step_cancel_run, step_hits_run;
 
 /* background.c */
 step_read_fn step_background_read;

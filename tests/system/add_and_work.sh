@@ -32,7 +32,7 @@ steps() {
 
 # A job that was perhaps added comes within some minutes. If none comes, it was not added.
 for job in "${perhaps_added[@]}"; do
-    steps "consume others = B queue=orders" "advance 5m" "unfault others" "check delivery"
+    steps "consume others = B queue=orders" "advance 5m" "cancel others" "check delivery"
     read -r -u "$control" found # "3 added, 3 delivered"
     [[ $found = *" 3 delivered"* ]] || run "$job"
 done

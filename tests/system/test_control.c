@@ -667,10 +667,10 @@ static void faults_lists_what_is_active(void **state)
     assert_asks(control, "fault late = A on PING x2 : error -LATE", "+OK\r\n");
     assert_asks(control, "partition A | B C", "+OK\r\n");
     assert_asks(control, "release B->C", "+OK\r\n");
-    assert_asks(control, "unfault over", "+OK\r\n");
+    assert_asks(control, "cancel over", "+OK\r\n");
     assert_asks(new_client(world, 0), "PING", "-LATE\r\n");
 
-    say(control, "unfault late\r\nfaults\r\n");
+    say(control, "cancel late\r\nfaults\r\n");
     assert_reply(control, "+OK\r\n*1\r\n*6\r\n$4\r\nname\r\n$0\r\n\r\n$4\r\nstep\r\n"
                           "$17\r\npartition A | B C\r\n$4\r\nhits\r\n:0\r\n");
     assert_asks(control, "heal", "+OK\r\n");

@@ -25,7 +25,7 @@ static const struct {
     {1, "produce A queue=q count=9 every=1s\nconsume A queue=q\ndrain q within 3s", 3},
     {1, "produce A queue=q delay=5\nconsume A queue=q count=1\ndrain q within 9s", PASSES},
     {1,
-     "produce p = A queue=r count=9 every=1h\nproduce A queue=q\nconsume A queue=q count=1\ndrain q\nunfault "
+     "produce p = A queue=r count=9 every=1h\nproduce A queue=q\nconsume A queue=q count=1\ndrain q\ncancel "
      "p",
      PASSES},
     {1, "produce A queue=q\ndrain r", 2},

@@ -87,7 +87,7 @@ static void begin_harm(const struct harm *harm, struct mockd *cluster)
 
 static void end_harm(const struct harm *harm, struct outcome *outcome, struct mockd *cluster)
 {
-    int rc = harm->fault != NULL ? mockd_step(cluster, "unfault harm") : 0;
+    int rc = harm->fault != NULL ? mockd_step(cluster, "cancel harm") : 0;
 
     assert(rc == 0);
     outcome->allocations = allocations_count();

@@ -40,7 +40,7 @@ TEST(a_fault_may_end_before_its_reply_comes, struct world *world)
     mockd_send(world->conn, "GETJOB FROM q\r\n", 15);
     mockd_advance(world->cluster, 0);
     mockd_close(world->conn);
-    fault(world, "unfault late");
+    fault(world, "cancel late");
 
     assert_int_equal(mockd_advance(world->cluster, 10000000), 0);
 }

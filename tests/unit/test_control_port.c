@@ -157,7 +157,7 @@ TEST(steps_have_an_answer)
         {"crash B THEN restart B then crash A", "+OK"},
         {"restart A", "+OK"},
         {"check delivery", "\"0 added, 0 delivered\""},
-        {"unfault never", "-ERR there is no fault with the name never"},
+        {"cancel never", "-ERR there is no fault with the name never"},
         {"wait", "-ERR expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d"},
         {"wait 1", "-ERR expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d, got \"1\""},
         {"fly", "-ERR expected a step, such as crash A, got \"fly\""},
@@ -178,7 +178,7 @@ TEST(questions_have_an_answer, struct fixture *f)
         {"announce A localhost:1 then announce none", "+OK"},
         {"announce B localhost:9 then refuse B then drop A->B SETACK x2", "+OK"},
         {"produce A queue=q count=2 replicate=1 then consume waits = A queue=r", "+OK"},
-        {"fault once = A.w on QLEN : reply 5 then fault over = any : close then unfault over", "+OK"},
+        {"fault once = A.w on QLEN : reply 5 then fault over = any : close then cancel over", "+OK"},
         {"nodes",
          "[[\"name\", \"A\", \"id\", _, \"host\", \"127.0.0.1\", \"port\", 7711, \"state\", \"up\", "
          "\"clients\", 2, \"jobs\", 1, \"queues\", 2], "

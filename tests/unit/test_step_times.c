@@ -205,16 +205,16 @@ TEST_ALONE(nodes_fail_and_come_back_when_steps_say)
          "0 fault 1 begins link A->B loss=100% for 1500us\n"
          "0 fault 2 begins partition A | B for 1s\n"
          "0 fault 3 begins fault A optional : close for 2s\n"
-         "1.5 step unfault link-1\n"
+         "1.5 step cancel link-1\n"
          "1.5 fault 1 ends\n"
-         "1000 step unfault partition-2\n"
+         "1000 step cancel partition-2\n"
          "1000 fault 2 ends\n"
-         "2000 step unfault fault-3\n"
+         "2000 step cancel fault-3\n"
          "2000 fault 3 ends\n"},
-        {{"fault f = A optional : close for 2s", "unfault f", "fault f = A optional : close"},
+        {{"fault f = A optional : close for 2s", "cancel f", "fault f = A optional : close"},
          9000,
          "0 fault 1 begins fault f = A optional : close for 2s\n"
-         "0 step unfault f\n"
+         "0 step cancel f\n"
          "0 fault 1 ends\n"
          "0 fault 2 begins fault f = A optional : close\n"},
         {{"crash A", "freeze A B", "restart A B", "skew A +1s"},
@@ -227,10 +227,10 @@ TEST_ALONE(nodes_fail_and_come_back_when_steps_say)
          "0 failed restart A B\n"
          "0 step skew A +1s\n"
          "0 failed skew A +1s\n"},
-        {{"unfault never", "hits never 1", "crash C"},
+        {{"cancel never", "hits never 1", "crash C"},
          0,
-         "0 step unfault never\n"
-         "0 failed unfault never\n"
+         "0 step cancel never\n"
+         "0 failed cancel never\n"
          "0 step hits never 1\n"
          "0 failed hits never 1\n"},
         {{"skew A +1s", "refuse B", "freeze B", "link A->B loss=100%", "crash A", "settle"},
@@ -303,7 +303,7 @@ TEST_ALONE(chaos_has_the_rate_and_duration_that_it_was_given)
             assert_int_equal(number, ++begun);
             assert_true(begun < 500);
             begin_s[number] = at_s;
-        } else if (sscanf(line, "%*s chaos unfault chaos-%d", &number) == 1) {
+        } else if (sscanf(line, "%*s chaos cancel chaos-%d", &number) == 1) {
             ended++;
             sum_s += at_s - begin_s[number];
             longest_s = at_s - begin_s[number] > longest_s ? at_s - begin_s[number] : longest_s;

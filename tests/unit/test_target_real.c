@@ -330,10 +330,10 @@ TEST(a_paused_queue_is_found, struct fixture *f)
     ask(f->second, "PAUSE r in\r\n", 1);
     step(f, "fault f = B on QSTAT queue=r always : reply nil[]"); /* it is gone */
     assert_prepares(f, true, -1, "queue q is paused on %; PAUSE q none ends that");
-    step(f, "unfault f");
+    step(f, "cancel f");
     step(f, "fault f = B on QSTAT queue=q always : reply nil[]");
     assert_prepares(f, true, -1, "queue r is paused on %; PAUSE r none ends that");
-    step(f, "unfault f");
+    step(f, "cancel f");
     ask(f->second, "PAUSE r none\r\n", 1);
     ask(f->second, "PAUSE q none\r\n", 1);
     assert_prepares(f, true, 0, "");

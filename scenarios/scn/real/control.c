@@ -187,7 +187,7 @@ static bool answer(struct proxy *proxy, struct bytes question, int64_t asked_us,
         answer_obstacles(proxy, out);
     } else if (bytes_is(word, "fault")) {
         add_fault(proxy, line, out);
-    } else if (bytes_is(word, "unfault")) {
+    } else if (bytes_is(word, "cancel")) {
         end_fault(proxy, line, out);
     } else if (bytes_is(word, "hits")) {
         return answer_hits(proxy, line, asked_us, out);

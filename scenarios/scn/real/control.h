@@ -11,7 +11,7 @@
  *     advance 100ms         time passes for a port that refuses connections
  *     new elsewhere 3       the same as `new`, but the server has another port
  *     fault NAME = any ...  one more fault
- *     hits NAME [1 within 10s], unfault NAME
+ *     hits NAME [1 within 10s], cancel NAME
  *     crash, restart        the server ends as by kill -9; and is back with what it had saved
  *     refuse A for 10s      or another step that needs no request
  *

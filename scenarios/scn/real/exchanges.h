@@ -20,7 +20,7 @@ struct sender {
 /* A step of the proxy that waits for its request. */
 struct waiting_step {
     struct waiting_step *next; /* an older one */
-    struct bytes name;         /* for `hits` and `unfault`; may be empty */
+    struct bytes name;         /* for `hits` and `cancel`; may be empty */
     struct bytes text;
     struct proxy_step step;
     uint64_t candidates; /* requests so far that it could hit */
