@@ -31,7 +31,7 @@ struct client_faults {
     struct list_node list; /* the newest first */
 };
 
-/* The bytes of the rule take the place of the reply; `silence` has none. */
+/* The bytes of the rule take the place of the reply; `no-reply` has none. */
 static void act_reply(struct session *session, struct client_fault *fault, size_t start)
 {
     struct buffer *out = &session->client.out;
@@ -181,9 +181,9 @@ static const struct client_fault_action actions[] = {
     {"reply",   NEEDS_REPLY,                  false, act_reply},
     {"close",   0,                            false, act_cut},
     {"reset",   0,                            false, act_reset},
-    {"silence", 0,                            false, act_reply},
+    {"no-reply", 0,                            false, act_reply},
     {"hang",    0,                            false, act_hang},
-    {"cut",     NEEDS_COUNT,                  true,  act_cut},
+    {"truncate",     NEEDS_COUNT,                  true,  act_cut},
     {"dribble", NEEDS_COUNT | NEEDS_DURATION, true,  act_dribble},
     {"delay",   NEEDS_DURATION,               true,  act_delay},
     {"late",    0,                            true,  act_late},

@@ -116,7 +116,7 @@ static bool take_reply(struct args *args, struct client_fault_rule *rule)
 
 static bool take_byte_count(struct args *args, struct client_fault_rule *rule)
 {
-    uint64_t min = strcmp(rule->action->name, "cut") == 0 ? 0 : 1;
+    uint64_t min = strcmp(rule->action->name, "truncate") == 0 ? 0 : 1;
 
     return args_take_number(args, &rule->count) &&
            ((rule->count >= min && rule->count <= BYTES_MAX) ||
@@ -173,7 +173,7 @@ bool step_fault_read(struct args *args, struct mockd_step *step)
     else
         return args_unknown(
             args,
-            "error TEXT, reply TEXT, close, reset, silence, hang, cut N, dribble N every DURATION, "
+            "error TEXT, reply TEXT, close, reset, no-reply, hang, truncate N, dribble N every DURATION, "
             "delay DURATION, late or a step such as crash A",
             mockd_step_usage);
     return take_needs(args, rule);

@@ -47,8 +47,8 @@ static const struct step_kind kinds[] = {
     {"heal", "heal", NULL, step_heal_run, ON_CLUSTER},
     {"fault", "fault [NAME =] NODE[.CONN]|CLIENT|any [on COMMAND] [queue=QUEUE] [conn=N] [P%] [after N]\n"
      "    [xN|always] [optional] : ACTION [for D]\n"
-     "    an ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset, silence, hang,\n"
-     "    cut N, dribble N every D[..D], delay D[..D] or late; or a step on nodes or links, such as\n"
+     "    an ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset, no-reply, hang,\n"
+     "    truncate N, dribble N every D[..D], delay D[..D] or late; or a step on nodes or links, such as\n"
      "    crash A",
      step_fault_read, step_fault_run, BEGINS_FAULT | HAS_END},
     {"cancel", "cancel NAME", step_cancel_read, step_cancel_run, 0},

@@ -318,7 +318,7 @@ bool life_was_run(const struct life *life, const struct event *request)
 
     if (request->kind == EVENT_UNREAD)
         return false;
-    if (fault != NULL && !is_one_of(fault->word, "cut dribble delay late step"))
+    if (fault != NULL && !is_one_of(fault->word, "truncate dribble delay late step"))
         return strncmp(fault->word, "execute-then", 12) == 0;
     return reply == NULL || reply->text[0] != '-';
 }

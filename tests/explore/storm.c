@@ -51,8 +51,8 @@ static const char *const faults[] = {
     "fault w optional : close",
     "fault w optional : execute-then close",
     "fault w optional : reset",
-    "fault w optional : silence",
-    "fault w optional : cut 3",
+    "fault w optional : no-reply",
+    "fault w optional : truncate 3",
     "fault w optional : delay %t",
     "fault w optional : error \"-LEAVING no\"",
 };

@@ -109,7 +109,7 @@ class Proxy(unittest.TestCase):
             ("hang", ["OK", "silence"], 1, ["1", None, None], "no reply"),
             ("close", ["OK", "closed"], 0.1, ["1", None, None], "closed"),
             ("execute-then reset", ["OK", "reset"], 0.1, ["1", "1", None], "lost: 1"),
-            ("cut 3", ["OK", ":1\rclosed"], 0.1, ["1", "1", None], "cut: 1"),
+            ("truncate 3", ["OK", ":1\rclosed"], 0.1, ["1", "1", None], "truncated: 1"),
             ("late", ["OK", 1, "OK"], 5, ["1", "1", "1"], "late: 1"),
             ("restart", ["OK", "reset"], 0.1, ["1", "1", None], "lost: 1"),
             ("demote", ["OK", readonly, readonly], 0, ["1", None, None], readonly),
@@ -135,7 +135,7 @@ class Proxy(unittest.TestCase):
 
     def test_a_lost_reply_had_something_in_it(self):
         """A worker that asks again and again loses a job, not the answer that there is none."""
-        for fault, replies in [("execute-then reset", ["reset"]), ("cut 3", ["*2\rclosed"]), ("late", [["a", "tea"]])]:
+        for fault, replies in [("execute-then reset", ["reset"]), ("truncate 3", ["*2\rclosed"]), ("late", [["a", "tea"]])]:
             with self.subTest(fault=fault):
                 client, other = begin("fault any on BLPOP:a : " + fault), Client()
                 self.assertEqual(client.ask("BLPOP b 0.01", "BLPOP a 0.01"), [[], []])

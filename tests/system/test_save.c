@@ -140,7 +140,7 @@ static void faults_are_replayed(void **state)
     assert_asks(client, "GETJOB FROM q", "-LEAVING try another\r\n");
     say(client, "ADDJOB q one 0 RETRY 1\r\n");
     read_until(client, "\r\n", got, sizeof(got));
-    assert_asks(control, "fault A on QLEN : cut 1", "+OK\r\n");
+    assert_asks(control, "fault A on QLEN : truncate 1", "+OK\r\n");
     say(client, "QLEN q\r\n");
     read_until(client, NULL, got, sizeof(got));
     assert_asks(control, "fault A on HELLO : close", "+OK\r\n"); /* is not used */

@@ -18,11 +18,11 @@ static const char *const faults[] = {
     "reset",
     "execute-then reset",
     "execute-then close",
-    "cut 1",
-    "cut 4",
-    "cut 10",
-    "cut 41",
-    "cut 100000", /* the whole reply, then the connection closes */
+    "truncate 1",
+    "truncate 4",
+    "truncate 10",
+    "truncate 41",
+    "truncate 100000", /* the whole reply, then the connection closes */
     "delay 1h",
     "dribble 1 every 1s",
     "execute-then error \"-ERR injected\"",

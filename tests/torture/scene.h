@@ -15,7 +15,7 @@ struct scene {
 
 /* All zero: nothing goes wrong. */
 struct harm {
-    const char *fault;   /* an action of the step `fault`, such as "cut 10" */
+    const char *fault;   /* an action of the step `fault`, such as "truncate 10" */
     int64_t request;     /* the fault strikes after that many requests of all clients */
     int64_t allocation;  /* this allocation of the library fails; the first is 1 */
     bool and_all_behind; /* all later allocations fail too */

@@ -138,7 +138,7 @@ TEST(a_fault_on_a_client_is_told_as_it_was_written, struct told *told)
     static const char *const rows[][2] = {
         {"error \"-NO\"", "error"},
         {"execute-then error \"-NO\"", "execute-then error"},
-        {"silence", "silence"},
+        {"no-reply", "no-reply"},
         {"dribble 1 every 1ms", "dribble"},
         {"late", "late"},
         {"execute-then late", "late"}, /* the command runs in any case */

@@ -88,7 +88,7 @@ TEST(each_fault_shows_what_became_of_the_reply, struct fixture *f)
         {"hang", "", "no reply"},
         {"close", "", "closed"},
         {"execute-then reset", "+PONG\r\n", "lost: +PONG"},
-        {"cut 3", "+PONG\r\n", "cut: +PONG"},
+        {"truncate 3", "+PONG\r\n", "truncated: +PONG"},
         {"late", "+PONG\r\n", "late: +PONG"},
         {"restart", "+PONG\r\n", "lost: +PONG"},
         {"forget", "+PONG\r\n", "forgotten: +PONG"},

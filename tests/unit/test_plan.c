@@ -326,14 +326,14 @@ TEST(each_fault_is_a_step, struct fixture *f)
     } cases[] = {
         {false,
          "ADDJOB,refused,all-refused,silent,closed,reply-lost,reply-cut,reply-late,leaving,crash,partition",
-         AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "cut 3\n" AT "late\n" AT
+         AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "truncate 3\n" AT "late\n" AT
             "error \"-LEAVING this node leaves the cluster\"\n" AT "crash here for 1300ms\n" AT
             "hold here<->* for 13s\n"},
         {false, "connect,refused,all-refused,silent,closed",
          "fault any on ADDJOB : refuse B for 1300ms\nfault any on ADDJOB : refuse A B C for 1300ms\n"
          "fault any conn=2 : hang\n"},
         {true, "ADDJOB,refused,silent,closed,reply-lost,reply-cut,reply-late,leaving,crash,restart,demoted",
-         AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "cut 3\n" AT "late\n" AT "restart\n"},
+         AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "truncate 3\n" AT "late\n" AT "restart\n"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -164,10 +164,10 @@ static void assert_each_fails(struct fixture *f, const struct failing *rows, siz
 TEST(a_failure_says_what_came_instead)
 {
     static const struct failing rows[] = {
-        {"fault A on PING : silence\nA> PING\n", 3, "|no error|no reply in 2.000 s", 2000},
+        {"fault A on PING : no-reply\nA> PING\n", 3, "|no error|no reply in 2.000 s", 2000},
         {"fault A on PING : dribble 3 every 1m\nA> PING\n  +PONG\n", 3,
          "|+PONG|no reply in 2.000 s, only a part of one: \"+PO\"", 2000},
-        {"fault A on PING : cut 3\nA> PING\n  +PONG\n", 3,
+        {"fault A on PING : truncate 3\nA> PING\n  +PONG\n", 3,
          "|+PONG|the connection was closed, only a part of one: \"+PO\"", 0},
         {"fault A on PING : reset\nA> PING\n", 3, "|no error|the connection was reset", 0},
         {"refuse A\nA> PING\n  closed\n", 3, "|closed|the connection was refused", 0},
@@ -194,7 +194,7 @@ TEST(a_failure_says_what_came_instead)
         {"A.x close\n", 2, "this connection is not open||", 0},
         {"A> PING\nexpect A PING x2\n", 3, "|ping 2 times on A|1 times", 0},
         {"A> PING\nB>> \"PING\\r\\n\"\n", 3, "|no more replies on B|+PONG", 0},
-        {"fault A on PING : cut 40\nA> PING " LONG "\n", 3,
+        {"fault A on PING : truncate 40\nA> PING " LONG "\n", 3,
          "|no error|the connection was closed, only a part of one: "
          "\"$90\\r\\n01234567890123456789012345678901234\"",
          0},
@@ -242,7 +242,7 @@ TEST(time_passes_exactly_as_long_as_a_step_takes, struct fixture *f)
         {"cluster 1\n" NO "within 1s\nA> PING\n", 1000},
         {"cluster 1\n" NO "within 990ms\nA> PING\n  -NO\n", 0},
         {"cluster 1\nafter 210ms crash A\nwithin 1s\nA> PING\n  refused\n", 250},
-        {"cluster 1\nclient w nodes=A call_timeout=1500ms\nfault A on PING : silence\nw: ping\n  !timeout\n",
+        {"cluster 1\nclient w nodes=A call_timeout=1500ms\nfault A on PING : no-reply\nw: ping\n  !timeout\n",
          1500},
         {"cluster 1\nclient w nodes=A\nA> ADDJOB q b 0\nw: work q takes=2500ms\n  _\n", 2500},
         {"cluster 1\nclient w nodes=A\nA> ADDJOB q b 0\nw: work q\n  _\nw: ping\n  +PONG\n", 0},

@@ -254,7 +254,7 @@ TEST_ALONE(who_waits_for_time_is_known)
         {"fault A on PING : delay 1s", NULL, "PING\r\n", true},
         {"fault A on PING : dribble 1 every 1s", NULL, "PING\r\n", true},
         {"fault A on PING : late", NULL, "PING\r\n", false},
-        {"fault A on PING : silence", NULL, "PING\r\n", false},
+        {"fault A on PING : no-reply", NULL, "PING\r\n", false},
         {"freeze A", NULL, "", false},
         {"freeze A", NULL, "PING\r\n", true},
     };

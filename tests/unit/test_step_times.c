@@ -115,13 +115,13 @@ TEST_ALONE(clients_in_the_background_send_their_commands_in_time)
          "60 A.consumer > \"ACKJOB\" \"$\"\n"
          "60 A.consumer < :1\n"
          "60 fault 2 ends\n"},
-        {{"fault A on ADDJOB : cut 3", "produce A queue=q count=2"},
+        {{"fault A on ADDJOB : truncate 3", "produce A queue=q count=2"},
          5000,
-         "0 fault 1 begins fault A on ADDJOB : cut 3\n"
+         "0 fault 1 begins fault A on ADDJOB : truncate 3\n"
          "0 fault 2 begins produce A queue=q count=2\n"
          "0 A.producer connected\n"
          "0 A.producer > \"ADDJOB\" \"q\" \"1\" \"1000\"\n"
-         "0 A.producer fault cut by fault 1\n"
+         "0 A.producer fault truncate by fault 1\n"
          "2 fault 1 ends\n"
          "2 A.producer < +D-\n"
          "102 A.producer connected\n"
@@ -140,9 +140,10 @@ TEST_ALONE(clients_in_the_background_send_their_commands_in_time)
          "10 A.producer > \"ADDJOB\" \"q\" \"2\" \"1000\" \"replicate\" \"1\"\n"
          "10 A.producer < +$\n"
          "10 fault 2 ends\n"},
-        {{"fault A on GETJOB : cut 20", "produce A queue=q count=2 replicate=1", "consume A queue=q count=1"},
+        {{"fault A on GETJOB : truncate 20", "produce A queue=q count=2 replicate=1",
+          "consume A queue=q count=1"},
          5000,
-         "0 fault 1 begins fault A on GETJOB : cut 20\n"
+         "0 fault 1 begins fault A on GETJOB : truncate 20\n"
          "0 fault 2 begins produce A queue=q count=2 replicate=1\n"
          "0 A.producer connected\n"
          "0 A.producer > \"ADDJOB\" \"q\" \"1\" \"1000\" \"replicate\" \"1\"\n"
@@ -150,7 +151,7 @@ TEST_ALONE(clients_in_the_background_send_their_commands_in_time)
          "0 fault 3 begins consume A queue=q count=1\n"
          "0 A.consumer connected\n"
          "0 A.consumer > \"GETJOB\" \"FROM\" \"q\"\n"
-         "0 A.consumer fault cut by fault 1\n"
+         "0 A.consumer fault truncate by fault 1\n"
          "0 fault 1 ends\n"
          "0 A.consumer < *1 *3 $1 q $40\n"
          "1 A.producer > \"ADDJOB\" \"q\" \"2\" \"1000\" \"replicate\" \"1\"\n"

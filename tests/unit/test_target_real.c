@@ -147,7 +147,7 @@ TEST(what_comes_in_parts_is_undone_too, struct fixture *f)
         {"fault A on ADDJOB : dribble 1 every 1ms", "A> ADDJOB q b 0\n  _\n", "A ADDJOB q b 0|" UNDO_JOB},
         {"freeze A for 50ms", "A> ADDJOB q b 0 REPLICATE 1\n  later\nA close\n",
          "A ADDJOB q b 0 REPLICATE 1|" UNDO_JOB},
-        {"fault A on PING : cut 3", "A> PING\n  closed\nA> ADDJOB q b 0\n",
+        {"fault A on PING : truncate 3", "A> PING\n  closed\nA> ADDJOB q b 0\n",
          "A PING|A ADDJOB q b 0|" UNDO_JOB},
         {"heal", "A>> \"*3\\r\\n$5\\r\\nPAU\"\nA close\nA> PAUSE q in\n",
          "A PAUSE q in|A PAUSE q none|B PAUSE q none|"},

@@ -298,7 +298,7 @@ TEST_WITH(a_job_that_has_waited_in_its_queue_is_kept_too, setup, teardown, struc
 TEST_WITH(a_heartbeat_without_a_reply_is_followed_by_another_one, setup, teardown, struct fixture *f)
 {
     add(f, "long", (struct disq_addjob_options){.retry_s = 10, .ttl_s = 3600});
-    assert_int_equal(mockd_step(f->lab->cluster, "fault A on WORKING : silence"), 0);
+    assert_int_equal(mockd_step(f->lab->cluster, "fault A on WORKING : no-reply"), 0);
     f->shift.takes_us = 20 * SECONDS;
     f->shift.stop_after = 1;
 

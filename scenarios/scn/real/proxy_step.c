@@ -60,7 +60,8 @@ static void reset(struct proxy *proxy, struct link *link, struct exchange *excha
     link_reset(link);
 }
 
-static void cut(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void truncate_reply(struct proxy *proxy, struct link *link, struct exchange *exchange,
+                           struct bytes reply)
 {
     reply.size = reply.size > 3 ? 3 : reply.size - 1; /* "_\r\n" is whole with three bytes */
     link_reply(link, reply);
@@ -127,7 +128,7 @@ static const struct action actions[] = {
     {"close", .on_reply = end, .instead = "", .drops_rest = true, .ending = "closed"},
     {"execute-then reset", .on_reply = reset, .drops_rest = true, .margin = "lost: "},
     {"execute-then close", .on_reply = end, .drops_rest = true, .margin = "lost: "},
-    {"cut 3", .on_reply = cut, .drops_rest = true, .margin = "cut: "},
+    {"truncate 3", .on_reply = truncate_reply, .drops_rest = true, .margin = "truncated: "},
     {"late", .on_reply = keep, .margin = "late: "},
     {"delay ", .on_reply = delay, .margin = "late: "},
     {"restart", .on_reply = restart, .drops_rest = true, .margin = "lost: "},

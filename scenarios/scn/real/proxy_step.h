@@ -4,7 +4,7 @@
 
 /* The steps that the proxy of a real server takes, in the words of mockd:
  *
- *     fault any on LPUSH after 1 : cut 3     an action at the second LPUSH of the test
+ *     fault any on LPUSH after 1 : truncate 3     an action at the second LPUSH of the test
  *     fault any always : delay 300ms         at each command
  *     refuse A for 10s                       needs no request, nor do `ignore A for` and `restart for`
  *
@@ -27,7 +27,7 @@ enum action_sign {
 
 /* What the proxy does with the request that is hit, and with its reply. */
 struct action {
-    const char *name; /* all that stands behind the colon, such as "cut 3". If it ends with a blank, a
+    const char *name; /* all that stands behind the colon, such as "truncate 3". If it ends with a blank, a
                          duration follows */
 
     /* Called before the server gets the request; or NULL. `link` is NULL if there is no request. */

@@ -19,7 +19,7 @@ static const struct fault_kind kinds[] = {
     {"reply-lost", TARGET " takes effect, but the connection breaks before the reply",
      AT_REQUEST, "execute-then reset", ANYWHERE, .leaves = EFFECT},
     {"reply-cut", TARGET " takes effect, but only three bytes of the reply arrive",
-     AT_REQUEST, "cut 3", ANYWHERE, .leaves = EFFECT},
+     AT_REQUEST, "truncate 3", ANYWHERE, .leaves = EFFECT},
     {"reply-late", TARGET " takes effect, but the reply is late",
      AT_REQUEST, "late", ANYWHERE, .is_open_ended = true, .leaves = EFFECT | REPLY},
     {"leaving", "the node replies -LEAVING to " TARGET ": use another one",

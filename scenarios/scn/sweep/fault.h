@@ -37,9 +37,9 @@ struct fault_kind {
     const char *name; /* "reply-lost"; never that of a command, as --only takes both */
     const char *what; /* what happens, as docs and reports say it. See TARGET */
     enum fault_site site;
-    const char *action;   /* what stands behind the colon in `fault any on LPUSH : cut 3`; with BEFORE_... the
-                           * first word of the step: "refuse" */
-    unsigned where;       /* CLUSTER | REAL_SERVER | ... */
+    const char *action; /* what stands behind the colon in `fault any on LPUSH : truncate 3`; with BEFORE_...
+                         * the first word of the step: "refuse" */
+    unsigned where;     /* CLUSTER | REAL_SERVER | ... */
     const char *commands; /* the only ones that can meet it, with commas between them; or NULL */
     unsigned leaves;      /* EFFECT | REPLY */
     bool is_open_ended;   /* it lasts as long as the client waits for the reply */
