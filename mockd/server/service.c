@@ -282,7 +282,7 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
 
     assert(mockd_check(options) == NULL);
     if (problem == NULL && is_elsewhere && settings->cluster.base_port != 0)
-        problem = "`new elsewhere` needs --port 0";
+        problem = "`new fresh-ports` needs --port 0";
     if (problem != NULL)
         snprintf(error, CONTROL_ERROR_SIZE, "%s", problem);
     if (problem != NULL || !save_recording(service, error))

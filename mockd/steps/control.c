@@ -167,7 +167,7 @@ static bool make_new_cluster(struct control *control, struct client *client, str
     struct mockd_step *steps = NULL;
     struct mockd_options options;
     struct list_node dropped;
-    bool is_elsewhere = args_take(args, "elsewhere");
+    bool is_elsewhere = args_take(args, "fresh-ports");
 
     if (!read_new(control, args, &options, &config, &steps) ||
         (!control->host->renew(control->host->ctx, &options, is_elsewhere, error) &&

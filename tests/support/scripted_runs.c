@@ -297,10 +297,10 @@ bool server_ask(struct server *server, const char *line, struct arena *arena, st
         add_jobs(run, &text);
     else if (strcmp(line, "why") == 0)
         reply_lines(&text, bytes_of(run->act->why != NULL ? run->act->why : ""));
-    else if (strcmp(line, "writers") == 0)
+    else if (strcmp(line, "write-commands") == 0)
         reply_lines(&text, bytes_of("SET\nINCR\n"));
-    else if (strcmp(line, "obstacles") == 0)
-        reply_lines(&text, bytes_of(all.world->obstacles != NULL ? all.world->obstacles : ""));
+    else if (strcmp(line, "unsupported") == 0)
+        reply_lines(&text, bytes_of(all.world->unsupported != NULL ? all.world->unsupported : ""));
     else
         note(run, line);
     if (text.size == 0)

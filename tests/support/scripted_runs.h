@@ -27,12 +27,12 @@ struct act {
 };
 
 struct world {
-    const struct act *acts; /* the first that fits is taken. One of them always does */
-    const char *obstacles;  /* a fault that the real server cannot have, and in the next line why; or NULL */
-    int64_t stop_ms;        /* when a signal comes; 0: never */
-    int signal;             /* which; 0: SIGTERM */
-    bool is_ignored;        /* as by nohup */
-    bool is_terminal;       /* scn prints to one */
+    const struct act *acts;  /* the first that fits is taken. One of them always does */
+    const char *unsupported; /* a fault that the real server cannot have, and in the next line why; or NULL */
+    int64_t stop_ms;         /* when a signal comes; 0: never */
+    int signal;              /* which; 0: SIGTERM */
+    bool is_ignored;         /* as by nohup */
+    bool is_terminal;        /* scn prints to one */
 
     /* What has happened. */
     int64_t now_us;

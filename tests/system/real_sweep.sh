@@ -358,7 +358,7 @@ lines = stream.makefile('rb')
 sys.exit(ask(b'EXISTS a', 1) != [b':1\r\n'])"
 
 # A command that is only queued changes nothing, so nothing is forgotten, and what comes behind it takes effect.
-expect 0 "^b':1" --fault "fault any on SADD optional : forget" -- "$python" -c "import socket
+expect 0 "^b':1" --fault "fault any on SADD optional : lose-write" -- "$python" -c "import socket
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'MULTI\r\nSADD a b\r\nEXEC\r\n')
 stream.shutdown(socket.SHUT_WR)

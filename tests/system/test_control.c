@@ -523,15 +523,15 @@ static void a_cluster_elsewhere_leaves_the_ports_and_announcements_of_the_last(v
     int control = start_three(world);
     char reply[4096], *port;
 
-    assert_error(control, "new elsewhere", "ERR", "--port 0");
+    assert_error(control, "new fresh-ports", "ERR", "--port 0");
     assert_ends_well(world, SIGTERM);
 
     START(world, "--nodes", "3", "--port", "0", "--control", "0");
     control = connect_port(world, world->control);
     assert_asks(control, "announce A localhost:1", "+OK\r\n");
-    assert_error(control, "new elsewhere 0", "ERR", "1 to 1000");
+    assert_error(control, "new fresh-ports 0", "ERR", "1 to 1000");
     assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_asks(control, "new elsewhere 2 seed=5", "+OK\r\n");
+    assert_asks(control, "new fresh-ports 2 seed=5", "+OK\r\n");
     for (int i = 0; i < 3; i++)
         assert_refused(world->ports[i]);
 

@@ -112,9 +112,9 @@ class Proxy(unittest.TestCase):
             ("truncate 3", ["OK", ":1\rclosed"], 0.1, ["1", "1", None], "truncated: 1"),
             ("late", ["OK", 1, "OK"], 5, ["1", "1", "1"], "late: 1"),
             ("restart", ["OK", "reset"], 0.1, ["1", "1", None], "lost: 1"),
-            ("demote", ["OK", readonly, readonly], 0, ["1", None, None], readonly),
-            ("fill", ["OK", oom, oom], 0, ["1", None, None], oom),
-            ("forget", ["OK", 1, "reset"], 0.1, ["1", None, None], "forgotten: 1"),
+            ("read-only", ["OK", readonly, readonly], 0, ["1", None, None], readonly),
+            ("oom", ["OK", oom, oom], 0, ["1", None, None], oom),
+            ("lose-write", ["OK", 1, "reset"], 0.1, ["1", None, None], "write lost: 1"),
             ('error "-MISCONF no disk"', ["OK", "-MISCONF no disk", "OK"], 0, ["1", None, "1"], "-MISCONF no disk"),
         ]:
             with self.subTest(fault=fault):
@@ -180,14 +180,14 @@ class Proxy(unittest.TestCase):
 
     def test_nothing_of_a_server_is_left(self):
         processes, folders = [], []
-        for fault in "demote", "restart", "":
+        for fault in "read-only", "restart", "":
             client = begin(fault and "fault any on PING : " + fault)
             for at in client, Client():
-                if fault == "demote" or at != client:
+                if fault == "read-only" or at != client:
                     processes.append(int(at.ask("EVAL \"return redis.call('INFO', 'server'):match('process_id:(%d+)')\" 0")[0]))
                 folders.append(at.ask("CONFIG GET dir")[0][1])
                 client.send("PING")
-                if fault == "demote":
+                if fault == "read-only":
                     client.read()
         begin()
         for process in processes:
@@ -203,7 +203,7 @@ class Proxy(unittest.TestCase):
     def test_a_server_may_print_much(self):
         """Also the one that a failover has left."""
         chatter = "EVAL \"for i = 1, 80 do redis.log(redis.LOG_WARNING, string.rep('x', 1000)) end return 1\" 0"
-        client = begin("fault any on PING : demote")
+        client = begin("fault any on PING : read-only")
         self.assertEqual([client.ask(request)[0] for request in (chatter, "PING", chatter)], [1, "PONG", 1])
 
     def test_a_reply_is_complete_before_the_connection_ends(self):
@@ -315,7 +315,7 @@ class Proxy(unittest.TestCase):
         self.assertEqual(client.ask("QUIT", ""), ["OK", "closed"])
 
     def test_a_full_server_gets_memory_again(self):
-        client, since = begin("fault any on SET : fill"), time.monotonic()
+        client, since = begin("fault any on SET : oom"), time.monotonic()
         self.assertIn("-OOM", client.ask("SET a 1")[0])
         self.assertEqual(client.ask("CONFIG GET maxmemory", "CONFIG GET maxmemory-policy"), [["maxmemory", "1"], ["maxmemory-policy", "noeviction"]])
         while "-OOM" in client.ask("SET a 1")[0]:
@@ -343,8 +343,8 @@ class Proxy(unittest.TestCase):
         for fault, request, pause in [
             ("restart", "INCR a", 0.05),
             ("restart", "INCR a", 0.5),
-            ("fill", "INCR a", 0),
-            ("forget", "BLPOP a 0", 0.5),
+            ("oom", "INCR a", 0),
+            ("lose-write", "BLPOP a 0", 0.5),
         ]:
             with self.subTest(fault=fault, pause=pause):
                 begin("fault any on %s : %s" % (request.split()[0], fault)).send(request)
@@ -359,7 +359,7 @@ class Proxy(unittest.TestCase):
     # ---- After a failover ----
 
     def test_a_demoted_server_can_only_read(self):
-        client, waiting = begin("fault any on GET : demote"), Client()
+        client, waiting = begin("fault any on GET : read-only"), Client()
         client.ask("SET a 1", "SCRIPT LOAD 'return 1'")
         waiting.send("BLPOP b 0")
         wait_for_blpop(client)
@@ -372,17 +372,17 @@ class Proxy(unittest.TestCase):
 
     def test_only_what_has_changed_is_forgotten(self):
         """Nothing is, if a command has changed nothing, or is queued. What comes behind it then takes effect at once."""
-        client, since = begin("fault any on SREM : forget"), time.monotonic()
+        client, since = begin("fault any on SREM : lose-write"), time.monotonic()
         self.assertEqual(client.ask("SREM a b", "INCR c", "GET c"), [0, 1, "1"])
         self.assert_soon(since, 0)
         self.assert_talk("A.1> SREM a b", "  0", "A.1> INCR c", "  1", "A.1> GET c", '  "1"')
-        client = begin("fault any on SADD : forget")
+        client = begin("fault any on SADD : lose-write")
         self.assertEqual(client.ask("INCR c", "MULTI", "SADD a b", "EXEC", "GET c"), [1, "OK", "QUEUED", [1], "1"])
         self.assert_soon(since, 0)
 
     def test_others_see_nothing_that_is_forgotten(self):
         """What they send before the server comes back without it is not answered, and has no effect."""
-        client, other = begin("fault any on INCR : forget"), Client()
+        client, other = begin("fault any on INCR : lose-write"), Client()
         self.assertEqual(other.ask("SET b 1"), ["OK"])
         since = time.monotonic()
         self.assertEqual(client.ask("INCR a"), [1])
@@ -392,14 +392,14 @@ class Proxy(unittest.TestCase):
         self.assertEqual(Client().ask("MGET a b"), [[None, "1"]])
 
     def test_who_sends_something_before_the_reply_does_not_save_what_is_forgotten(self):
-        client, other = begin("fault any on slow : forget"), Client()
+        client, other = begin("fault any on slow : lose-write"), Client()
         client.send("EVAL \"-- slow\\nfor i = 1, 1000000 do end return redis.call('INCR', 'a')\" 0")
         other.send("INCR b")
         self.assertEqual([client.read(), client.read()], [1, "reset"])
         self.assertEqual(Client().ask("GET a"), [None])
 
     def test_what_a_client_has_waited_for_is_forgotten(self):
-        client, other = begin("fault any on BLPOP : forget"), Client()
+        client, other = begin("fault any on BLPOP : lose-write"), Client()
         client.send("BLPOP a 0")
         wait_for_blpop(other)
         self.assertEqual(other.ask("SET b 1", "GET b"), ["OK", "1"])
@@ -488,10 +488,10 @@ class Proxy(unittest.TestCase):
     def test_the_sweep_asks_which_commands_write(self):
         client = begin()
         client.ask("GET a", "SET a 1", "set a 2", "EVAL 'return 1' 0", "PING", "MULTI", "INCR a", "EXEC", "none")
-        self.assertEqual(control("writers"), ["SET", "return-1#e0e1", "INCR", "EXEC"])
-        self.assertEqual(control("obstacles"), [])
+        self.assertEqual(control("write-commands"), ["SET", "return-1#e0e1", "INCR", "EXEC"])
+        self.assertEqual(control("unsupported"), [])
         client.ask("CONFIG SET appendonly yes")
-        self.assertEqual(control("obstacles"), ["forgotten", "with `--appendonly yes` the server has each command in its log, and forgets none"])
+        self.assertEqual(control("unsupported"), ["forgotten", "with `--appendonly yes` the server has each command in its log, and forgets none"])
         self.assertEqual(control("jobs"), [])  # only a simulated cluster knows
 
     def test_who_connects_to_the_control_port_and_is_silent_disturbs_nobody(self):

@@ -358,7 +358,7 @@ TEST(new_asks_the_host_for_a_cluster, struct fixture *f)
         {"new", "+OK", "3 nodes, seed 7, clock 2, hz 20\n"},
         {"new 4 seed=8", "+OK", "4 nodes, seed 8, clock 1, no configuration"},
         {"new 1", "+OK", "1 nodes, seed 7, clock 1, no configuration"},
-        {"new elsewhere 5 seed=9", "+OK", "elsewhere, 5 nodes, seed 9, clock 1, no configuration"},
+        {"new fresh-ports 5 seed=9", "+OK", "elsewhere, 5 nodes, seed 9, clock 1, no configuration"},
         {"new 3 then hits x", "-ERR there is no fault with the name x",
          "3 nodes, seed 7, clock 1, no configuration"},
         {"new 1 then crash B", "-ERR there is no node 'B' in a cluster of 1",

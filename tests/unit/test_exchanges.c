@@ -91,9 +91,9 @@ TEST(each_fault_shows_what_became_of_the_reply, struct fixture *f)
         {"truncate 3", "+PONG\r\n", "truncated: +PONG"},
         {"late", "+PONG\r\n", "late: +PONG"},
         {"restart", "+PONG\r\n", "lost: +PONG"},
-        {"forget", "+PONG\r\n", "forgotten: +PONG"},
-        {"demote", "-READONLY no\r\n", "-READONLY no"},
-        {"fill", "-OOM command no\r\n", "-OOM command no"},
+        {"lose-write", "+PONG\r\n", "write lost: +PONG"},
+        {"read-only", "-READONLY no\r\n", "-READONLY no"},
+        {"oom", "-OOM command no\r\n", "-OOM command no"},
         {"error \"-MISCONF no disk\"", "-MISCONF no disk\r\n", "-MISCONF no disk"},
     };
 
@@ -147,13 +147,13 @@ TEST(two_faults_strike_in_one_run, struct fixture *f)
 /* The reply to the second is a refusal, that to the third is none. */
 TEST(a_server_that_has_refused_something_was_struck, struct fixture *f)
 {
-    strike(f, "fault any on GET : fill");
+    strike(f, "fault any on GET : oom");
     ask(f, "GET a", "$-1\r\n");
     ask(f, "SET a 1", "-OOM command not allowed\r\n");
     ask(f, "GET a", "$-1\r\n");
-    assert_said(f, "# Hit by fault any on GET : fill\nA.1> GET a\n  nil\nA.1> SET a 1\n  -OOM command not "
+    assert_said(f, "# Hit by fault any on GET : oom\nA.1> GET a\n  nil\nA.1> SET a 1\n  -OOM command not "
                    "allowed\nA.1> GET a\n  nil\n");
-    strike(f, "fault any on GET : fill"); /* another trial */
+    strike(f, "fault any on GET : oom"); /* another trial */
     ask(f, "GET a", "$-1\r\n");
     assert_said(f, "A.1> GET a\n  nil\n");
 }

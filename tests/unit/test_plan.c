@@ -223,7 +223,7 @@ TEST(a_sample_begins_with_what_is_most_useful, struct fixture *f)
 
 TEST(faults_of_real_servers_have_conditions, struct fixture *f)
 {
-    static struct value obstacles[] = {{.text = {"forgotten", 9}}, {.text = {"nothing is saved", 16}}};
+    static struct value unsupported[] = {{.text = {"forgotten", 9}}, {.text = {"nothing is saved", 16}}};
 
     f->plan.is_real = true;
     read_requests(f, "1:LPUSH 2:LPUSH/1 2:GET/1 1:SET* 2:LPUSH/1");
@@ -236,11 +236,11 @@ TEST(faults_of_real_servers_have_conditions, struct fixture *f)
     assert_plan(f, "killed,LPUSH", "killed at LPUSH 2");
     assert_step(f, 0, "fault any on LPUSH after 1 : execute-then kill");
     f->plan.sample = 0;
-    f->plan.obstacles = (struct value){.kind = VALUE_ARRAY, .items = obstacles, .count = 2};
+    f->plan.unsupported = (struct value){.kind = VALUE_ARRAY, .items = unsupported, .count = 2};
     assert_plan(f, "forgotten,full,LPUSH", "full at LPUSH 1, full at LPUSH 2");
 
     /* A script is called by its title here, and by its hash where the server tells what writes. */
-    f->plan.obstacles.count = 0;
+    f->plan.unsupported.count = 0;
     read_requests(f, "1:take#12ab 1:GET");
     assert_plan(f, "forgotten", "forgotten at take 1");
     read_requests(f, "1:take#12ab 1:take#34cd"); /* two scripts with the same title */

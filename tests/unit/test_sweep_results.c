@@ -266,12 +266,12 @@ TEST(the_totals_count_runs_and_what_is_known, struct fixture *f)
 
 TEST(a_sweep_says_what_it_has_left_out, struct fixture *f)
 {
-    struct value obstacles[] = {{.text = bytes_of("forgotten")}, {.text = bytes_of("nothing is saved")}};
+    struct value unsupported[] = {{.text = bytes_of("forgotten")}, {.text = bytes_of("nothing is saved")}};
     struct request request = {
         .command = bytes_of("SET"), .previous = bytes_of("GET"), .is_new_place = true, .earlier = 3};
 
     f->sweep.is_unconfirmed = true;
-    f->sweep.plan.obstacles = (struct value){.items = obstacles, .kind = VALUE_ARRAY, .count = 2};
+    f->sweep.plan.unsupported = (struct value){.items = unsupported, .kind = VALUE_ARRAY, .count = 2};
     f->sweep.plan.is_real = true;
     f->sweep.plan.nodes = "A";
     f->sweep.plan.requests = &request;

@@ -68,10 +68,10 @@ static void answer_nodes(struct proxy *proxy, struct buffer *out)
     reply_named_integer(out, "port", atoi(strchr(proxy->address, ':') + 1));
 }
 
-/* `new 3 then STEP`, or `new elsewhere 3`, which fixtures ask */
+/* `new 3 then STEP`, or `new fresh-ports 3`, which fixtures ask */
 static void begin_trial(struct proxy *proxy, struct bytes line, struct buffer *out)
 {
-    if (bytes_is(bytes_cut(&line, ' '), "elsewhere")) /* else it is the number of nodes */
+    if (bytes_is(bytes_cut(&line, ' '), "fresh-ports")) /* else it is the number of nodes */
         proxy_change_port(proxy);
     bytes_cut(&line, ' '); /* `then`, or that number */
     if (!exchanges_begin(&proxy->exchanges, line, out))
@@ -181,9 +181,9 @@ static bool answer(struct proxy *proxy, struct bytes question, int64_t asked_us,
         exchanges_list(&proxy->exchanges, out);
     } else if (bytes_is(word, "transcript") && (line.size == 0 || bytes_to_integer(line, &count))) {
         exchanges_print(&proxy->exchanges, (uint64_t)count, out);
-    } else if (bytes_is(word, "writers")) {
+    } else if (bytes_is(word, "write-commands")) {
         answer_writers(proxy, out);
-    } else if (bytes_is(word, "obstacles")) {
+    } else if (bytes_is(word, "unsupported")) {
         answer_obstacles(proxy, out);
     } else if (bytes_is(word, "fault")) {
         add_fault(proxy, line, out);

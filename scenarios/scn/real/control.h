@@ -9,7 +9,7 @@
  *     requests              what it has sent
  *     transcript            that and the replies, for people
  *     advance 100ms         time passes for a port that refuses connections
- *     new elsewhere 3       the same as `new`, but the server has another port
+ *     new fresh-ports 3       the same as `new`, but the server has another port
  *     fault NAME = any ...  one more fault
  *     hits NAME [1 within 10s], cancel NAME
  *     crash, restart        the server ends as by kill -9; and is back with what it had saved
@@ -17,8 +17,8 @@
  *
  * and what only a real server has:
  *
- *     writers               the commands among these requests that can change data
- *     obstacles             for each fault that cannot be tried with this server: its name, and why */
+ *     write-commands        the commands among these requests that can change data
+ *     unsupported           for each fault that cannot be tried with this server: its name, and why */
 
 #include "client/disq.h"
 #include "mockd/base/list.h"

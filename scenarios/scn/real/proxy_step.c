@@ -133,9 +133,9 @@ static const struct action actions[] = {
     {"delay ", .on_reply = delay, .margin = "late: "},
     {"restart", .on_reply = restart, .drops_rest = true, .margin = "lost: "},
     {"restart for ", .on_reply = restart, .drops_rest = true, .margin = "lost: "},
-    {"demote", demote, .sign = SIGN_REFUSAL},
-    {"fill", fill, .sign = SIGN_REFUSAL},
-    {"forget", remember, forget, .margin = "forgotten: "},
+    {"read-only", demote, .sign = SIGN_REFUSAL},
+    {"oom", fill, .sign = SIGN_REFUSAL},
+    {"lose-write", remember, forget, .margin = "write lost: "},
     {"execute-then kill", .on_reply = kill_client, .drops_rest = true, .hits_workers = true,
      .margin = "killed before: "},
 };

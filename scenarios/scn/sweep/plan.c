@@ -155,7 +155,7 @@ static void rank_requests(struct plan *plan, struct tallies *seen)
     free(useful);
 }
 
-void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *writers)
+void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *write_commands)
 {
     struct bytes *names = xcalloc(reply->count, sizeof(*names)); /* without duplicates */
     size_t name_count = 0;
@@ -182,7 +182,8 @@ void plan_read_requests(struct plan *plan, const struct value *reply, const stru
         if (plan->is_real) {
             request->command = command_shorten(&plan->arena, name, names, name_count);
             request->depth = (int)value_field(fields, "depth")->integer;
-            request->can_write = has_text(writers, name) && value_field(fields, "is-queued")->integer == 0;
+            request->can_write =
+                has_text(write_commands, name) && value_field(fields, "is-queued")->integer == 0;
         } else {
             request->command = capitals(&plan->arena, name);
         }
@@ -309,7 +310,7 @@ static bool was_hit(const struct plan *plan, const struct request *request)
 /* True if this real server cannot have the fault: the report says why. */
 static bool has_obstacle(const struct plan *plan, const struct fault_kind *kind)
 {
-    return plan->obstacles.count > 0 && value_field(&plan->obstacles, kind->name)->text.size > 0;
+    return plan->unsupported.count > 0 && value_field(&plan->unsupported, kind->name)->text.size > 0;
 }
 
 static bool makes_sense(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,

@@ -125,11 +125,11 @@ struct plan {
     size_t request_count;
     struct trial *trials;
     size_t count;
-    const char *only;       /* names of faults and commands; "": all */
-    const char *nodes;      /* the names of all nodes: "A B C" */
-    bool is_real;           /* the test runs with a real server */
-    bool uses_disque;       /* the test sends ADDJOB, GETJOB or ACKJOB */
-    struct value obstacles; /* the reply to `obstacles` of a real server; else empty */
+    const char *only;         /* names of faults and commands; "": all */
+    const char *nodes;        /* the names of all nodes: "A B C" */
+    bool is_real;             /* the test runs with a real server */
+    bool uses_disque;         /* the test sends ADDJOB, GETJOB or ACKJOB */
+    struct value unsupported; /* the reply to `unsupported` of a real server; else empty */
     uint64_t sample; /* only the trial with this number for each pair of a fault and a command; 0: all */
 };
 
@@ -139,9 +139,9 @@ const char *trial_result_name(int result);
 /* What has happened, for results that are neither a success nor a failure; else NULL. */
 const char *trial_result_meaning(int result);
 
-/* Sets the plan's requests to those in the reply to `requests`. `writers` is the reply of a real server to
- * that question. Both are in the plan's arena. */
-void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *writers);
+/* Sets the plan's requests to those in the reply to `requests`. `write-commands` is the reply of a real
+ * server to that question. Both are in the plan's arena. */
+void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *write_commands);
 
 /* Returns false and an error if `plan->only` has a word that is neither a fault nor the command of a request.
  */

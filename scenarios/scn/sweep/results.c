@@ -333,9 +333,9 @@ void results_add_omissions(struct buffer *out, const struct sweep *sweep)
         buffer_add_text(out,
                         "The sweep was stopped before all failures were repeated alone: some can be due to a "
                         "busy machine.\n");
-    for (size_t i = 0; i + 1 < plan->obstacles.count; i += 2)
-        buffer_printf(out, "Not tried: %.*s, as %.*s\n", BYTES_ARG(plan->obstacles.items[i].text),
-                      BYTES_ARG(plan->obstacles.items[i + 1].text));
+    for (size_t i = 0; i + 1 < plan->unsupported.count; i += 2)
+        buffer_printf(out, "Not tried: %.*s, as %.*s\n", BYTES_ARG(plan->unsupported.items[i].text),
+                      BYTES_ARG(plan->unsupported.items[i + 1].text));
     if (missed == NULL)
         return;
     buffer_printf(out, "%zu of %zu different places were hit. Not hit: %.*s %" PRIu64, coverage.hit,

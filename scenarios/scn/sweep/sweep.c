@@ -32,14 +32,14 @@ static int64_t run_clean(struct sweep *sweep, struct value *jobs)
     struct buffer *error = &sweep->error;
     struct server *server = &sweep->slots[0].server;
     const char *name = sweep->argv[0];
-    struct value requests, writers = {0};
+    struct value requests, write_commands = {0};
 
     if (runs_do_one(sweep, &clean) && server_ask(server, "requests", &plan->arena, &requests) &&
-        (!plan->is_real || (server_ask(server, "writers", &plan->arena, &writers) &&
-                            server_ask(server, "obstacles", &plan->arena, &plan->obstacles))) &&
+        (!plan->is_real || (server_ask(server, "write-commands", &plan->arena, &write_commands) &&
+                            server_ask(server, "unsupported", &plan->arena, &plan->unsupported))) &&
         server_ask(server, "jobs", &plan->arena, jobs) &&
         server_ask(server, "transcript", &plan->arena, &sweep->talk)) {
-        plan_read_requests(plan, &requests, &writers);
+        plan_read_requests(plan, &requests, &write_commands);
         if (trial_has_failed(&clean)) {
             buffer_printf(error, "%s fails without any fault: %s%s", name, clean.why.data,
                           clean.result == TRIAL_HUNG ? "; it must end by itself" : "");
