@@ -111,15 +111,15 @@ class SweepTest(BrowserTest):
         self.assert_fits()
 
     def test_keys_go_through_failures_and_through_the_map(self):
-        self.open_sweep(self.make_trials(["SET", "GET", "DEL"], lambda command, fault: fault == "crash"))
+        self.open_sweep(self.make_trials(["SET", "GET", "DEL"], lambda command, fault: fault == "crash-restart"))
         self.assertEqual(self.texts(".failures li b"), ["1", "2", "3"])
         address = "decodeURIComponent(location.hash)"
 
         self.browser.press("n")
-        self.browser.wait(f"{address} === '#crash-at-GET-1'")
+        self.browser.wait(f"{address} === '#crash-restart-at-GET-1'")
         self.browser.press("p", "p")
-        self.browser.wait(f"{address} === '#crash-at-DEL-1'")
-        self.browser.click('.cell[href="#crash-at-DEL-1"]')
+        self.browser.wait(f"{address} === '#crash-restart-at-DEL-1'")
+        self.browser.click('.cell[href="#crash-restart-at-DEL-1"]')
         self.browser.press("ArrowUp", "ArrowRight")
         self.browser.wait(f"{address} === '#partition-at-GET-1'")
         self.assertEqual(self.browser.run("document.activeElement.hash"), "#partition-at-GET-1")
@@ -140,7 +140,7 @@ class SweepTest(BrowserTest):
 
     def test_sixty_commands_are_no_problem(self):
         names = [f"COMMAND{i}" for i in range(60)]
-        size = self.open_sweep(self.make_trials(names, lambda command, fault: command == "COMMAND30" and fault == "silent"))
+        size = self.open_sweep(self.make_trials(names, lambda command, fault: command == "COMMAND30" and fault == "hang"))
 
         self.assertLess(size, 6e6)  # 720 runs
         self.assertEqual(len(self.texts(".map tbody tr:not([hidden])")), 3)
@@ -164,7 +164,7 @@ class SweepTest(BrowserTest):
         self.assertIn("The sweep was stopped", self.text(".unhit"))
 
     def test_markup_stays_text_wherever_it_comes_from(self):
-        sweep = self.make_trials([HOSTILE], lambda command, fault: fault == "crash")
+        sweep = self.make_trials([HOSTILE], lambda command, fault: fault == "crash-restart")
         for trial in sweep["trials"]:
             trial.update(why=HOSTILE, reasons=HOSTILE, printed=HOSTILE, news=HOSTILE, said=f"A.1> {HOSTILE}\n  {HOSTILE}", repeat=HOSTILE, test=HOSTILE)
         self.open_sweep({**sweep, "test": HOSTILE, "omissions": HOSTILE})

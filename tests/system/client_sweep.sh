@@ -38,9 +38,9 @@ echo "closed at ACKJOB" >"$folder/known"
 expect 0 "^\([1-9][0-9]*\) runs in .* \1 passed, 0 failed" --quick --allow-file "$folder/known" --update -- $shop
 has known "^closed at ACKJOB$"
 expect 1 "^✗ added twice in 6 runs: jobs added to queue orders: 4 instead of 3; the same ADDJOB was sent again$" \
-    --only ADDJOB,reply-lost,reply-cut -- $shop resend
-expect 1 "^✗ added twice in 6 runs" --only ADDJOB,reply-lost,reply-cut -- $shop hurry
-has said "^    reply-cut at ADDJOB 1, 2, 3$"
+    --only ADDJOB,reply-lost,reply-truncated -- $shop resend
+expect 1 "^✗ added twice in 6 runs" --only ADDJOB,reply-lost,reply-truncated -- $shop hurry
+has said "^    reply-truncated at ADDJOB 1, 2, 3$"
 expect 1 "^        not handled: tea$" --only ADDJOB,leaving -- $shop ignore
 
 # The page has the same results, and JUnit's message says where.
@@ -89,7 +89,7 @@ expect 1 "^✗ lost in 3 runs: jobs added to queue orders: 2 instead of 3$" --on
 expect 1 '^        a job "tea" was left over: A has queued it, but when A.4 asked for jobs, A did not run it (fault any on GETJOB : close). The same for "cups", "spoons"$' --quick --only GETJOB,closed -- $shop leave
 
 # Clients of Redis may send commands that Disque does not know. No fault can name these.
-expect 0 " passed, 0 failed" --only refused,closed,silent --timeout 2s -- "$2" -c "if True:
+expect 0 " passed, 0 failed" --only refused,closed,hang --timeout 2s -- "$2" -c "if True:
     import socket
     for _ in range(2):
         try:
@@ -132,7 +132,7 @@ chmod +x "$folder/worker"
 expect 0 " 0 failed" --quick --only GETJOB,partition -- tests/system/worker.sh "$folder/worker"
 
 # This one stops for ever when its connection hangs while it works.
-expect 1 "^silent  *1 hung  *1 likewise$" --quick --only GETJOB,ACKJOB,silent --timeout 1500ms -- \
+expect 1 "^hang  *1 hung  *1 likewise$" --quick --only GETJOB,ACKJOB,hang --timeout 1500ms -- \
     tests/system/worker.sh "$folder/worker"
 
 # An example shows what was said, and the command that repeats it shows everything.
@@ -151,7 +151,7 @@ expect 0 " 0 failed" --only ACKJOB,reply-lost -- \
     sh -c "case \$DISQUE_FAULT in 'reply-lost at ACKJOB '[123]) exec $shop; esac; $shop early" sh
 
 # What is allowed or known does not fail. Another fault or another result does, wherever it was.
-expect 0 "6 of these are known" --only ADDJOB,reply-lost,reply-cut --allow added-twice -- $shop resend
+expect 0 "6 of these are known" --only ADDJOB,reply-lost,reply-truncated --allow added-twice -- $shop resend
 expect 1 "twice" --only ADDJOB,reply-lost --allow 'failed,added-twice at ACKJOB' -- $shop resend
 expect 1 "lost" --only ADDJOB,closed --allow 'closed at ADDJOB' -- $shop forget
 expect 0 "3 of these are known" --only ADDJOB,closed --allow 'lost closed' -- $shop forget
@@ -161,7 +161,7 @@ expect 0 "3 known" --only ACKJOB,reply-lost --allow-file "$folder/known" --updat
     sh -c "grep -q mine '$folder/known' || echo '# mine' >>'$folder/known'; $shop early"
 expect 0 "3 known" --only ADDJOB,leaving --allow-file "$folder/known" --update -- $shop ignore
 printf '# why\n# mine\nfailed reply-lost at ACKJOB\nfailed leaving at ADDJOB\n' | cmp - "$folder/known"
-expect 1 '"reply-cut at ACKJOB".*<failure' --only ACKJOB,reply-lost,reply-cut --allow-file "$folder/known" \
+expect 1 '"reply-truncated at ACKJOB".*<failure' --only ACKJOB,reply-lost,reply-truncated --allow-file "$folder/known" \
     --summary "$folder/summary" --format junit -- $shop early
 has summary "^### scn sweep: 3 failures$"
 echo "failed at all places" >>"$folder/known"
@@ -186,9 +186,9 @@ expect 0 "^reply-lost  *1 missed$" --quick --only GETJOB,reply-lost -- \
 
 # A test that waits for ever is not run again for the same missing reply, and the report does not call that ok.
 # Before a run counts as hung, time passes in its cluster, even if the test always takes most of the timeout.
-expect 1 "^silent  *1 hung  *1 not run$" --only PING,connect,silent,reply-late --timeout 1500ms -- \
+expect 1 "^hang  *1 hung  *1 not run$" --only PING,connect,hang,reply-late --timeout 1500ms -- \
     bash -c "sleep .8; $ping"
-has said "^    silent at PING 1$"
+has said "^    hang at PING 1$"
 has said "^          no reply$"
 has said "^        wait .* of cluster time$"
 
@@ -225,7 +225,7 @@ expect 2 "no fault fits --only ACKJOB,leaving" --only ACKJOB,leaving -- $shop
 # when nobody has the pipe open any more.
 mkfifo "$folder/pipe"
 cat "$folder/pipe" &
-expect 0 " 0 failed" --quick --only silent -- sh -c "sleep 1000 >$folder/pipe & exec $shop"
+expect 0 " 0 failed" --quick --only hang -- sh -c "sleep 1000 >$folder/pipe & exec $shop"
 wait "$!"
 # A terminal that closes sends SIGHUP to all its processes.
 for signal in KILL HUP; do

@@ -47,7 +47,7 @@ rq)
 celery)
     needs python3-celery /usr/bin/python3 -c "import celery, redis"
     expect 1 "^✗ failed in 1 run: not handled: tea$" --only BRPOP,reply-lost /usr/bin/python3 docs/queues/orders.py
-    expect 1 "^✗ failed in 1 run: not handled: cups spoons tea$" --only BRPOP,silent /usr/bin/python3 docs/queues/orders.py
+    expect 1 "^✗ failed in 1 run: not handled: cups spoons tea$" --only BRPOP,hang /usr/bin/python3 docs/queues/orders.py
     expect 1 "^failed: exit status 1$" --fault "fault any on BRPOP : hang" /usr/bin/python3 docs/queues/orders.py
     ;;
 esac

@@ -63,18 +63,18 @@ expect 0 "^reply-lost  *ok$" --quick --only adds-an-order,reply-lost -- $shop
 
 # A worker that is killed must not take its job with it. Without a supervisor nobody could have taken the job.
 worker="$2 tests/system/redis_worker.py {port}"
-expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,killed -- $worker
-expect 0 "^killed  *ok$" --quick --only BLMOVE,killed -- $worker safe
-expect 0 "^killed  *1 not restarted$" --quick --only BLPOP,killed -- $worker alone
+expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,worker-killed -- $worker
+expect 0 "^worker-killed  *ok$" --quick --only BLMOVE,worker-killed -- $worker safe
+expect 0 "^worker-killed  *1 not restarted$" --quick --only BLPOP,worker-killed -- $worker alone
 ! grep "Not hit" "$folder/said" || exit 1 # the test itself cannot be
-expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,killed -- $worker beside
+expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,worker-killed -- $worker beside
 # On a busy machine the next worker may come too late, so the run is repeated.
-expect 1 "^killed  *1 failed$" --quick --only BLPOP,killed -- \
+expect 1 "^worker-killed  *1 failed$" --quick --only BLPOP,worker-killed -- \
     sh -c "[ -z \"\$DISQUE_FAULT\" ] || [ -e $folder/late ] || { touch $folder/late; exec $worker alone; }; exec $worker"
 
 # What the client of an INCR is told, what comes of its next request, and how many of `a` and `b` are there then. `a` was there
 # before, and is never lost. Sooner or later the server can write again.
-faults=silent,closed,reply-lost,reply-cut,reply-late,restart,demoted,full,forgotten
+faults=silent,closed,reply-lost,reply-truncated,reply-late,restart,read-only,oom,write-lost
 expect 0 " 9 passed, 0 failed$" --quick --only INCR,$faults -- "$python" -c "import os, socket, sys, time
 def ask(request, stream=None):
     try:
@@ -91,9 +91,9 @@ def ask_again(request):
     return reply
 first = socket.create_connection(('127.0.0.1', {port}), timeout=3)
 said = [ask(b'SET a 1', first), ask(b'INCR b', first), ask(b'SET c 1', first), ask_again(b'EXISTS a b'), ask_again(b'SET c 1')]
-expected = {'': (':1', '+OK', ':2'), 'silent': ('silence', 'silence', ':1'), 'closed': ('', '', ':1'), 'reply-lost': ('', '', ':2'),
-            'reply-cut': (':1\r', '', ':2'), 'reply-late': ('silence', ':1', ':2'), 'restart': ('', '', ':2'),
-            'demoted': ('-READONLY', '-READONLY', ':1'), 'full': ('-OOM', '-OOM', ':1'), 'forgotten': (':1', '', ':1')}
+expected = {'': (':1', '+OK', ':2'), 'hang': ('silence', 'silence', ':1'), 'closed': ('', '', ':1'), 'reply-lost': ('', '', ':2'),
+            'reply-truncated': (':1\r', '', ':2'), 'reply-late': ('silence', ':1', ':2'), 'restart': ('', '', ':2'),
+            'read-only': ('-READONLY', '-READONLY', ':1'), 'oom': ('-OOM', '-OOM', ':1'), 'write-lost': (':1', '', ':1')}
 if said != ['+OK', *expected[os.environ['DISQUE_FAULT'].split(' ')[0]], '+OK']:
     sys.exit(str(said))"
 
@@ -148,7 +148,7 @@ expect 1 "^    reply-lost at RPUSH 3$" --quick --occurrence 3 --only RPUSH,reply
 
 # Whoever tries again loses only what a failover forgets.
 expect 1 " 17 passed, 2 failed$" --only connect,adds-an-order,refused,$faults -- $shop
-expect 1 "^silent  *1 hung$" --quick --only SCARD,silent --timeout 2s -- $shop wait
+expect 1 "^hang  *1 hung$" --quick --only SCARD,hang --timeout 2s -- $shop wait
 
 # Reports are sent to others, so they have no passwords.
 expect 1 "> AUTH password1 password2$" --quick --only AUTH,closed --html "$folder/report.html" -- "$2" -c "if True:
@@ -173,7 +173,7 @@ expect 1 "A.1> SET a 1" --quick --only SET,closed -- "$2" -c "if True:
 ! grep -i '> client setinfo' "$folder/said" || exit 1
 
 # What a client sends after the command that is hit, without waiting for the reply, never takes effect.
-expect 0 " 5 passed, 0 failed$" --quick --only INCR,silent,closed,reply-lost,reply-cut,restart -- "$2" -c "if True:
+expect 0 " 5 passed, 0 failed$" --quick --only INCR,hang,closed,reply-lost,reply-truncated,restart -- "$2" -c "if True:
     import os, redis, socket, sys
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=1)
     stream.sendall(b'INCR a\r\nINCR b\r\nPING\r\n')
@@ -189,7 +189,7 @@ expect 0 " 5 passed, 0 failed$" --quick --only INCR,silent,closed,reply-lost,rep
         except redis.ConnectionError:
             pass
     fault = os.environ['DISQUE_FAULT'].split(' ')[0]
-    expected = {'': [b'1', b'1'], 'silent': [None, None], 'closed': [None, None]}
+    expected = {'': [b'1', b'1'], 'hang': [None, None], 'closed': [None, None]}
     sys.exit(counts != expected.get(fault, [b'1', None]))"
 
 # ask RESULT FAULTS CODE: sweeps over a client without a library, in which ask() sends requests and returns so many lines.
@@ -233,11 +233,11 @@ while not select.select([stream], [], [], 0)[0]:
 sys.exit(bool(os.environ['DISQUE_FAULT']) and count < 50)"
 
 # As at a replica, EXEC fails after a command that was not queued.
-ask ok SET,demoted "said = ask(b'MULTI;SET a 1;EXEC', 3)
+ask ok SET,read-only "said = ask(b'MULTI;SET a 1;EXEC', 3)
 sys.exit(b'READONLY' in said[1] and b'EXECABORT' not in said[2])"
 
 # So does EXEC after a write that was queued before. Who waits for a job is sent away.
-ask ok GET,demoted "ask(b'MULTI;RPUSH a 1', 2)
+ask ok GET,read-only "ask(b'MULTI;RPUSH a 1', 2)
 others = [socket.create_connection(('127.0.0.1', {port}), timeout=5) for _ in range(2)]
 others[0].sendall(b'PING\r\nBLPOP b 0\r\n')
 replies = others[0].makefile('rb')
@@ -249,9 +249,9 @@ if os.environ['DISQUE_FAULT']:
     sys.exit(not (b'EXECABORT' in said and b'READONLY' in said and b'UNBLOCKED' in replies.read()))"
 
 # Some commands write only with a certain second word. The fault is missed if nothing is written.
-ask ok XGROUP,demoted "said = ask(b'XGROUP CREATE a b 0 MKSTREAM', 1)[0]
+ask ok XGROUP,read-only "said = ask(b'XGROUP CREATE a b 0 MKSTREAM', 1)[0]
 sys.exit((b'READONLY' in said) != bool(os.environ['DISQUE_FAULT']))"
-ask "1 missed" GET,demoted "ask(b'GET a', 1)"
+ask "1 missed" GET,read-only "ask(b'GET a', 1)"
 
 # A client that does not try again notices that it is refused, and that a reply is late.
 ask "1 failed" connect,refused "ask(b'PING', 1)"
@@ -259,17 +259,17 @@ ask "1 failed" PING,reply-late "stream.settimeout(2)
 ask(b'PING', 1)"
 
 # Three bytes of a reply arrive, then the connection closes.
-ask ok PING,reply-cut "stream.sendall(b'PING\r\n')
+ask ok PING,reply-truncated "stream.sendall(b'PING\r\n')
 sys.exit(lines.read(3) != b'+PO' or (os.environ['DISQUE_FAULT'] != '' and lines.read() != b''))"
 
 # A server without memory refuses what needs some, and then has it again.
-ask ok SET,full "said = [ask(b'SET a 1', 1)[0], ask(b'CONFIG SET timeout 0', 1)[0]]
+ask ok SET,oom "said = [ask(b'SET a 1', 1)[0], ask(b'CONFIG SET timeout 0', 1)[0]]
 while b'OOM' in ask(b'SET a 1', 1)[0]:
     pass
 sys.exit((b'OOM' in said[0]) != bool(os.environ['DISQUE_FAULT']) or b'OK' not in said[1])"
 
 # What the server has answered may be gone after a failover. A command that changes nothing is not hit.
-ask ok INCR,forgotten "ask(b'INCR a', 1)
+ask ok INCR,write-lost "ask(b'INCR a', 1)
 try:
     ask(b'PING', 1)
 except OSError:
@@ -277,12 +277,12 @@ except OSError:
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
 sys.exit(ask(b'INCR a', 1) != [b':1\r\n' if os.environ['DISQUE_FAULT'] else b':2\r\n'])"
-ask "1 missed" SREM,forgotten "ask(b'SREM a b', 1)"
-expect 2 "no fault fits --only GET,forgotten$" --quick --only GET,forgotten -- \
+ask "1 missed" SREM,write-lost "ask(b'SREM a b', 1)"
+expect 2 "no fault fits --only GET,write-lost$" --quick --only GET,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3"
 own=$spawn
 spawn="redis-server --port {port} --bind 127.0.0.1 --appendonly yes"
-expect 0 "^Not tried: forgotten, as with .--appendonly yes." --quick --only INCR,closed,forgotten -- \
+expect 0 "^Not tried: write-lost, as with .--appendonly yes." --quick --only INCR,closed,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3; true"
 spawn=$own
 
@@ -291,7 +291,7 @@ expect 0 "^closed  *1 missed$" --quick --only INCR,closed -- bash -c "exec 3<>/d
 [ -z \"\$DISQUE_FAULT\" ] || exit 1; echo INCR a >&3; read -r _ <&3"
 
 # With --jobs 1 there is no run beside another one, even while that only waits.
-expect 0 " 2 passed, 0 failed$" --jobs 1 --quick --only GET,silent,reply-late -- "$python" -c "import os, socket
+expect 0 " 2 passed, 0 failed$" --jobs 1 --quick --only GET,hang,reply-late -- "$python" -c "import os, socket
 os.mkdir('$folder/alone')
 try:
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=3)
@@ -307,7 +307,7 @@ expect 1 "^closed  *1 race$" --quick --only INCR,closed -- bash -c "exec 3<>/dev
 echo x >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
 
 # Of two failures that look alike, the second is repeated too if the first passes then.
-expect 0 " 0 passed, 0 failed, 2 unsteady$" --quick --only INCR,closed,reply-cut -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
+expect 0 " 0 passed, 0 failed, 2 unsteady$" --quick --only INCR,closed,reply-truncated -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
 fault=\${DISQUE_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $folder/\$fault ] || { touch $folder/\$fault; exit 1; }"
 
 # Once it is known, it stays so, also if the test fails each time.
@@ -345,10 +345,10 @@ assert ask(b'*1048578\r\n\$3\r\nDEL\r\n' + b'\$1\r\na\r\n' * 1048577) == b':0\r\
 print(ask(b'INFO commandstats\r\n').decode().split('cmdstat_eval:')[1].split('\n')[0])"
 
 # What comes before the command that is hit takes effect, even if the client waits for no reply between them.
-for fault in full demoted; do
+for fault in oom read-only; do
     ask ok INCR,$fault "sys.exit(ask(b'SET a 1;INCR b', 2)[0] != b'+OK\r\n')"
 done
-ask ok INCR,forgotten "ask(b'SET a 1;INCR b', 2)
+ask ok INCR,write-lost "ask(b'SET a 1;INCR b', 2)
 try:
     ask(b'PING', 1)
 except OSError:
@@ -366,7 +366,7 @@ lines = stream.makefile('rb')
 print([lines.readline() for _ in range(4)][3])"
 
 # Nor does it matter how soon another client sends something, before which the server saves its data.
-ask ok SET,forgotten "other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
+ask ok SET,write-lost "other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'*3\r\n\$3\r\nSET\r\n\$1\r\na\r\n\$8000000\r\n' + b'.' * 8000000 + b'\r\n')
 other.sendall(b'INCR b\r\n')
 try:
@@ -378,7 +378,7 @@ lines = stream.makefile('rb')
 sys.exit(ask(b'EXISTS a', 1) != [b':0\r\n' if os.environ['DISQUE_FAULT'] else b':1\r\n'])"
 
 # A script runs until it writes.
-ask ok SET,demoted "said = ask(b'SET a 1;EVAL \"return 7\" 0;EVAL \"return redis.call([[SET]], [[a]], 1)\" 0', 3)
+ask ok SET,read-only "said = ask(b'SET a 1;EVAL \"return 7\" 0;EVAL \"return redis.call([[SET]], [[a]], 1)\" 0', 3)
 sys.exit(b'READONLY' in said[0] and not (said[1] == b':7\r\n' and b'READONLY' in said[2]))"
 
 # A script that the server did not get is not there.
@@ -422,7 +422,7 @@ for end in b'12':
 sys.exit('oh' if os.environ['DISQUE_FAULT'] else 0)"
 
 # A test that waits for ever only once, on a busy machine, has all of its runs.
-expect 0 "^2 runs in .* 1 passed, 0 failed, 1 unsteady$" --only SET,silent --timeout 2s -- "$python" -c "import os, socket, time
+expect 0 "^2 runs in .* 1 passed, 0 failed, 1 unsteady$" --only SET,hang --timeout 2s -- "$python" -c "import os, socket, time
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=0.5)
 try:
     for _ in range(2):
@@ -449,7 +449,7 @@ print(lines.readline(), lines.readline())"
 
 # Each fault needs something of the server.
 spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG ''"
-expect 2 "refuses CONFIG SET maxmemory-policy noeviction: ERR unknown command" --quick --only SCARD,full -- $shop
+expect 2 "refuses CONFIG SET maxmemory-policy noeviction: ERR unknown command" --quick --only SCARD,oom -- $shop
 [ "$(grep -o "the server of --spawn" "$folder/said" | wc -l)" = 1 ] || { cat "$folder/said"; exit 1; } # one error is enough
 
 # A server that is no child of the command, as in a container, would be that of the next run too.
@@ -465,7 +465,7 @@ expect 2 "must connect to {port} or REDIS_URL, now redis://127.0.0.1:" -- true
 expect 2 "not a fault for a real server: crash A" --fault "crash A" -- $shop
 expect 2 "before its colon, not 'conn=3'$" --fault "fault any conn=3 : close" -- $shop
 spawn="${scn%/*}/disque-server --port {port}"
-expect 2 "no fault fits --only ADDJOB,demoted$" --only ADDJOB,demoted -- \
+expect 2 "no fault fits --only ADDJOB,read-only$" --only ADDJOB,read-only -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'ADDJOB orders tea 0\r\n' >&3; read -r _ <&3"
 spawn="redis-server"
 expect 2 "^scn: the command of --spawn needs {port}" -- true

@@ -491,7 +491,7 @@ class Proxy(unittest.TestCase):
         self.assertEqual(control("write-commands"), ["SET", "return-1#e0e1", "INCR", "EXEC"])
         self.assertEqual(control("unsupported"), [])
         client.ask("CONFIG SET appendonly yes")
-        self.assertEqual(control("unsupported"), ["forgotten", "with `--appendonly yes` the server has each command in its log, and forgets none"])
+        self.assertEqual(control("unsupported"), ["write-lost", "with `--appendonly yes` the server has each command in its log, and forgets none"])
         self.assertEqual(control("jobs"), [])  # only a simulated cluster knows
 
     def test_who_connects_to_the_control_port_and_is_silent_disturbs_nobody(self):

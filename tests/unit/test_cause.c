@@ -169,11 +169,11 @@ TEST_ALONE(an_order_that_is_missing_has_another_cause_at_another_command)
 
 TEST_ALONE(a_client_that_waits_for_ever_does_so_at_any_command)
 {
-    assert_true(are_same(failure_by("silent", "HSET", "not handled: tea"),
-                         failure_by("silent", "EXEC", "not handled: tea")));
+    assert_true(are_same(failure_by("hang", "HSET", "not handled: tea"),
+                         failure_by("hang", "EXEC", "not handled: tea")));
     assert_false(are_same(failure_by("reply-late", "HSET", "not handled: tea"),
                           failure_by("reply-late", "EXEC", "not handled: tea")));
-    assert_false(are_same(failure_by("silent", "HSET", "not handled: tea"),
+    assert_false(are_same(failure_by("hang", "HSET", "not handled: tea"),
                           failure_by("closed", "HSET", "not handled: tea")));
 }
 
@@ -326,7 +326,7 @@ TEST_ALONE(a_run_that_hangs_waits_for_a_reply_or_gets_none)
     struct trial silent = {.result = TRIAL_HUNG}, late = silent, closed = silent;
 
     for (size_t i = 0; fault_kind(i) != NULL; i++) {
-        silent.fault.kind = strcmp(fault_kind(i)->name, "silent") == 0 ? fault_kind(i) : silent.fault.kind;
+        silent.fault.kind = strcmp(fault_kind(i)->name, "hang") == 0 ? fault_kind(i) : silent.fault.kind;
         late.fault.kind = strcmp(fault_kind(i)->name, "reply-late") == 0 ? fault_kind(i) : late.fault.kind;
         closed.fault.kind = strcmp(fault_kind(i)->name, "closed") == 0 ? fault_kind(i) : closed.fault.kind;
     }

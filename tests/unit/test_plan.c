@@ -119,7 +119,7 @@ TEST(a_fault_before_a_connection_strikes_at_the_request_before_it, struct fixtur
     assert_plan(f, "all-refused,connect",
                 "all-refused at connect 1, all-refused at connect 2, all-refused at connect 3");
     assert_step(f, 0, "refuse A B C for 1300ms");
-    assert_plan(f, "connect,silent", "silent at connect 1, silent at connect 2, silent at connect 3");
+    assert_plan(f, "connect,hang", "hang at connect 1, hang at connect 2, hang at connect 3");
     assert_step(f, 0, "fault any conn=1 : hang");
     assert_true(bytes_is(f->plan.trials[0].command, "connect"));
     assert_true(bytes_is(f->plan.trials[0].victim, "HELLO")); /* its first request */
@@ -140,14 +140,15 @@ TEST(what_a_cluster_cannot_have_is_not_tried, struct fixture *f)
 {
     read_requests(f, "1:PING");
     assert_plan(f,
-                "refused,all-refused,silent,closed,reply-lost,reply-cut,reply-late,leaving,crash,partition,"
-                "restart,demoted,full,forgotten,killed",
-                "refused at connect 1, all-refused at connect 1, silent at connect 1, silent at PING 1, "
-                "closed at PING 1, reply-lost at PING 1, reply-cut at PING 1, reply-late at PING 1, "
-                "crash at PING 1, partition at PING 1");
+                "refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,"
+                "partition,"
+                "restart,read-only,oom,write-lost,worker-killed",
+                "refused at connect 1, all-refused at connect 1, hang at connect 1, hang at PING 1, "
+                "closed at PING 1, reply-lost at PING 1, reply-truncated at PING 1, reply-late at PING 1, "
+                "crash-restart at PING 1, partition at PING 1");
     assert_plan(f, "closed,restart", "closed at PING 1");
     f->plan.nodes = "A";
-    assert_plan(f, "crash,partition", "crash at PING 1");
+    assert_plan(f, "crash-restart,partition", "crash-restart at PING 1");
 }
 
 TEST(a_name_that_is_neither_a_fault_nor_a_command_is_refused, struct fixture *f)
@@ -176,7 +177,7 @@ TEST(a_sample_has_the_command_with_its_number, struct fixture *f)
 {
     read_requests(f, "1:ADDJOB 1:ADDJOB 1:ADDJOB 1:GETJOB");
     f->plan.sample = 1;
-    assert_plan(f, "closed,silent,ADDJOB", "silent at ADDJOB 1, closed at ADDJOB 1");
+    assert_plan(f, "closed,hang,ADDJOB", "hang at ADDJOB 1, closed at ADDJOB 1");
     f->plan.sample = 3;
     assert_plan(f, "closed", "closed at ADDJOB 3, closed at GETJOB 1");
     f->plan.sample = 4;
@@ -212,7 +213,7 @@ TEST(a_sample_begins_with_what_is_most_useful, struct fixture *f)
     f->plan.is_real = true;
     read_requests(f, "1:SET 1:SET 2:SET/1 3:SET/2 1:GET");
     f->plan.sample = 1;
-    assert_plan(f, "closed,silent", "silent at SET 1, closed at SET 1, silent at GET 1, closed at GET 1");
+    assert_plan(f, "closed,hang", "hang at SET 1, closed at SET 1, hang at GET 1, closed at GET 1");
     f->plan.sample = 2; /* what the deepest worker does comes next */
     assert_plan(f, "closed", "closed at SET 4, closed at GET 1");
     f->plan.sample = 3;
@@ -223,26 +224,28 @@ TEST(a_sample_begins_with_what_is_most_useful, struct fixture *f)
 
 TEST(faults_of_real_servers_have_conditions, struct fixture *f)
 {
-    static struct value unsupported[] = {{.text = {"forgotten", 9}}, {.text = {"nothing is saved", 16}}};
+    static struct value unsupported[] = {{.text = {"write-lost", 10}}, {.text = {"nothing is saved", 16}}};
 
     f->plan.is_real = true;
     read_requests(f, "1:LPUSH 2:LPUSH/1 2:GET/1 1:SET* 2:LPUSH/1");
-    assert_plan(f, "killed", "killed at LPUSH 1, killed at GET 1"); /* only workers, and only theirs count */
+    assert_plan(f, "worker-killed",
+                "worker-killed at LPUSH 1, worker-killed at GET 1"); /* only workers, and only theirs count */
     assert_step(f, 0, "fault any on LPUSH : execute-then kill");
-    assert_plan(f, "forgotten", "forgotten at LPUSH 1, forgotten at LPUSH 2"); /* only what writes at once */
-    assert_plan(f, "demoted,GET", "demoted at GET 1");
-    assert_plan(f, "crash,partition,leaving,all-refused", "");
+    assert_plan(f, "write-lost",
+                "write-lost at LPUSH 1, write-lost at LPUSH 2"); /* only what writes at once */
+    assert_plan(f, "read-only,GET", "read-only at GET 1");
+    assert_plan(f, "crash-restart,partition,leaving,all-refused", "");
     f->plan.sample = 2;
-    assert_plan(f, "killed,LPUSH", "killed at LPUSH 2");
+    assert_plan(f, "worker-killed,LPUSH", "worker-killed at LPUSH 2");
     assert_step(f, 0, "fault any on LPUSH after 1 : execute-then kill");
     f->plan.sample = 0;
     f->plan.unsupported = (struct value){.kind = VALUE_ARRAY, .items = unsupported, .count = 2};
-    assert_plan(f, "forgotten,full,LPUSH", "full at LPUSH 1, full at LPUSH 2");
+    assert_plan(f, "write-lost,oom,LPUSH", "oom at LPUSH 1, oom at LPUSH 2");
 
     /* A script is called by its title here, and by its hash where the server tells what writes. */
     f->plan.unsupported.count = 0;
     read_requests(f, "1:take#12ab 1:GET");
-    assert_plan(f, "forgotten", "forgotten at take 1");
+    assert_plan(f, "write-lost", "write-lost at take 1");
     read_requests(f, "1:take#12ab 1:take#34cd"); /* two scripts with the same title */
     assert_plan(f, "closed", "closed at take#12ab 1, closed at take#34cd 1");
 }
@@ -252,7 +255,7 @@ TEST(a_real_disque_has_fewer_faults, struct fixture *f)
 {
     f->plan.is_real = true;
     read_requests(f, "1:ADDJOB");
-    assert_plan(f, "demoted,full,forgotten,restart", "restart at ADDJOB 1");
+    assert_plan(f, "read-only,oom,write-lost,restart", "restart at ADDJOB 1");
 }
 
 /* Places are SET behind nothing, behind SET and behind GET, that of the worker, and GET. A greeting is none.
@@ -301,9 +304,9 @@ TEST(a_test_that_waits_for_ever_is_not_run_again_for_the_same_reply, struct fixt
     struct trial *trials;
 
     read_requests(f, "1:GET 1:GET 1:SET");
-    assert_plan(f, "silent,reply-late,closed,GET,SET",
-                "silent at GET 1, closed at GET 1, reply-late at GET 1, silent at GET 2, closed at GET 2, "
-                "reply-late at GET 2, silent at SET 1, closed at SET 1, reply-late at SET 1");
+    assert_plan(f, "hang,reply-late,closed,GET,SET",
+                "hang at GET 1, closed at GET 1, reply-late at GET 1, hang at GET 2, closed at GET 2, "
+                "reply-late at GET 2, hang at SET 1, closed at SET 1, reply-late at SET 1");
     trials = f->plan.trials;
     assert_false(plan_leaves_out(&f->plan, &trials[3]));
     trials[0].result = TRIAL_HUNG;
@@ -325,14 +328,17 @@ TEST(each_fault_is_a_step, struct fixture *f)
         const char *steps;
     } cases[] = {
         {false,
-         "ADDJOB,refused,all-refused,silent,closed,reply-lost,reply-cut,reply-late,leaving,crash,partition",
+         "ADDJOB,refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,"
+         "partition",
          AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "truncate 3\n" AT "late\n" AT
             "error \"-LEAVING this node leaves the cluster\"\n" AT "crash here for 1300ms\n" AT
             "hold here<->* for 13s\n"},
-        {false, "connect,refused,all-refused,silent,closed",
+        {false, "connect,refused,all-refused,hang,closed",
          "fault any on ADDJOB : refuse B for 1300ms\nfault any on ADDJOB : refuse A B C for 1300ms\n"
          "fault any conn=2 : hang\n"},
-        {true, "ADDJOB,refused,silent,closed,reply-lost,reply-cut,reply-late,leaving,crash,restart,demoted",
+        {true,
+         "ADDJOB,refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,restart,"
+         "read-only",
          AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "truncate 3\n" AT "late\n" AT "restart\n"},
     };
 
@@ -359,11 +365,11 @@ TEST(a_real_disque_is_known_by_its_commands, struct fixture *f)
 {
     f->plan.is_real = true;
     read_requests(f, "1:GETJOB");
-    assert_plan(f, "demoted,closed", "closed at GETJOB 1");
+    assert_plan(f, "read-only,closed", "closed at GETJOB 1");
     read_requests(f, "1:PING 1:ackjob");
-    assert_plan(f, "full,PING", "");
+    assert_plan(f, "oom,PING", "");
     read_requests(f, "1:PING 1:QLEN");
-    assert_plan(f, "full,PING", "full at PING 1");
+    assert_plan(f, "oom,PING", "oom at PING 1");
 }
 
 RUN_TESTS

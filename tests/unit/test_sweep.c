@@ -156,20 +156,19 @@ TEST_ALONE(a_run_that_only_waits_makes_room_for_another_one)
 /* If the first of them hangs, the others would too. */
 TEST_ALONE(the_first_run_without_a_reply_comes_first)
 {
-    static const struct act hangs[] = {{.fault = "silent", .sends = "1:ADDJOB 1:ADDJOB", .takes_ms = -1},
+    static const struct act hangs[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .takes_ms = -1},
                                        {.sends = "1:ADDJOB 1:ADDJOB"}};
-    static const struct act fails[] = {{.fault = "silent", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
+    static const struct act fails[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
                                        {.sends = "1:ADDJOB 1:ADDJOB"}};
     struct world world = {0};
 
-    run(&world, hangs, "--jobs 1 --only closed,silent,ADDJOB", 1);
-    assert_string_equal(world.begun.data, "-, -, silent at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
+    run(&world, hangs, "--jobs 1 --only closed,hang,ADDJOB", 1);
+    assert_string_equal(world.begun.data, "-, -, hang at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
     assert_has(&world.output, "\nsilent   1 hung\nclosed   ok\n");
     assert_has(&world.output, "\n3 runs in ");
-    run(&world, fails, "--jobs 1 --only closed,silent,ADDJOB", 1);
-    assert_string_equal(
-        world.begun.data,
-        "-, -, silent at ADDJOB 1, closed at ADDJOB 1, silent at ADDJOB 2, closed at ADDJOB 2");
+    run(&world, fails, "--jobs 1 --only closed,hang,ADDJOB", 1);
+    assert_string_equal(world.begun.data,
+                        "-, -, hang at ADDJOB 1, closed at ADDJOB 1, hang at ADDJOB 2, closed at ADDJOB 2");
     world_fini(&world);
 }
 
@@ -325,24 +324,24 @@ TEST_ALONE(a_run_that_does_nothing_new_for_too_long_hangs)
 TEST_ALONE(the_first_run_without_a_reply_shows_how_long_others_may_wait)
 {
     static const struct act acts[] = {
-        {.fault = "silent", SHOP, .takes_ms = 1000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
-    static const struct act elsewhere[] = {{.fault = "silent at GETJOB", SHOP, .takes_ms = 1000},
+        {.fault = "hang", SHOP, .takes_ms = 1000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
+    static const struct act elsewhere[] = {{.fault = "hang at GETJOB", SHOP, .takes_ms = 1000},
                                            {.fault = "closed at GETJOB", SHOP, .takes_ms = -1},
                                            {SHOP}};
     static const struct act slow[] = {
-        {.fault = "silent", SHOP, .takes_ms = 3000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
+        {.fault = "hang", SHOP, .takes_ms = 3000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
     struct world world = {0};
 
-    run(&world, acts, "--jobs 1 --only silent,closed,GETJOB", 1);
-    assert_string_equal(strstr(world.ended.data, "silent"),
-                        "silent at GETJOB 1: 100 to 1100\nclosed at GETJOB 1: 1100 to 6610, killed\n");
+    run(&world, acts, "--jobs 1 --only hang,closed,GETJOB", 1);
+    assert_string_equal(strstr(world.ended.data, "hang"),
+                        "hang at GETJOB 1: 100 to 1100\nclosed at GETJOB 1: 1100 to 6610, killed\n");
     /* That at another command shows nothing. */
-    run(&world, elsewhere, "--jobs 1 --only silent,closed", 1);
+    run(&world, elsewhere, "--jobs 1 --only hang,closed", 1);
     assert_has(&world.ended, "closed at GETJOB 1: 1250 to 6760, killed\n");
     /* Here it has not ended yet. */
-    run(&world, slow, "--jobs 1 --only silent,closed,GETJOB", 1);
-    assert_string_equal(strstr(world.ended.data, "silent"),
-                        "silent at GETJOB 1: 100 to 3100\nclosed at GETJOB 1: 1500 to 12010, killed\n");
+    run(&world, slow, "--jobs 1 --only hang,closed,GETJOB", 1);
+    assert_string_equal(strstr(world.ended.data, "hang"),
+                        "hang at GETJOB 1: 100 to 3100\nclosed at GETJOB 1: 1500 to 12010, killed\n");
     world_fini(&world);
 }
 
@@ -447,14 +446,14 @@ TEST_ALONE(a_failure_is_repeated_alone)
 TEST_ALONE(what_was_left_out_because_of_chance_is_run)
 {
     static const struct act acts[] = {
-        {.fault = "silent at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
+        {.fault = "hang at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
         {.fault = "reply-late at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
         {.sends = "1:SET 1:SET"}};
     struct world world = {0};
 
-    run(&world, acts, "--jobs 2 --timeout 2s --spawn x{port} --only silent,reply-late", 0);
-    assert_ends(&world.ended, "silent at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
-    assert_has(&world.output, "silent       1 unsteady\nreply-late   1 unsteady\n");
+    run(&world, acts, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
+    assert_ends(&world.ended, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
+    assert_has(&world.output, "hang         1 unsteady\nreply-late   1 unsteady\n");
     assert_has(&world.output, ": 2 passed, 0 failed, 2 unsteady\n");
     world_fini(&world);
 }
@@ -462,9 +461,9 @@ TEST_ALONE(what_was_left_out_because_of_chance_is_run)
 /* On a busy machine the test may have ended before the next worker was there. */
 TEST_ALONE(a_worker_that_nobody_starts_again_is_no_failure)
 {
-#define ALONE  .fault = "killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
-#define BEFORE .fault = "killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
-#define BESIDE .fault = "killed", .sends = "1:SET 2:GET/1 3:GET/1"
+#define ALONE  .fault = "worker-killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
+#define BEFORE .fault = "worker-killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
+#define BESIDE .fault = "worker-killed", .sends = "1:SET 2:GET/1 3:GET/1"
     static const struct {
         struct act acts[3];
         const char *cell;
@@ -474,14 +473,14 @@ TEST_ALONE(a_worker_that_nobody_starts_again_is_no_failure)
         {{{BEFORE}, {.sends = "1:SET 2:GET/1"}}, "1 not restarted", 0},
         {{{ALONE, .from = 1, .to = 1}, {BESIDE}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
         {{{BESIDE, .status = FAILS}, {.sends = "1:SET 2:GET/1"}}, "1 failed", 1},
-        {{{.fault = "killed", .sends = "1:SET 2:GET/1"}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
+        {{{.fault = "worker-killed", .sends = "1:SET 2:GET/1"}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct world world = {0};
         char expected[100];
 
-        run(&world, cases[i].acts, "--spawn x{port} --only killed", cases[i].code);
+        run(&world, cases[i].acts, "--spawn x{port} --only worker-killed", cases[i].code);
         snprintf(expected, sizeof(expected), "         GET\nkilled   %s\n", cases[i].cell);
         assert_has(&world.output, expected);
         world_fini(&world);
@@ -495,25 +494,27 @@ TEST_ALONE(a_worker_that_nobody_starts_again_is_no_failure)
 TEST_ALONE(kill_regression_test_requires_worker_only_command)
 {
     static const struct act acts[] = {
-        {.fault = "killed", .sends = "1:SET 2:SET/1 2:GET/1 3:GET/1", .status = FAILS},
+        {.fault = "worker-killed", .sends = "1:SET 2:SET/1 2:GET/1 3:GET/1", .status = FAILS},
         {.sends = "1:SET 2:SET/1 2:GET/1"}};
     struct world world = {0};
 
-    run(&world, acts, "--spawn x{port} --only killed,GET", 1);
+    run(&world, acts, "--spawn x{port} --only worker-killed,GET", 1);
     assert_has(&world.output, "def test_killed_at_get_1");
-    run(&world, acts, "--spawn x{port} --only killed,SET", 1);
+    run(&world, acts, "--spawn x{port} --only worker-killed,SET", 1);
     assert_null(strstr(world.output.data, "def test_"));
     world_fini(&world);
 }
 
 TEST_ALONE(one_of_the_runs_without_another_worker_is_repeated)
 {
-    static const struct act acts[] = {{.fault = "killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},
-                                      {.sends = "1:SET 2:GET/1 2:TTL/1"}};
+    static const struct act acts[] = {
+        {.fault = "worker-killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},
+        {.sends = "1:SET 2:GET/1 2:TTL/1"}};
     struct world world = {0};
 
-    run(&world, acts, "--jobs 1 --spawn x{port} --only killed", 0);
-    assert_string_equal(world.begun.data, "-, -, killed at GET 1, killed at TTL 1, killed at GET 1");
+    run(&world, acts, "--jobs 1 --spawn x{port} --only worker-killed", 0);
+    assert_string_equal(world.begun.data,
+                        "-, -, worker-killed at GET 1, worker-killed at TTL 1, worker-killed at GET 1");
     assert_ends(&world.output, ": 0 passed, 0 failed, 2 not restarted\n");
     world_fini(&world);
 }
@@ -526,7 +527,7 @@ TEST_ALONE(a_signal_ends_the_sweep_with_a_report)
     static const struct act acts[] = {{.fault = "closed", REAL, .status = FAILS, .takes_ms = 10}, {REAL}};
     static const struct act fails[] = {{REAL, .status = FAILS}};
     static const struct act passes[] = {{REAL}},
-                            hangs[] = {{.fault = "silent at SET 1", .sends = "1:SET 1:SET", .takes_ms = -1},
+                            hangs[] = {{.fault = "hang at SET 1", .sends = "1:SET 1:SET", .takes_ms = -1},
                                        {.sends = "1:SET 1:SET"}};
     static const struct {
         const struct act *acts;
@@ -549,7 +550,7 @@ TEST_ALONE(a_signal_ends_the_sweep_with_a_report)
         /* After the last was repeated. */
         {acts, 185, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1, ": 2 passed, 2 failed\n"},
         /* What was left out for another reason is no news. */
-        {hangs, 20400, "--spawn x{port} --only silent", 1,
+        {hangs, 20400, "--spawn x{port} --only hang", 1,
          ": 0 passed, 0 failed, 1 hung\nThe sweep was stopped before all failures were repeated alone: some "
          "can "
          "be due to a busy machine.\n"
@@ -715,7 +716,7 @@ TEST_ALONE(the_result_says_what_was_wrong)
          {.sends = "1:HELLO 2:HELLO", .status = FAILS},
          1,
          "failed in 1 run: exit status 1\n"},
-        {"--spawn x{port} --only killed",
+        {"--spawn x{port} --only worker-killed",
          {.sends = "1:SET 2:GET/1"},
          {.sends = "1:SET 2:GET/1 3:GET/1", .status = FAILS},
          1,
@@ -759,7 +760,7 @@ TEST_ALONE(the_test_is_told_where_its_cluster_is)
 
 static const struct act known_acts[] = {{.fault = "closed", SHOP, .status = FAILS},
                                         {.fault = "reply-lost", .sends = "1:ADDJOB 1:GETJOB", .jobs = "aa"},
-                                        {.fault = "reply-cut", .sends = "1:ADDJOB 1:GETJOB"},
+                                        {.fault = "reply-truncated", .sends = "1:ADDJOB 1:GETJOB"},
                                         {SHOP}};
 
 /* Writes the text to the file, sweeps, and checks what is in it then. */
@@ -786,13 +787,13 @@ static void assert_update(const char *before, const char *arguments, const char 
 TEST_ALONE(an_update_keeps_what_the_sweep_has_not_tried)
 {
 #define FOUND                                                                                                \
-    "failed closed at ADDJOB\nadded-twice reply-lost at ADDJOB\nlost reply-cut at ADDJOB\n"                  \
-    "failed closed at GETJOB\nadded-twice reply-lost at GETJOB\nlost reply-cut at GETJOB\n"
-    assert_update(
-        "# why\nhung\nfailed closed\n", "",
-        "# why\nfailed closed\n"
-        "added-twice reply-lost at ADDJOB\nlost reply-cut at ADDJOB\nadded-twice reply-lost at GETJOB\nlost "
-        "reply-cut at GETJOB\n");
+    "failed closed at ADDJOB\nadded-twice reply-lost at ADDJOB\nlost reply-truncated at ADDJOB\n"            \
+    "failed closed at GETJOB\nadded-twice reply-lost at GETJOB\nlost reply-truncated at GETJOB\n"
+    assert_update("# why\nhung\nfailed closed\n", "",
+                  "# why\nfailed closed\n"
+                  "added-twice reply-lost at ADDJOB\nlost reply-truncated at ADDJOB\nadded-twice reply-lost "
+                  "at GETJOB\nlost "
+                  "reply-truncated at GETJOB\n");
     assert_update("", "", FOUND);
     assert_update("hung\n", "--allow failed,added-twice,lost", "");
     assert_update("hung\n", "--quick", "hung\n" FOUND);
@@ -809,7 +810,7 @@ TEST_ALONE(the_exit_status_tells_whether_something_new_has_failed)
         const char *errors;
     } cases[] = {
         {"--only closed", 1, ""},
-        {"--only crash", 0, ""},
+        {"--only crash-restart", 0, ""},
         {"--only closed,reply-lost --allow failed,added-twice", 0, ""},
         {"--only closed,reply-lost --allow failed", 1, ""},
         {"--only closed --allow failed --allow-file /dev/null", 0, ""},
@@ -818,9 +819,11 @@ TEST_ALONE(the_exit_status_tells_whether_something_new_has_failed)
          "ADDJOB, or a "
          "part of "
          "that, got 'thrice'\n"},
-        {"--only crash --summary /dev/full", 2, "scn: cannot write /dev/full: No space left on device\n"},
+        {"--only crash-restart --summary /dev/full", 2,
+         "scn: cannot write /dev/full: No space left on device\n"},
         {"--only closed --summary /dev/full", 2, "scn: cannot write /dev/full: No space left on device\n"},
-        {"--only crash --html /dev/full", 2, "scn: cannot write /dev/full: No space left on device\n"},
+        {"--only crash-restart --html /dev/full", 2,
+         "scn: cannot write /dev/full: No space left on device\n"},
         {"--only closed --allow-file /dev/null/x", 2, "scn: cannot read /dev/null/x: Not a directory\n"},
         {"--only closed --allow-file /tmp/no/such/file", 2,
          "scn: cannot read /tmp/no/such/file: No such file or directory\n"},
@@ -869,7 +872,7 @@ TEST_ALONE(junit_leaves_standard_output_to_itself)
     sweep_for_junit(&world, known_acts, "--only closed,reply-lost --allow added-twice", "2 failures");
     assert_has(&world.output, " tests=\"4\" failures=\"2\" errors=\"0\" skipped=\"2\" ");
     assert_has(&world.errors, "\nclosed       1 failed  1 failed\nreply-lost   1 known   1 known\n");
-    run(&world, known_acts, "--only crash,ADDJOB --format junit", 0);
+    run(&world, known_acts, "--only crash-restart,ADDJOB --format junit", 0);
     assert_has(&world.output, " tests=\"1\" failures=\"0\" errors=\"0\" skipped=\"0\" ");
     assert_has(&world.errors, "\ncrash   ok\n");
     sweep_for_junit(&world, acts, "--jobs 1 --only closed,reply-lost", "1 failure");
@@ -1003,7 +1006,7 @@ TEST_ALONE(unknown_only_name_lists_available_faults_and_commands)
     run(&world, &act, "--only FROB", 2);
     assert_has(&world.errors, "'FROB'");
     assert_has(&world.errors, " partition");
-    assert_null(strstr(world.errors.data, "demoted"));
+    assert_null(strstr(world.errors.data, "read-only"));
     assert_ends(&world.errors, " ADDJOB GETJOB\n");
     run(&world, &act, "--spawn x{port} --only FROB", 2);
     assert_has(&world.errors, " demoted");

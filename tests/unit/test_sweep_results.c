@@ -99,18 +99,18 @@ TEST(the_table_has_a_cell_for_each_fault_and_command, struct fixture *f)
     add(f, "reply-lost", "ADDJOB", 3, TRIAL_TWICE, "2 jobs");
     add(f, "reply-lost", "GETJOB", 1, TRIAL_MISSED, "");
     add(f, "reply-lost", "GETJOB", 2, TRIAL_FAILED, "it is known")->is_accepted = true;
-    add(f, "silent", "GETJOB", 1, TRIAL_NOT_RUN, "");
-    add(f, "silent", "GETJOB", 2, TRIAL_NOT_RUN, "");
-    add(f, "silent", "ADDJOB", 1, TRIAL_PASSED, "");
-    add(f, "silent", "ADDJOB", 2, TRIAL_PASSED, "");
-    add(f, "silent", "connect", 1, TRIAL_HUNG, "");
-    add(f, "silent", "connect", 2, TRIAL_NOT_RUN, "");
+    add(f, "hang", "GETJOB", 1, TRIAL_NOT_RUN, "");
+    add(f, "hang", "GETJOB", 2, TRIAL_NOT_RUN, "");
+    add(f, "hang", "ADDJOB", 1, TRIAL_PASSED, "");
+    add(f, "hang", "ADDJOB", 2, TRIAL_PASSED, "");
+    add(f, "hang", "connect", 1, TRIAL_HUNG, "");
+    add(f, "hang", "connect", 2, TRIAL_NOT_RUN, "");
     add(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "")->is_accepted = true;
 
     assert_true(bytes_begin(bytes_of(report(f)),
                             "             connect  ADDJOB                 GETJOB\n"
                             "refused      ok\n"
-                            "silent       1 hung   ok                     2 not run\n"
+                            "hang         1 hung   ok                     2 not run\n"
                             "closed                1 known\n"
                             "reply-lost            2 added twice, 1 hung  1 missed, 1 known\n"));
 }
@@ -118,12 +118,12 @@ TEST(the_table_has_a_cell_for_each_fault_and_command, struct fixture *f)
 /* It waits at each command, so that the first one says all. */
 TEST(a_client_without_a_time_limit_is_one_failure, struct fixture *f)
 {
-    add(f, "silent", "A", 1, TRIAL_HUNG, "no reply");
-    add(f, "silent", "B", 1, TRIAL_HUNG, "no reply");
+    add(f, "hang", "A", 1, TRIAL_HUNG, "no reply");
+    add(f, "hang", "B", 1, TRIAL_HUNG, "no reply");
     add(f, "reply-late", "A", 1, TRIAL_HUNG, "a reply");
     add(f, "reply-late", "B", 1, TRIAL_HUNG, "a reply");
     assert_true(bytes_begin(bytes_of(report(f)), "             A       B\n"
-                                                 "silent       1 hung  1 likewise\n"
+                                                 "hang         1 hung  1 likewise\n"
                                                  "reply-late   1 hung  1 hung\n"));
     assert_int_equal(results_count_new(&f->sweep.plan), 3);
 }
@@ -233,12 +233,12 @@ TEST(what_is_neither_a_success_nor_a_failure_is_explained, struct fixture *f)
 {
     struct buffer expected = {0};
 
-    add(f, "silent", "C", 3, TRIAL_NOT_RUN, "");
+    add(f, "hang", "C", 3, TRIAL_NOT_RUN, "");
     add(f, "closed", "A", 1, TRIAL_MISSED, "");
     add(f, "closed", "B", 1, TRIAL_PASSED, "");
     add(f, "closed", "B", 2, TRIAL_MISSED, "");
     buffer_printf(&expected,
-                  "\n\nmissed: %s\n    closed at A 1, B 2\n\nnot run: %s\n    silent at C 3\n\n3 runs in ",
+                  "\n\nmissed: %s\n    closed at A 1, B 2\n\nnot run: %s\n    hang at C 3\n\n3 runs in ",
                   trial_result_meaning(TRIAL_MISSED), trial_result_meaning(TRIAL_NOT_RUN));
     report(f);
     assert_said(f, expected.data);
@@ -256,8 +256,8 @@ TEST(the_totals_count_runs_and_what_is_known, struct fixture *f)
     add(f, "closed", "A", 2, TRIAL_PASSED, "");
     add(f, "closed", "B", 1, TRIAL_LOST, "b");
     add(f, "closed", "B", 2, TRIAL_RACE, "b")->is_accepted = true;
-    add(f, "silent", "C", 1, TRIAL_NOT_RUN, "");
-    add(f, "silent", "C", 2, TRIAL_NOT_TRIED, "");
+    add(f, "hang", "C", 1, TRIAL_NOT_RUN, "");
+    add(f, "hang", "C", 2, TRIAL_NOT_TRIED, "");
     report(f);
     assert_said(f, "\n4 runs in ");
     assert_said(f, ": 2 passed, 1 lost, 0 failed, 1 race, 1 not tried; 1 of these are known\n");
@@ -266,7 +266,7 @@ TEST(the_totals_count_runs_and_what_is_known, struct fixture *f)
 
 TEST(a_sweep_says_what_it_has_left_out, struct fixture *f)
 {
-    struct value unsupported[] = {{.text = bytes_of("forgotten")}, {.text = bytes_of("nothing is saved")}};
+    struct value unsupported[] = {{.text = bytes_of("write-lost")}, {.text = bytes_of("nothing is saved")}};
     struct request request = {
         .command = bytes_of("SET"), .previous = bytes_of("GET"), .is_new_place = true, .earlier = 3};
 
@@ -279,7 +279,7 @@ TEST(a_sweep_says_what_it_has_left_out, struct fixture *f)
     report(f);
     assert_said(f, "\nThe sweep was stopped before all failures were repeated");
     assert_said(f,
-                "\nNot tried: forgotten, as nothing is saved\n"
+                "\nNot tried: write-lost, as nothing is saved\n"
                 "0 of 1 different places were hit. Not hit: SET 4 behind GET; try --quick --occurrence 1\n");
 }
 
@@ -297,7 +297,7 @@ TEST(junit_has_a_test_case_for_each_fault_and_command, struct fixture *f)
     add(f, "closed", "B", 2, TRIAL_LOST, "b2");
     add(f, "closed", "B", 3, TRIAL_HUNG, "b3");
     add(f, "closed", "C", 1, TRIAL_FAILED, "it is known")->is_accepted = true;
-    add(f, "silent", "C", 1, TRIAL_MISSED, "");
+    add(f, "hang", "C", 1, TRIAL_MISSED, "");
     add(f, "closed", "D", 1, TRIAL_FAILED, "d1");
     add(f, "closed", "D", 2, TRIAL_PASSED, "");
     add(f, "closed", "D", 3, TRIAL_MISSED, "");
@@ -365,8 +365,9 @@ TEST(the_page_gets_all_runs, struct fixture *f)
     assert_said(f, "<script type=\"application/json\" class=\"run-data\">{\"took_us\": 72");
     assert_said(f, ", \"test\": \"./test '{nodes}'\", \"omissions\": \"The sweep was stopped");
     assert_said(f, ", \"greetings\": \"HELLO,AUTH,");
-    assert_said(f, "{\"name\": \"reply-cut\", \"what\": \"the command takes effect, but only three bytes of "
-                   "the reply arrive\"");
+    assert_said(
+        f, "{\"name\": \"reply-truncated\", \"what\": \"the command takes effect, but only three bytes of "
+           "the reply arrive\"");
     assert_said(f,
                 "\"results\": [{\"name\": \"not run\", \"meaning\": \"another run has shown that the test "
                 "waits for ever for a "
@@ -409,13 +410,13 @@ TEST(the_page_knows_what_each_fault_leaves_of_a_command, struct fixture *f)
 #define HAS_REPLY  ", \"hasReply\": true"
     static const char *const faults[][2] = {{"refused", BEFORE},
                                             {"all-refused", BEFORE},
-                                            {"silent", OPEN},
+                                            {"hang", OPEN},
                                             {"closed", ""},
                                             {"reply-lost", HAS_EFFECT},
-                                            {"reply-cut", HAS_EFFECT},
+                                            {"reply-truncated", HAS_EFFECT},
                                             {"reply-late", OPEN HAS_EFFECT HAS_REPLY},
                                             {"leaving", HAS_REPLY},
-                                            {"crash", HAS_EFFECT},
+                                            {"crash-restart", HAS_EFFECT},
                                             {"partition", HAS_EFFECT HAS_REPLY}};
 
     write_page(f);
@@ -428,10 +429,10 @@ TEST(the_page_knows_what_each_fault_leaves_of_a_command, struct fixture *f)
     f->sweep.options.spawn = "redis-server";
     write_page(f);
     assert_leaves(f, "restart", HAS_EFFECT);
-    assert_leaves(f, "demoted", HAS_EFFECT HAS_REPLY);
-    assert_leaves(f, "full", HAS_EFFECT HAS_REPLY);
-    assert_leaves(f, "forgotten", HAS_REPLY);
-    assert_leaves(f, "killed", HAS_EFFECT);
+    assert_leaves(f, "read-only", HAS_EFFECT HAS_REPLY);
+    assert_leaves(f, "oom", HAS_EFFECT HAS_REPLY);
+    assert_leaves(f, "write-lost", HAS_REPLY);
+    assert_leaves(f, "worker-killed", HAS_EFFECT);
     assert_null(strstr(f->text.data, "\"partition\""));
     assert_said(f, ", \"spawn\": \"redis-server\", \"only\": \"SET\"");
 #undef BEFORE
@@ -464,7 +465,7 @@ TEST(an_entry_is_a_result_a_fault_and_a_command_or_a_part_of_that, struct fixtur
     assert_true(accepts(f, "added-twice at ADDJOB", TRIAL_TWICE));
     assert_true(accepts(f, "reply-lost at ADDJOB", TRIAL_TWICE));
     assert_true(accepts(f, "# why,hung,lost,at ADDJOB", TRIAL_TWICE));
-    assert_false(accepts(f, "added-twice reply-cut at ADDJOB", TRIAL_TWICE));
+    assert_false(accepts(f, "added-twice reply-truncated at ADDJOB", TRIAL_TWICE));
     assert_false(accepts(f, "added-twice reply-lost at GETJOB", TRIAL_TWICE));
     assert_false(accepts(f, "failed reply-lost at ADDJOB", TRIAL_TWICE));
     assert_false(accepts(f, "reply-lost", TRIAL_PASSED));
@@ -520,16 +521,16 @@ TEST(an_update_keeps_comments_and_what_still_fails, struct fixture *f)
     add(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "");
     add(f, "closed", "GETJOB", 1, TRIAL_TWICE, "");
     add(f, "closed", "GETJOB", 2, TRIAL_TWICE, "");
-    add(f, "silent", "GETJOB", 1, TRIAL_RACE, "");
-    add(f, "silent", "GETJOB", 2, TRIAL_LOST, "");
-    add(f, "silent", "GETJOB", 3, TRIAL_HUNG, "");
+    add(f, "hang", "GETJOB", 1, TRIAL_RACE, "");
+    add(f, "hang", "GETJOB", 2, TRIAL_LOST, "");
+    add(f, "hang", "GETJOB", 3, TRIAL_HUNG, "");
     add(f, "refused", "GETJOB", 3, TRIAL_TWICE, "");
-    add(f, "silent", "ADDJOB", 1, TRIAL_PASSED, "");
+    add(f, "hang", "ADDJOB", 1, TRIAL_PASSED, "");
     buffer_add_text(&known, before);
     known_update(&f->sweep.plan, &known, false);
     assert_string_equal(known.data,
-                        "# why\n\nclosed at ADDJOB\nadded-twice closed at GETJOB\nsilent at GETJOB\n"
-                        "lost silent at GETJOB\nadded-twice refused at GETJOB\n");
+                        "# why\n\nclosed at ADDJOB\nadded-twice closed at GETJOB\nhang at GETJOB\n"
+                        "lost hang at GETJOB\nadded-twice refused at GETJOB\n");
     assert_int_equal(results_count_new(&f->sweep.plan), 0);
 
     /* After a part of the sweep, the other entries may still be needed. */

@@ -38,7 +38,7 @@ const seconds = (us) => us < 100e6 ? `${(us / 1e6).toFixed(us < 10e6 ? 1 : 0)} s
 const resultOf = (trial) => trial.isKnown ? 'known' : trial.result;
 const wordOf = (result) => SIGNS[result][1] ?? result;
 
-/* "reply-lost, reply-cut at BRPOP; silent at HELLO, CLIENT and 9 more" */
+/* "reply-lost, reply-truncated at BRPOP; hang at HELLO, CLIENT and 9 more" */
 function listPlaces(trials) {
     const faults = new Map(); // by their commands
 

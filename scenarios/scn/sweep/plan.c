@@ -488,7 +488,7 @@ void plan_make(struct plan *plan)
             const struct request *request = &plan->requests[i];
             const struct fault_kind *kind = fault_kind(k);
 
-            if (request->is_first && !plan->is_real && strcmp(kind->name, "silent") == 0)
+            if (request->is_first && !plan->is_real && strcmp(kind->name, "hang") == 0)
                 add_candidate(&planner, kind, AT_CONNECTION, request);
             if (request->is_first || kind->site == AT_REQUEST)
                 add_candidate(&planner, kind, kind->site, request);
