@@ -64,7 +64,7 @@ def fill_tables(text, found):
 def find_worse(scn, name, rows):
     """Yields what gets worse if faults last for other times."""
     durations = ",".join(f"{ms}ms" for ms in DURATIONS_MS)
-    others = survive(scn, "--only", "crash,partition,freeze,message-late", "--durations", durations, f"scenarios/guarantees/{name}.scn")
+    others = survive(scn, "--only", "crash-restart,partition,freeze,message-late", "--durations", durations, f"scenarios/guarantees/{name}.scn")
     for kind, numbers in others.items():
         if worst_fate(numbers) > worst_fate(rows[kind]):
             yield f"{name}, {kind}: {cell_text(rows[kind])}, but {cell_text(numbers)} with --durations {durations}"
@@ -86,7 +86,7 @@ def main():
     found, problems = {}, []
     for name in names:
         path = f"scenarios/guarantees/{name}.scn"
-        found[name] = {**survive(scn, path), **survive(scn, "--max-faults", "2", "--only", "gone,crash", path)}
+        found[name] = {**survive(scn, path), **survive(scn, "--max-faults", "2", "--only", "crash-stop,crash-restart", path)}
         problems += find_worse(scn, name, found[name])
     wanted = {path: find_case(scn, path) for path in cases}
     wanted[PAGE] = fill_outputs(fill_tables(PAGE.read_text(encoding="utf-8"), found), scn)

@@ -95,7 +95,7 @@ class PageTest(BrowserTest):
 
     def test_a_job_that_survive_has_lost_is_no_success(self):
         report = self.path("report.html")
-        subprocess.run([SCN, "survive", "--only", "gone", "--output-dir", self.folder.name, "--html", report,
+        subprocess.run([SCN, "survive", "--only", "crash-stop", "--output-dir", self.folder.name, "--html", report,
                         "scenarios/guarantees/retry-0.scn"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.browser.open(report)
 

@@ -34,25 +34,25 @@ in_page() {
     [ ! -s "$folder/others" ] || { fail "docs/guarantees.md does not have these lines"; cat "$folder/others"; }
 }
 
-expect 1 '^no fault .* 1 +0 +0 +0$' --only killed scenarios/guarantees/early-ack.scn
-grep -q 'C.worker close' "$folder/cases/early-ack-lost-killed.scn" || fail "the worker that acknowledges too early is not found"
-expect 1 '^killed .* 4 +0 +0$' --only killed scenarios/guarantees/worker.scn
-grep -q '[.]worker close' "$folder/cases/worker-twice-killed.scn" || fail "the worker of the library does not die during its work"
-expect 1 '^crash ' --only crash scenarios/guarantees/library.scn
-grep -q 'crash . for 2s' "$folder/cases/library-twice-crash.scn" || fail "a restart after half of RETRY or later is not tried"
+expect 1 '^no fault .* 1 +0 +0 +0$' --only client-killed scenarios/guarantees/early-ack.scn
+grep -q 'C.worker close' "$folder/cases/early-ack-lost-client-killed.scn" || fail "the worker that acknowledges too early is not found"
+expect 1 '^client-killed .* 4 +0 +0$' --only client-killed scenarios/guarantees/worker.scn
+grep -q '[.]worker close' "$folder/cases/worker-twice-client-killed.scn" || fail "the worker of the library does not die during its work"
+expect 1 '^crash-restart ' --only crash-restart scenarios/guarantees/library.scn
+grep -q 'crash . for 2s' "$folder/cases/library-twice-crash-restart.scn" || fail "a restart after half of RETRY or later is not tried"
 expect 1 '^freeze .* [1-9][0-9]*$' --only freeze scenarios/guarantees/retry-0.scn # S-32: a link is rebuilt
-expect 0 '^crash .* 114 ' --only crash --durations 1s,18s scenarios/guarantees/library.scn
+expect 0 '^crash-restart .* 114 ' --only crash-restart --durations 1s,18s scenarios/guarantees/library.scn
 expect 1 '^partition ' --only partition --durations 4s scenarios/guarantees/replicate-2.scn
 grep -qE 'partition [ABC] \| [ABC] [ABC] for' "$folder"/cases/*-partition.scn || fail "a node is not cut off from all others"
-expect 1 '^3 nodes, 21 moments, 14 messages, 4 requests: 57 faults[.]$' --only gone scenarios/guarantees/replicate-2.scn
+expect 1 '^3 nodes, 21 moments, 14 messages, 4 requests: 57 faults[.]$' --only crash-stop scenarios/guarantees/replicate-2.scn
 in_page
-grep -q '^  refused$' "$folder/cases/replicate-2-twice-gone.scn" || fail "a case lacks a request that could not be sent"
-echo '# my own' >"$folder/cases/replicate-2-twice-gone.scn"
-expect 1 'replicate-2-twice-gone.scn: the file exists' --only gone scenarios/guarantees/replicate-2.scn
-grep -qx '# my own' "$folder/cases/replicate-2-twice-gone.scn" || fail "somebody's file was replaced by a case"
-rm "$folder/cases/replicate-2-twice-gone.scn"
+grep -q '^  refused$' "$folder/cases/replicate-2-twice-crash-stop.scn" || fail "a case lacks a request that could not be sent"
+echo '# my own' >"$folder/cases/replicate-2-twice-crash-stop.scn"
+expect 1 'replicate-2-twice-crash-stop.scn: the file exists' --only crash-stop scenarios/guarantees/replicate-2.scn
+grep -qx '# my own' "$folder/cases/replicate-2-twice-crash-stop.scn" || fail "somebody's file was replaced by a case"
+rm "$folder/cases/replicate-2-twice-crash-stop.scn"
 for _ in 1 2; do
-    expect 1 '/early-ack-lost-killed.scn$' --only partition,freeze,killed --durations 1s,18s scenarios/guarantees/early-ack.scn
+    expect 1 '/early-ack-lost-client-killed.scn$' --only partition,freeze,client-killed --durations 1s,18s scenarios/guarantees/early-ack.scn
     grep -q '/early-ack-twice-freeze.scn$' "$folder/said" && grep -q '/early-ack-after-ack-partition.scn$' "$folder/said" ||
         fail "each kind of bad result has a case, which replaces that of an earlier run"
 done
@@ -65,28 +65,28 @@ A> ADDJOB q b 0 REPLICATE 1 RETRY 2
 B> QLEN other
   0
 EOF
-expect 1 '^gone .* [1-9][0-9]*$' --only gone "$folder/detour.scn"
-grep -E 'PING|QLEN' "$folder/cases/detour-lost-gone.scn" && fail "a case has steps that it does not need"
-expect 1 '^gone .* [1-9][0-9]*$' --only gone --allow twice,after-ack "$folder/detour.scn"
+expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop "$folder/detour.scn"
+grep -E 'PING|QLEN' "$folder/cases/detour-lost-crash-stop.scn" && fail "a case has steps that it does not need"
+expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop --allow twice,after-ack "$folder/detour.scn"
 printf 'cluster 1\nA> ADDJOB q b 0\n  $job\n' >"$folder/short.scn"
-expect 1 '^gone and break .* [1-9][0-9]*$' --max-faults 2 --only gone,break --allow after-ack --html "$folder/report.html" "$folder/short.scn"
-counts=$(sed -n 's/^gone and break  *[0-9]*  *//p' "$folder/said" | sed 's/  */, /g')
+expect 1 '^crash-stop and disconnect .* [1-9][0-9]*$' --max-faults 2 --only crash-stop,disconnect --allow after-ack --html "$folder/report.html" "$folder/short.scn"
+counts=$(sed -n 's/^crash-stop and disconnect  *[0-9]*  *//p' "$folder/said" | sed 's/  */, /g')
 grep -qF "crashes and stays down, and a client's connection breaks\", \"counts\": [$counts]" "$folder/report.html" ||
     fail "the page has not the same table"
 grep -q '"A job is delivered after its ACKJOB", "isBad": false' "$folder/report.html" || fail "the page calls a result bad that is accepted"
-[ "$(cd "$folder/cases" && echo short-*)" = "short-lost-gone.scn short-twice-break.scn" ] ||
+[ "$(cd "$folder/cases" && echo short-*)" = "short-lost-crash-stop.scn short-twice-disconnect.scn" ] ||
     fail "two faults get a case though one of them alone does the same, or a fault gets none"
-expect 1 '/late-fetch-twice.scn$' --only gone scenarios/guarantees/late-fetch.scn
-[ ! -e "$folder/cases/late-fetch-twice-gone.scn" ] || fail "a fault gets a case for what happens without it too"
+expect 1 '/late-fetch-twice.scn$' --only crash-stop scenarios/guarantees/late-fetch.scn
+[ ! -e "$folder/cases/late-fetch-twice-crash-stop.scn" ] || fail "a fault gets a case for what happens without it too"
 rm -f "$folder/cases/late-fetch-twice.scn"
-expect 0 '^gone ' --only gone --allow twice,after-ack,lost scenarios/guarantees/late-fetch.scn
+expect 0 '^crash-stop ' --only crash-stop --allow twice,after-ack,lost scenarios/guarantees/late-fetch.scn
 [ ! -e "$folder/cases/late-fetch-twice.scn" ] || fail "a result that is accepted gets a case"
 # Of pairs, faults last for half of RETRY, or until RETRY and the node timeout are over.
 printf 'cluster 1\nA> ADDJOB q b 0 RETRY 2\n  $job\n' >"$folder/pairs.scn"
-restarts() { survive --max-faults 2 --only crash "$@" "$folder/pairs.scn" | grep '^crash and crash '; }
+restarts() { survive --max-faults 2 --only crash-restart "$@" "$folder/pairs.scn" | grep '^crash-restart and crash-restart '; }
 [ "$(restarts)" = "$(restarts --durations 1s,18s)" ] || fail "faults of pairs do not last for 1s and for 18s"
 expect 0 '^message-lost .* 14 +0 +14 ' --only message-lost scenarios/guarantees/leaving-node.scn
-expect 1 '^message-lost .* 14 +0 +13 +1 ' --only leave,message-lost,break,killed scenarios/guarantees/replicate-2.scn # without a NEEDJOBS
+expect 1 '^message-lost .* 14 +0 +13 +1 ' --only leave,message-lost,disconnect,client-killed scenarios/guarantees/replicate-2.scn # without a NEEDJOBS
 in_page
 expect 1 'The time was over: 0 of [0-9]* faults were tried, and no pairs' --budget 1us --max-faults 2 scenarios/guarantees/replicate-1.scn
 printf 'cluster 1\nA> PING\n' >"$folder/no-job.scn"
@@ -100,11 +100,11 @@ printf 'cluster 1\nA> ADDJOB q b 0\n  $job\nA> DELJOB $job\n' >"$folder/deleted.
 expect 2 'lost without a fault' "$folder/deleted.scn"
 expect 2 'one file at a time' a.scn b.scn
 expect 2 'expected a scenario' --max-faults 2
-expect 2 "needs kinds of faults such as crash,freeze, not 'fire'" --only fire a.scn
+expect 2 "needs kinds of faults such as crash-restart,freeze, not 'fire'" --only fire a.scn
 expect 2 "needs durations such as 500ms,3s, not '1s,,2s'" --durations 1s,,2s a.scn
 expect 2 "needs durations such as 500ms,3s, not '0s'" --durations 0s a.scn
 mkdir "$folder/here"
-(cd "$folder/here" && "$scn" survive --only gone "$OLDPWD/scenarios/guarantees/replicate-2.scn") >"$folder/said"
+(cd "$folder/here" && "$scn" survive --only crash-stop "$OLDPWD/scenarios/guarantees/replicate-2.scn") >"$folder/said"
 grep -q -e '--output-dir DIR' "$folder/said" || fail "scn survive does not say how to get a case"
 [ -z "$(ls "$folder/here")" ] || fail "scn survive writes files though nobody has named a folder"
 "$scn" survive --html "$folder/none.html" a.scn 2>&1 | grep -q -e '--output-dir DIR' || fail "--html without --output-dir draws nothing"
@@ -114,12 +114,12 @@ grep -q -e '--output-dir DIR' "$folder/said" || fail "scn survive does not say h
 # The ends of faults were tried above. Trying all of them takes minutes with sanitizers.
 durations=(--durations 1s,18s)
 
-pairs="--max-faults 2 --only gone,message-lost,killed scenarios/guarantees/replicate-2.scn"
+pairs="--max-faults 2 --only crash-stop,message-lost,client-killed scenarios/guarantees/replicate-2.scn"
 survive --jobs 1 $pairs >"$folder/one"
 survive --jobs 2 $pairs | cmp - "$folder/one" || fail "two processes find something else than one"
 
-expect 1 '^killed .* [1-9][0-9]*$' --only killed scenarios/guarantees/retry-0.scn # a job is not done if its worker dies
-expect 1 '^crash .* [1-9][0-9]*$' --only crash scenarios/guarantees/replicate-1.scn
+expect 1 '^client-killed .* [1-9][0-9]*$' --only client-killed scenarios/guarantees/retry-0.scn # a job is not done if its worker dies
+expect 1 '^crash-restart .* [1-9][0-9]*$' --only crash-restart scenarios/guarantees/replicate-1.scn
 sed 's/^cluster 3/cluster 1 reply_timeout=1s/; s/nodes=.*/nodes=A/; s/=3/=1/' scenarios/guarantees/worker.scn >"$folder/given-up.scn"
 expect 0 '^freeze ' --only freeze --allow twice "$folder/given-up.scn" # a job is not lost if its worker waits too long for a reply
 expect 1 '^leave .* 1$' --only leave scenarios/guarantees/retry-0.scn # S-08
@@ -140,12 +140,12 @@ worker<
 worker: ackjob $job
   1
 EOF
-expect 1 '^crash and break ' --max-faults 2 --only crash,break "$folder/blocked.scn" # some calls never end
+expect 1 '^crash-restart and disconnect ' --max-faults 2 --only crash-restart,disconnect "$folder/blocked.scn" # some calls never end
 printf 'cluster 1\nA> ADDJOB q b 0\nA.worker> GETJOB FROM q\n  _\nA.worker close\n' >"$folder/closes.scn"
-expect 1 '^gone .* [1-9][0-9]*$' --only gone "$folder/closes.scn" # the connection may not be open
-expect 1 '^killed ' --only killed scenarios/client/worker-sends-working-and-ackjob.scn # some steps of the file fail then
-expect 1 '^break ' --only break,killed scenarios/conformance/ack/pipelined-ackjobs-run-in-order.scn
-expect 1 '^gone ' --only gone scenarios/client-faults/reply-value-syntax.scn
+expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop "$folder/closes.scn" # the connection may not be open
+expect 1 '^client-killed ' --only client-killed scenarios/client/worker-sends-working-and-ackjob.scn # some steps of the file fail then
+expect 1 '^disconnect ' --only disconnect,client-killed scenarios/conformance/ack/pipelined-ackjobs-run-in-order.scn
+expect 1 '^crash-stop ' --only crash-stop scenarios/client-faults/reply-value-syntax.scn
 "$scn" run --quiet "$folder/cases" || fail "a case that was written does not pass"
 
 printf 'cluster 30\nA> ADDJOB q b 0 REPLICATE 2 RETRY 2\n  $job\nB> GETJOB FROM q\n  _\nB> ACKJOB $job\n  1\n' >"$folder/large.scn"
@@ -162,8 +162,8 @@ A.worker> GETJOB COUNT 2 FROM q
 A.worker> ACKJOB $a $b
   2
 EOF
-expect 0 '^break ' --only break --allow twice "$folder/two.scn"
-grep -qE '^break .* 1 +0 +0$' "$folder/said" || fail "a worker that was given one job of two does not acknowledge it"
+expect 0 '^disconnect ' --only disconnect --allow twice "$folder/two.scn"
+grep -qE '^disconnect .* 1 +0 +0$' "$folder/said" || fail "a worker that was given one job of two does not acknowledge it"
 cat >"$folder/waits.scn" <<'EOF'
 cluster 2
 A> ADDJOB q b 0 REPLICATE 2 RETRY 5
@@ -176,7 +176,7 @@ B.worker> ACKJOB $job
 expect B ACKJOB $job within 10s
 B.worker close
 EOF
-expect 1 '^gone .* 30 +3 +22 +5 +0 +0$' --only gone "$folder/waits.scn" # `expect` waits until B is thawed
+expect 1 '^crash-stop .* 30 +3 +22 +5 +0 +0$' --only crash-stop "$folder/waits.scn" # `expect` waits until B is thawed
 printf 'cluster 1\nrepeat 1100 as i\nA> ADDJOB "q${i}" b 0 DELAY 60\nend\n' >"$folder/many.scn"
-expect 0 '^no fault +1 +0 +1 ' --only killed "$folder/many.scn"
+expect 0 '^no fault +1 +0 +1 ' --only client-killed "$folder/many.scn"
 exit $failed

@@ -59,7 +59,7 @@ static void print_row(const char *title, const struct row *row)
         buffer_printf(&counts, " %9" PRIu64, row->count[i]);
     }
     if (sum > 0)
-        printf("%-46s %9" PRIu64 "%s\n", title, sum, counts.data);
+        printf("%-47s %9" PRIu64 "%s\n", title, sum, counts.data);
     buffer_fini(&counts);
 }
 
@@ -68,7 +68,7 @@ static void print_table(const struct search *search)
     struct row calm = {0};
 
     calm.count[search->calm] = 1;
-    printf("%-46s %9s", "", "runs");
+    printf("%-47s %9s", "", "runs");
     for (int i = 0; i < FATE_COUNT; i++)
         printf(" %9s", fates[i].name);
     putchar('\n');
@@ -78,7 +78,7 @@ static void print_table(const struct search *search)
 
         add_kinds(&title, i, false, " and ");
         if (i < PAIRS)
-            buffer_printf(&title, "%*s%s", 13 - (int)title.size, "", strike_kinds[i].title);
+            buffer_printf(&title, "%*s%s", 14 - (int)title.size, "", strike_kinds[i].title);
         print_row(title.data, &search->rows[i]);
         buffer_fini(&title);
     }

@@ -9,15 +9,15 @@
 enum { GONE, CRASH, PARTITION, FREEZE, LEAVE, MESSAGE_LOST, MESSAGE_LATE, BREAK, KILLED };
 
 const struct strike_kind strike_kinds[STRIKE_KIND_COUNT] = {
-    [GONE] = {"gone", "a node crashes and stays down", STRIKE_NODE, "crash %s", false},
-    [CRASH] = {"crash", "a node crashes and comes back", STRIKE_NODE, "crash %s", true},
+    [GONE] = {"crash-stop", "a node crashes and stays down", STRIKE_NODE, "crash %s", false},
+    [CRASH] = {"crash-restart", "a node crashes and comes back", STRIKE_NODE, "crash %s", true},
     [PARTITION] = {"partition", "a node is cut off from the others", STRIKE_NODE, "partition %s |", true},
     [FREEZE] = {"freeze", "a node freezes", STRIKE_NODE, "freeze %s", true},
     [LEAVE] = {"leave", "a node leaves the cluster", STRIKE_NODE, "leave %s", false},
     [MESSAGE_LOST] = {"message-lost", "a message is lost", STRIKE_MESSAGE, NULL, false},
     [MESSAGE_LATE] = {"message-late", "a message is late", STRIKE_MESSAGE, NULL, true},
-    [BREAK] = {"break", "a client's connection breaks", STRIKE_REQUEST, NULL, false},
-    [KILLED] = {"killed", "a client dies", STRIKE_CLIENT, NULL, false},
+    [BREAK] = {"disconnect", "a client's connection breaks", STRIKE_REQUEST, NULL, false},
+    [KILLED] = {"client-killed", "a client dies", STRIKE_CLIENT, NULL, false},
 };
 
 /* ---- Moments ---- */
