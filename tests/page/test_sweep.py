@@ -158,9 +158,9 @@ class SweepTest(BrowserTest):
     def test_the_first_line_says_that_a_sweep_was_stopped(self):
         sweep = self.make_trials(["SET"])
         for trial in sweep["trials"]:
-            trial["result"] = "not tried"
+            trial["result"] = "cancelled"
         self.open_sweep(sweep)
-        self.assertEqual(self.text(".verdict"), f"No new failure in 0 runs; stopped with {len(sweep['trials'])} not tried")
+        self.assertEqual(self.text(".verdict"), f"No new failure in 0 runs; stopped with {len(sweep['trials'])} cancelled")
         self.assertIn("The sweep was stopped", self.text(".unhit"))
 
     def test_markup_stays_text_wherever_it_comes_from(self):

@@ -132,7 +132,7 @@ chmod +x "$folder/worker"
 expect 0 " 0 failed" --quick --only GETJOB,partition -- tests/system/worker.sh "$folder/worker"
 
 # This one stops for ever when its connection hangs while it works.
-expect 1 "^hang  *1 hung  *1 likewise$" --quick --only GETJOB,ACKJOB,hang --timeout 1500ms -- \
+expect 1 "^hang  *1 hung  *1 same hang$" --quick --only GETJOB,ACKJOB,hang --timeout 1500ms -- \
     tests/system/worker.sh "$folder/worker"
 
 # An example shows what was said, and the command that repeats it shows everything.
@@ -186,7 +186,7 @@ expect 0 "^reply-lost  *1 missed$" --quick --only GETJOB,reply-lost -- \
 
 # A test that waits for ever is not run again for the same missing reply, and the report does not call that ok.
 # Before a run counts as hung, time passes in its cluster, even if the test always takes most of the timeout.
-expect 1 "^hang  *1 hung  *1 not run$" --only PING,connect,hang,reply-late --timeout 1500ms -- \
+expect 1 "^hang  *1 hung  *1 skipped$" --only PING,connect,hang,reply-late --timeout 1500ms -- \
     bash -c "sleep .8; $ping"
 has said "^    hang at PING 1$"
 has said "^          no reply$"

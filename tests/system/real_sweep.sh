@@ -137,7 +137,7 @@ code=0
 [ -z \"\$DISQUE_FAULT\" ] || { kill \$(cat $folder/pid); sleep 99; }" >"$folder/said" 2>&1 &
 echo $! >"$folder/pid"
 wait $! || code=$?
-[ $code = 143 ] && grep -q "^0 runs in .* 1 not tried$" "$folder/said" || { echo "ended with $code"; cat "$folder/said"; exit 1; }
+[ $code = 143 ] && grep -q "^0 runs in .* 1 cancelled$" "$folder/said" || { echo "ended with $code"; cat "$folder/said"; exit 1; }
 ! grep "^The sweep was stopped before all failures" "$folder/said" || exit 1 # there was none
 [ "${3-}" != --quick ] || finish
 
@@ -307,7 +307,7 @@ expect 1 "^closed  *1 race$" --quick --only INCR,closed -- bash -c "exec 3<>/dev
 echo x >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
 
 # Of two failures that look alike, the second is repeated too if the first passes then.
-expect 0 " 0 passed, 0 failed, 2 unsteady$" --quick --only INCR,closed,reply-truncated -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
+expect 0 " 0 passed, 0 failed, 2 flaky$" --quick --only INCR,closed,reply-truncated -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
 fault=\${DISQUE_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $folder/\$fault ] || { touch $folder/\$fault; exit 1; }"
 
 # Once it is known, it stays so, also if the test fails each time.
@@ -422,7 +422,7 @@ for end in b'12':
 sys.exit('oh' if os.environ['DISQUE_FAULT'] else 0)"
 
 # A test that waits for ever only once, on a busy machine, has all of its runs.
-expect 0 "^2 runs in .* 1 passed, 0 failed, 1 unsteady$" --only SET,hang --timeout 2s -- "$python" -c "import os, socket, time
+expect 0 "^2 runs in .* 1 passed, 0 failed, 1 flaky$" --only SET,hang --timeout 2s -- "$python" -c "import os, socket, time
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=0.5)
 try:
     for _ in range(2):

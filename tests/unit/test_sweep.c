@@ -403,7 +403,7 @@ TEST_ALONE(a_failure_is_repeated_alone)
         {"closed,SET",
          {{CLOSED, .from = 1, .to = 1}, {REAL}},
          ONE ", " ONE ", " ONE ", " ONE ", " ONE,
-         ": 0 passed, 0 failed, 1 unsteady\n"},
+         ": 0 passed, 0 failed, 1 flaky\n"},
         {"closed,SET",
          {{CLOSED, .from = 1, .to = 1}, {CLOSED, .from = 5, .to = 5}, {REAL}},
          ONE ", " ONE ", " ONE ", " ONE ", " ONE,
@@ -422,7 +422,7 @@ TEST_ALONE(a_failure_is_repeated_alone)
          {{CLOSED, .from = 1, .to = 1}, {REAL}},
          ONE ", closed at GET 1, " ONE ", " ONE ", " ONE ", " ONE
              ", closed at GET 1, closed at GET 1, closed at GET 1, closed at GET 1",
-         ": 0 passed, 0 failed, 2 unsteady\n"},
+         ": 0 passed, 0 failed, 2 flaky\n"},
         {"closed",
          {{.fault = ONE, REAL, .status = FAILS}, {.fault = "closed", REAL, .status = 2 * FAILS}, {REAL}},
          ONE ", closed at GET 1, " ONE ", closed at GET 1",
@@ -434,7 +434,7 @@ TEST_ALONE(a_failure_is_repeated_alone)
         char arguments[100];
 
         snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
-        run(&world, cases[i].acts, arguments, strstr(cases[i].said, "unsteady") == NULL);
+        run(&world, cases[i].acts, arguments, strstr(cases[i].said, "flaky") == NULL);
         assert_string_equal(world.begun.data + strlen("-, -, "), cases[i].begun);
         assert_has(&world.output, cases[i].said);
         world_fini(&world);
@@ -453,8 +453,8 @@ TEST_ALONE(what_was_left_out_because_of_chance_is_run)
 
     run(&world, acts, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
     assert_ends(&world.ended, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
-    assert_has(&world.output, "hang         1 unsteady\nreply-late   1 unsteady\n");
-    assert_has(&world.output, ": 2 passed, 0 failed, 2 unsteady\n");
+    assert_has(&world.output, "hang         1 flaky\nreply-late   1 flaky\n");
+    assert_has(&world.output, ": 2 passed, 0 failed, 2 flaky\n");
     world_fini(&world);
 }
 
@@ -540,8 +540,8 @@ TEST_ALONE(a_signal_ends_the_sweep_with_a_report)
         {acts, 95, "--only closed", 2, "scn: the sweep was stopped before it had tried a fault\n"},
         {fails, 45, "--only closed", 2, "scn: ./test fails without any fault: exit status 1\n"},
         {acts, 70, "--only closed", 2, "scn: the sweep was stopped before it had tried a fault\n"},
-        {acts, 130, "--jobs 2 --only closed,reply-lost", 1, ": 0 passed, 2 failed, 2 not tried\n"},
-        {passes, 120, "--jobs 2 --only closed,reply-lost,SET", 0, ": 0 passed, 0 failed, 2 not tried\n"},
+        {acts, 130, "--jobs 2 --only closed,reply-lost", 1, ": 0 passed, 2 failed, 2 cancelled\n"},
+        {passes, 120, "--jobs 2 --only closed,reply-lost,SET", 0, ": 0 passed, 0 failed, 2 cancelled\n"},
         /* While a failure is repeated. */
         {acts, 165, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1,
          ": 2 passed, 2 failed\nThe sweep was stopped before all failures were repeated alone: some can be "
@@ -583,7 +583,7 @@ TEST_ALONE(a_budget_is_spent_on_losses_first)
          "reply-lost at GET 1",
          ": 2 passed, 2 failed\n"},
         {"260ms", "reply-lost at SET 1, closed at SET 1, reply-lost at SET 1, closed at GET 1",
-         ": 1 passed, 1 failed, 2 not tried\n"},
+         ": 1 passed, 1 failed, 2 cancelled\n"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -611,7 +611,7 @@ TEST_ALONE(each_new_kind_of_failure_is_printed_when_it_is_found)
     run(&world, acts, "--jobs 1 --spawn x{port} --only closed,reply-lost", 1);
     assert_true(bytes_begin(buffer_bytes(&world.output), "✗ reply-lost at SET 1: failed: exit status 1\n"
                                                          "✗ closed at SET 1: failed: Error: no\n"
-                                                         "~ reply-lost at SET 1: unsteady\n\n"));
+                                                         "~ reply-lost at SET 1: flaky\n\n"));
     world_fini(&world);
 }
 

@@ -99,18 +99,18 @@ TEST(the_table_has_a_cell_for_each_fault_and_command, struct fixture *f)
     add(f, "reply-lost", "ADDJOB", 3, TRIAL_TWICE, "2 jobs");
     add(f, "reply-lost", "GETJOB", 1, TRIAL_MISSED, "");
     add(f, "reply-lost", "GETJOB", 2, TRIAL_FAILED, "it is known")->is_accepted = true;
-    add(f, "hang", "GETJOB", 1, TRIAL_NOT_RUN, "");
-    add(f, "hang", "GETJOB", 2, TRIAL_NOT_RUN, "");
+    add(f, "hang", "GETJOB", 1, TRIAL_SKIPPED, "");
+    add(f, "hang", "GETJOB", 2, TRIAL_SKIPPED, "");
     add(f, "hang", "ADDJOB", 1, TRIAL_PASSED, "");
     add(f, "hang", "ADDJOB", 2, TRIAL_PASSED, "");
     add(f, "hang", "connect", 1, TRIAL_HUNG, "");
-    add(f, "hang", "connect", 2, TRIAL_NOT_RUN, "");
+    add(f, "hang", "connect", 2, TRIAL_SKIPPED, "");
     add(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "")->is_accepted = true;
 
     assert_true(bytes_begin(bytes_of(report(f)),
                             "             connect  ADDJOB                 GETJOB\n"
                             "refused      ok\n"
-                            "hang         1 hung   ok                     2 not run\n"
+                            "hang         1 hung   ok                     2 skipped\n"
                             "closed                1 known\n"
                             "reply-lost            2 added twice, 1 hung  1 missed, 1 known\n"));
 }
@@ -123,7 +123,7 @@ TEST(a_client_without_a_time_limit_is_one_failure, struct fixture *f)
     add(f, "reply-late", "A", 1, TRIAL_HUNG, "a reply");
     add(f, "reply-late", "B", 1, TRIAL_HUNG, "a reply");
     assert_true(bytes_begin(bytes_of(report(f)), "             A       B\n"
-                                                 "hang         1 hung  1 likewise\n"
+                                                 "hang         1 hung  1 same hang\n"
                                                  "reply-late   1 hung  1 hung\n"));
     assert_int_equal(results_count_new(&f->sweep.plan), 3);
 }
@@ -170,7 +170,7 @@ TEST(the_worst_failure_comes_first, struct fixture *f)
     add(f, "closed", "E", 1, TRIAL_LOST, "e");
     add(f, "closed", "F", 1, TRIAL_TWICE, "f");
     add(f, "closed", "G", 1, TRIAL_LOST, "g")->is_accepted = true;
-    add(f, "closed", "H", 1, TRIAL_UNSTEADY, "h");
+    add(f, "closed", "H", 1, TRIAL_FLAKY, "h");
     results_find_groups(&f->sweep.plan);
 
     list = results_list_failures(&f->sweep.plan, &count);
@@ -233,13 +233,13 @@ TEST(what_is_neither_a_success_nor_a_failure_is_explained, struct fixture *f)
 {
     struct buffer expected = {0};
 
-    add(f, "hang", "C", 3, TRIAL_NOT_RUN, "");
+    add(f, "hang", "C", 3, TRIAL_SKIPPED, "");
     add(f, "closed", "A", 1, TRIAL_MISSED, "");
     add(f, "closed", "B", 1, TRIAL_PASSED, "");
     add(f, "closed", "B", 2, TRIAL_MISSED, "");
     buffer_printf(&expected,
-                  "\n\nmissed: %s\n    closed at A 1, B 2\n\nnot run: %s\n    hang at C 3\n\n3 runs in ",
-                  trial_result_meaning(TRIAL_MISSED), trial_result_meaning(TRIAL_NOT_RUN));
+                  "\n\nmissed: %s\n    closed at A 1, B 2\n\nskipped: %s\n    hang at C 3\n\n3 runs in ",
+                  trial_result_meaning(TRIAL_MISSED), trial_result_meaning(TRIAL_SKIPPED));
     report(f);
     assert_said(f, expected.data);
     buffer_fini(&expected);
@@ -256,11 +256,11 @@ TEST(the_totals_count_runs_and_what_is_known, struct fixture *f)
     add(f, "closed", "A", 2, TRIAL_PASSED, "");
     add(f, "closed", "B", 1, TRIAL_LOST, "b");
     add(f, "closed", "B", 2, TRIAL_RACE, "b")->is_accepted = true;
-    add(f, "hang", "C", 1, TRIAL_NOT_RUN, "");
-    add(f, "hang", "C", 2, TRIAL_NOT_TRIED, "");
+    add(f, "hang", "C", 1, TRIAL_SKIPPED, "");
+    add(f, "hang", "C", 2, TRIAL_CANCELLED, "");
     report(f);
     assert_said(f, "\n4 runs in ");
-    assert_said(f, ": 2 passed, 1 lost, 0 failed, 1 race, 1 not tried; 1 of these are known\n");
+    assert_said(f, ": 2 passed, 1 lost, 0 failed, 1 race, 1 cancelled; 1 of these are known\n");
     assert_int_equal(results_count_new(&f->sweep.plan), 1);
 }
 
@@ -369,10 +369,10 @@ TEST(the_page_gets_all_runs, struct fixture *f)
         f, "{\"name\": \"reply-truncated\", \"what\": \"the command takes effect, but only three bytes of "
            "the reply arrive\"");
     assert_said(f,
-                "\"results\": [{\"name\": \"not run\", \"meaning\": \"another run has shown that the test "
+                "\"results\": [{\"name\": \"skipped\", \"meaning\": \"another run has shown that the test "
                 "waits for ever for a "
-                "reply to this command\"},\n{\"name\": \"not tried\", \"meaning\": \"the sweep was stopped "
-                "before\"},\n{\"name\": \"passed\"},\n{\"name\": \"unsteady\", \"meaning\": ");
+                "reply to this command\"},\n{\"name\": \"cancelled\", \"meaning\": \"the sweep was stopped "
+                "before\"},\n{\"name\": \"passed\"},\n{\"name\": \"flaky\", \"meaning\": ");
     assert_said(f, "{\"name\": \"hung\"},\n{\"name\": \"race\"},\n{\"name\": \"failed\"},\n{\"name\": "
                    "\"added twice\"},\n"
                    "{\"name\": \"lost\"}], \"commands\": ");

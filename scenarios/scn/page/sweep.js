@@ -26,7 +26,7 @@
  * All that comes from a test or a server is text: it is never made into HTML. */
 
 const SIGNS = { // colour alone says nothing. Each has a word too: the name of the result, or a shorter one
-    __proto__: null, passed: ['✓', 'ok'], 'not run': ['·'], 'not tried': ['·'], unsteady: ['~'], missed: ['○'], 'not restarted': ['○'], known: ['≈'],
+    __proto__: null, passed: ['✓', 'ok'], 'skipped': ['·'], 'cancelled': ['·'], flaky: ['~'], missed: ['○'], 'not restarted': ['○'], known: ['≈'],
     hung: ['∞'], race: ['≠'], failed: ['✗'], 'added twice': ['+', 'twice'], lost: ['−'],
 };
 
@@ -80,15 +80,15 @@ class SweepPage {
     /* ---- All runs ---- */
 
     drawHead() {
-        const {trials, test, took_us} = this.sweep, notTried = trials.filter((trial) => trial.result === 'not tried').length;
-        const ran = count(trials.filter((trial) => trial.result !== 'not run').length - notTried, 'run');
+        const {trials, test, took_us} = this.sweep, notTried = trials.filter((trial) => trial.result === 'cancelled').length;
+        const ran = count(trials.filter((trial) => trial.result !== 'skipped').length - notTried, 'run');
         const failed = this.failures.reduce((sum, failure) => sum + failure.trials.length, 0);
 
         find('.top h1').append('scn sweep ', element('code', {textContent: test}));
         find('#summary').textContent = `${ran} in ${seconds(took_us)}`;
         find('.verdict').textContent = (failed === 0 ? `No new failure in ${ran}` :
             `${count(this.failures.length, this.failures.length > 1 ? 'different failure' : 'failure')}, in ${failed} of ${ran}`) +
-            (notTried > 0 ? `; stopped with ${notTried} not tried` : '');
+            (notTried > 0 ? `; stopped with ${notTried} cancelled` : '');
         document.title = `${find('.verdict').textContent} – ${test}`;
         for (const result of Object.keys(SIGNS).reverse()) {
             const number = trials.filter((trial) => resultOf(trial) === result).length;

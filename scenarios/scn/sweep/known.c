@@ -6,7 +6,7 @@
 #define EXAMPLE "added-twice reply-lost at ADDJOB"
 
 struct entry {
-    enum trial_result result;       /* TRIAL_NOT_RUN: any but TRIAL_LOST, which must be named */
+    enum trial_result result;       /* TRIAL_SKIPPED: any but TRIAL_LOST, which must be named */
     const struct fault_kind *fault; /* NULL: any */
     struct bytes command;           /* empty: any */
 };
@@ -36,7 +36,7 @@ static bool take_word(struct bytes *line, const char *word)
 static bool read_entry(struct bytes line, struct entry *entry)
 {
     *entry = (struct entry){0};
-    for (int result = TRIAL_HUNG; result < TRIAL_RESULT_COUNT && entry->result == TRIAL_NOT_RUN; result++)
+    for (int result = TRIAL_HUNG; result < TRIAL_RESULT_COUNT && entry->result == TRIAL_SKIPPED; result++)
         if (take_word(&line, word_of(result)))
             entry->result = (enum trial_result)result;
     for (size_t i = 0; fault_kind(i) != NULL && entry->fault == NULL; i++)
@@ -53,7 +53,7 @@ static bool names(const struct entry *entry, const struct trial *trial)
     return trial_has_failed(trial) &&
            (entry->result == trial->result ||
             (entry->result == TRIAL_FAILED && trial->result == TRIAL_RACE) ||
-            (entry->result == TRIAL_NOT_RUN && trial->result != TRIAL_LOST)) &&
+            (entry->result == TRIAL_SKIPPED && trial->result != TRIAL_LOST)) &&
            (entry->fault == NULL || entry->fault == trial->fault.kind) &&
            (entry->command.size == 0 || command_is(trial->command, entry->command));
 }
@@ -108,7 +108,7 @@ void known_update(const struct plan *plan, struct buffer *entries, bool keeps_al
     for (size_t i = 0; i < plan->count; i++) {
         const struct trial *trial = &plan->trials[i];
         bool is_race = trial->result == TRIAL_RACE; /* next time it may fail in another way */
-        const struct entry entry = {is_race ? TRIAL_NOT_RUN : trial->result, trial->fault.kind,
+        const struct entry entry = {is_race ? TRIAL_SKIPPED : trial->result, trial->fault.kind,
                                     trial->command};
 
         if (!trial_has_failed(trial) || trial->is_accepted)

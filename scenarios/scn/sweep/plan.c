@@ -17,12 +17,11 @@ static const struct {
     const char *name;
     const char *meaning;
 } results[TRIAL_RESULT_COUNT] = {
-    [TRIAL_NOT_RUN] = {"not run",
+    [TRIAL_SKIPPED] = {"skipped",
                        "another run has shown that the test waits for ever for a reply to this command"},
-    [TRIAL_NOT_TRIED] = {"not tried", "the sweep was stopped before"},
+    [TRIAL_CANCELLED] = {"cancelled", "the sweep was stopped before"},
     [TRIAL_PASSED] = {"passed", NULL},
-    [TRIAL_UNSTEADY] = {"unsteady",
-                        "the test failed once, then passed four times with no other run beside it"},
+    [TRIAL_FLAKY] = {"flaky", "the test failed once, then passed four times with no other run beside it"},
     [TRIAL_MISSED] =
         {"missed",
          "the test did not get to the fault, or did not wait for the reply, or the fault made no difference"},

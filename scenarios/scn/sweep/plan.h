@@ -32,10 +32,10 @@ struct request {
 };
 
 enum trial_result {
-    TRIAL_NOT_RUN,   /* it was not run, or not to its end yet */
-    TRIAL_NOT_TRIED, /* the sweep was stopped before its end */
+    TRIAL_SKIPPED,   /* it was not run, or not to its end yet */
+    TRIAL_CANCELLED, /* the sweep was stopped before its end */
     TRIAL_PASSED,
-    TRIAL_UNSTEADY,     /* it failed beside others, and passed alone, four times */
+    TRIAL_FLAKY,        /* it failed beside others, and passed alone, four times */
     TRIAL_MISSED,       /* it passed, but the fault did not strike */
     TRIAL_UNSUPERVISED, /* the worker was killed, and no other one came */
     TRIAL_HUNG,         /* it did nothing for too long */

@@ -68,7 +68,7 @@ static bool has_name(const struct trial *trial, struct bytes name)
  * not tried. If one of them is empty, adds the name of the other. */
 static void add_cell(struct buffer *out, const struct plan *plan, struct bytes row, struct bytes column)
 {
-    size_t counts[TRIAL_RESULT_COUNT] = {0}, accepted = 0, likewise = 0, tried = 0, start = out->size;
+    size_t counts[TRIAL_RESULT_COUNT] = {0}, accepted = 0, same_hang = 0, tried = 0, start = out->size;
 
     if (row.size == 0 || column.size == 0)
         buffer_add_bytes(out, row.size == 0 ? column : row);
@@ -81,18 +81,18 @@ static void add_cell(struct buffer *out, const struct plan *plan, struct bytes r
         if (trial->is_accepted)
             accepted++;
         else if (is_likewise(trial))
-            likewise++;
+            same_hang++;
         else
             counts[trial->result]++;
     }
-    for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_NOT_RUN; result--)
-        if (counts[result] > 0 && result != TRIAL_PASSED && (result != TRIAL_NOT_RUN || out->size == start))
+    for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_SKIPPED; result--)
+        if (counts[result] > 0 && result != TRIAL_PASSED && (result != TRIAL_SKIPPED || out->size == start))
             buffer_printf(out, "%s%zu %s", out->size > start ? ", " : "", counts[result],
                           trial_result_name(result));
     if (accepted > 0)
         buffer_printf(out, "%s%zu known", out->size > start ? ", " : "", accepted);
-    if (likewise > 0)
-        buffer_printf(out, "%s%zu likewise", out->size > start ? ", " : "", likewise);
+    if (same_hang > 0)
+        buffer_printf(out, "%s%zu same hang", out->size > start ? ", " : "", same_hang);
     if (tried > 0 && out->size == start)
         buffer_add_text(out, "ok");
 }
@@ -313,7 +313,7 @@ enum { EXAMPLES_MAX = 10 }; /* each has some 30 lines */
 /* Says where results that are neither a success nor a failure were, and what they mean. */
 static void add_meanings(struct buffer *out, const struct plan *plan)
 {
-    for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_NOT_RUN; result--)
+    for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_SKIPPED; result--)
         for (const struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
             if (trial->group != trial || (int)trial->result != result || trial_result_meaning(result) == NULL)
                 continue;
@@ -354,15 +354,15 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
         counts[plan->trials[i].result]++;
         known += plan->trials[i].is_accepted;
     }
-    count = plan->count - counts[TRIAL_NOT_RUN] - counts[TRIAL_NOT_TRIED];
+    count = plan->count - counts[TRIAL_SKIPPED] - counts[TRIAL_CANCELLED];
     buffer_printf(out, "\n%zu run%s in ", count, count == 1 ? "" : "s");
     text_add_duration(out, real_now_us() - sweep->begin_us);
     buffer_printf(out, ": %zu passed", counts[TRIAL_PASSED]);
     for (int result = TRIAL_RESULT_COUNT - 1; result > TRIAL_PASSED; result--)
         if (counts[result] > 0 || result == TRIAL_FAILED)
             buffer_printf(out, ", %zu %s", counts[result], trial_result_name(result));
-    if (counts[TRIAL_NOT_TRIED] > 0)
-        buffer_printf(out, ", %zu not tried", counts[TRIAL_NOT_TRIED]);
+    if (counts[TRIAL_CANCELLED] > 0)
+        buffer_printf(out, ", %zu cancelled", counts[TRIAL_CANCELLED]);
     if (known > 0)
         buffer_printf(out, "; %zu of these are known", known);
     buffer_add_char(out, '\n');

@@ -33,7 +33,7 @@ static int64_t patience_us(const struct sweep *sweep, const struct trial *trial)
         return CLEAN_PATIENCE_US;
     if (sweep->plan.is_real)
         return REAL_PATIENCE_US + 2 * sweep->usual_us;
-    if (silent == NULL || silent->result == TRIAL_NOT_RUN || silent->result == TRIAL_HUNG)
+    if (silent == NULL || silent->result == TRIAL_SKIPPED || silent->result == TRIAL_HUNG)
         return usual_us;
     learned_us = 2 * silent->took_us + MARGIN_US;
     return learned_us < usual_us ? learned_us : usual_us;
@@ -73,7 +73,7 @@ static void show_progress(const struct sweep *sweep)
     size_t left = 0;
 
     for (size_t i = 0; i < plan->count; i++)
-        left += plan->trials[i].result == TRIAL_NOT_RUN && !plan_leaves_out(plan, &plan->trials[i]);
+        left += plan->trials[i].result == TRIAL_SKIPPED && !plan_leaves_out(plan, &plan->trials[i]);
     if (isatty(STDERR_FILENO))
         fputs("\r\033[K", stderr);
     if (isatty(STDERR_FILENO) && left > 0)
@@ -156,7 +156,7 @@ static struct trial *next_trial(const struct sweep *sweep)
         const struct trial *first = trial_is_open_ended(trial) ? trial->first_open_ended : trial;
 
         if (!trial->has_begun && !plan_leaves_out(plan, trial) &&
-            (first == trial || first->result != TRIAL_NOT_RUN) &&
+            (first == trial || first->result != TRIAL_SKIPPED) &&
             (next == NULL || comes_before(sweep, trial, next)))
             next = trial;
     }
@@ -255,7 +255,7 @@ static void end_repetition(struct sweep *sweep, struct trial *trial)
     again.is_repeated = true;
     again.repeats = NULL;
     if (has_passed) {
-        again.result = TRIAL_UNSTEADY;
+        again.result = TRIAL_FLAKY;
         if (trial->is_announced)
             announce(sweep, &again, "~");
     } else if (passed > 0) {
@@ -312,7 +312,7 @@ void runs_do_all(struct sweep *sweep)
         }
     }
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++)
-        if (trial->result == TRIAL_NOT_RUN && !plan_leaves_out(plan, trial))
-            trial->result = TRIAL_NOT_TRIED;
+        if (trial->result == TRIAL_SKIPPED && !plan_leaves_out(plan, trial))
+            trial->result = TRIAL_CANCELLED;
     sweep->is_unconfirmed = has_unconfirmed(plan);
 }

@@ -17,7 +17,7 @@ bool runs_are_stopped(const struct sweep *sweep);
 bool runs_do_one(struct sweep *sweep, struct trial *trial);
 
 /* Runs the trials of the plan, and prints each new kind of failure when it is found. Those that a stop has
- * prevented are TRIAL_NOT_TRIED then. May set sweep->error. */
+ * prevented are TRIAL_CANCELLED then. May set sweep->error. */
 void runs_do_all(struct sweep *sweep);
 
 #endif
