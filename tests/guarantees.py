@@ -13,7 +13,7 @@ import tempfile
 
 PAGE = pathlib.Path("docs/guarantees.md")
 LINK = re.compile(r"scenarios/guarantees/([a-z0-9-]+)\.scn")
-FATES = ["not-added", "once", "twice", "after-ack", "lost"]
+FATES = ["not-added", "once", "duplicate", "after-ack", "lost"]
 DURATIONS_MS = [3, 10, 30, 100, 300, 700, 1100, 1500, 1700, 1900, 2100, 2300, 2600, 3000, 3500, 4000, 5000, 6500, 7600, 10000, 13000,
                 14900, 15050, 15150, 16000, 20000, 31000, 61000, 121000]
 

@@ -164,7 +164,7 @@ class Cluster {
         view.log.causes = [];
         for (const line of parseList(reply) ?? [])
             view.log.readWhy(line);
-        view.log.causes = view.log.causes.filter(({kind}) => ['twice', 'lost'].includes(kind));
+        view.log.causes = view.log.causes.filter(({kind}) => ['duplicate', 'lost'].includes(kind));
         view.showCauses();
     }
 

@@ -83,7 +83,7 @@ static bool tell(const struct job_events *events, const struct event_group *job,
     bool has_beginning = events->is_whole || was_added(job), has_ended = false;
     bool has_queue = job->event_count > 0 && job->events[0]->queue.data != NULL;
     struct buffer all = {0}, sentence = {0}, shown = {0};
-    const char *kind = "twice", *advice = NULL;
+    const char *kind = "duplicate", *advice = NULL;
     struct life life = {.id = job->key,
                         .log = events,
                         .has_beginning = has_beginning,

@@ -19,7 +19,7 @@ struct log;
  *
  * why_clients.c tells why clients still wait, what their errors mean, and which jobs they added twice. */
 
-/* Appends a line "twice ID: SENTENCE", or likewise with `lost` or `left`, for each job with something to
+/* Appends a line "twice ID: SENTENCE", or likewise with `lost` or `leftover`, for each job with something to
  * explain; or only for one job, if `id` is not empty. The log may lack the oldest events. If it then has too
  * little of that one job, the line is "unknown ID: SENTENCE".
  * Returns false if there is no such job. */

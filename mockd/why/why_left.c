@@ -447,7 +447,7 @@ const char *explain_absence(const struct life *life, bool tells_held)
         return NULL; /* its ADDJOB still waits: see why_clients.h */
     if (delivery != NULL) {
         if (!life_say_lost_reply(life, delivery, life->end))
-            return explain_next_delivery(life, delivery, tells_held) ? "left" : NULL;
+            return explain_next_delivery(life, delivery, tells_held) ? "leftover" : NULL;
         life_say(life, ", and ");
         if (life_is_at_most_once(life)) {
             life_advise(life, "at-most-once");
@@ -457,13 +457,13 @@ const char *explain_absence(const struct life *life, bool tells_held)
     }
     if (find_copy(life, life->events, STATES, false) != NULL) {
         explain_left(life);
-        return "left";
+        return "leftover";
     }
     if ((file = find_file(life)) != NULL) {
         life_show(life, find_copy(life, life->events, STATES, true));
         life_advise(life, "timer-pending");
         life_say_about(life, file, "%s, which may have it in its append-only file, is down", file->node);
-        return "left";
+        return "leftover";
     }
     return explain_lost(life) ? "lost" : NULL;
 }

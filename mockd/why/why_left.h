@@ -6,8 +6,8 @@
 
 /* Why no client got a job, or got it again: it is lost, or left over. */
 
-/* Returns "lost" or "left", and says why; or NULL if a client got the job, or it was never added. With
- * `tells_held` also says so of a job that a client still has, and returns "left". */
+/* Returns "lost" or "leftover", and says why; or NULL if a client got the job, or it was never added. With
+ * `tells_held` also says so of a job that a client still has, and returns "leftover". */
 const char *explain_absence(const struct life *life, bool tells_held);
 
 #endif

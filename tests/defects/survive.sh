@@ -9,7 +9,7 @@ folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 found=0
 
-try() { DEFECT=$1 "$scn" survive --durations 1s,18s --allow twice,after-ack,lost "$2" 2>&1 | cat; } # without a pipe, bash reports a crash
+try() { DEFECT=$1 "$scn" survive --durations 1s,18s --allow duplicate,after-ack,lost "$2" 2>&1 | cat; } # without a pipe, bash reports a crash
 
 for scenario in scenarios/guarantees/*.scn; do
     try none "$scenario" >"$folder/$(basename "$scenario")"

@@ -180,7 +180,7 @@ class PageTest(BrowserTest):
 
     def test_the_cause_of_a_second_delivery_comes_first(self):
         self.show_log("cluster 2", f"A job {JOB} queued by A.1 ADDJOB", f"B job {OTHER_JOB} queued by B.1 ADDJOB",
-                      f"why twice {OTHER_JOB}: B.w had {OTHER_JOB}, but DELJOB was lost", f"why lost {JOB}: its only copy was on A",
+                      f"why duplicate {OTHER_JOB}: B.w had {OTHER_JOB}, but DELJOB was lost", f"why lost {JOB}: its only copy was on A",
                       "why events 1700000000.000000 advice=replicas-lost", result="failed", line=1)
 
         self.assertEqual(self.text(".why").splitlines(), ["Job 2 was delivered twice: B.w had job 2, but DELJOB was lost.",
@@ -258,7 +258,7 @@ class PageTest(BrowserTest):
         self.assertEqual(self.text(".why").splitlines()[:2], ["A.shop: A's reply with job 1 did not reach A.shop.", "Job 1 was lost: its only copy was on A."])
 
     def test_a_failed_run_opens_at_the_job_that_the_test_got(self):
-        self.show_log("cluster 1", f"why twice {JOB}: A.w gave it back by NACK", f"why twice {OTHER_JOB}: A.w gave it back by NACK",
+        self.show_log("cluster 1", f"why duplicate {JOB}: A.w gave it back by NACK", f"why duplicate {OTHER_JOB}: A.w gave it back by NACK",
                       result="failed", line=1, expected="nil[]", got=f'[["mail", "{OTHER_JOB}", "hello"]]')
 
         self.assertEqual(self.browser.run("page.view.chart.followed.id"), OTHER_JOB)

@@ -171,11 +171,11 @@ def is_better(result, other, good):
     """True if the other result is better. It tells nothing if only another client was quicker."""
     if result.client not in (None, other.client):
         return False
-    if result.kind == "twice":  # without a client, a fault took the reply from `w`
+    if result.kind == "duplicate":  # without a client, a fault took the reply from `w`
         return other.kind in good and (result.client is not None or other.client is None or ".w " in other.client)
     if other.client != result.client:
         return True
-    return other.kind in ("once", "queued again", "again", "twice") or (result.kind, other.kind) == ("lost", "left")
+    return other.kind in ("once", "queued again", "again", "duplicate") or (result.kind, other.kind) == ("lost", "leftover")
 
 
 def find_needed(case, result, others, good):
@@ -229,7 +229,7 @@ def try_variants(scn, folder, cases, seed):
 def find_wrong(scn, folder, numbers):
     """Returns how many of these scenarios end with a sentence, and the false ones: tuples of number, result, case and what was needed."""
     results, cases = run(scn, folder, [make_case(number) for number in numbers])
-    told = [told for told in zip(numbers, results, cases) if told[1].kind in ("twice", "lost", "left", "again", "none")]
+    told = [told for told in zip(numbers, results, cases) if told[1].kind in ("duplicate", "lost", "leftover", "again", "none")]
     runs = [[] for _ in told]
     wrong = range(len(told))
     for seed in range(1, 13):

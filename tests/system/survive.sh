@@ -37,23 +37,23 @@ in_page() {
 expect 1 '^no fault .* 1 +0 +0 +0$' --only client-killed scenarios/guarantees/early-ack.scn
 grep -q 'C.worker close' "$folder/cases/early-ack-lost-client-killed.scn" || fail "the worker that acknowledges too early is not found"
 expect 1 '^client-killed .* 4 +0 +0$' --only client-killed scenarios/guarantees/worker.scn
-grep -q '[.]worker close' "$folder/cases/worker-twice-client-killed.scn" || fail "the worker of the library does not die during its work"
+grep -q '[.]worker close' "$folder/cases/worker-duplicate-client-killed.scn" || fail "the worker of the library does not die during its work"
 expect 1 '^crash-restart ' --only crash-restart scenarios/guarantees/library.scn
-grep -q 'crash . for 2s' "$folder/cases/library-twice-crash-restart.scn" || fail "a restart after half of RETRY or later is not tried"
+grep -q 'crash . for 2s' "$folder/cases/library-duplicate-crash-restart.scn" || fail "a restart after half of RETRY or later is not tried"
 expect 1 '^freeze .* [1-9][0-9]*$' --only freeze scenarios/guarantees/retry-0.scn # S-32: a link is rebuilt
 expect 0 '^crash-restart .* 114 ' --only crash-restart --durations 1s,18s scenarios/guarantees/library.scn
 expect 1 '^partition ' --only partition --durations 4s scenarios/guarantees/replicate-2.scn
 grep -qE 'partition [ABC] \| [ABC] [ABC] for' "$folder"/cases/*-partition.scn || fail "a node is not cut off from all others"
 expect 1 '^3 nodes, 21 moments, 14 messages, 4 requests: 57 faults[.]$' --only crash-stop scenarios/guarantees/replicate-2.scn
 in_page
-grep -q '^  refused$' "$folder/cases/replicate-2-twice-crash-stop.scn" || fail "a case lacks a request that could not be sent"
-echo '# my own' >"$folder/cases/replicate-2-twice-crash-stop.scn"
-expect 1 'replicate-2-twice-crash-stop.scn: the file exists' --only crash-stop scenarios/guarantees/replicate-2.scn
-grep -qx '# my own' "$folder/cases/replicate-2-twice-crash-stop.scn" || fail "somebody's file was replaced by a case"
-rm "$folder/cases/replicate-2-twice-crash-stop.scn"
+grep -q '^  refused$' "$folder/cases/replicate-2-duplicate-crash-stop.scn" || fail "a case lacks a request that could not be sent"
+echo '# my own' >"$folder/cases/replicate-2-duplicate-crash-stop.scn"
+expect 1 'replicate-2-duplicate-crash-stop.scn: the file exists' --only crash-stop scenarios/guarantees/replicate-2.scn
+grep -qx '# my own' "$folder/cases/replicate-2-duplicate-crash-stop.scn" || fail "somebody's file was replaced by a case"
+rm "$folder/cases/replicate-2-duplicate-crash-stop.scn"
 for _ in 1 2; do
     expect 1 '/early-ack-lost-client-killed.scn$' --only partition,freeze,client-killed --durations 1s,18s scenarios/guarantees/early-ack.scn
-    grep -q '/early-ack-twice-freeze.scn$' "$folder/said" && grep -q '/early-ack-after-ack-partition.scn$' "$folder/said" ||
+    grep -q '/early-ack-duplicate-freeze.scn$' "$folder/said" && grep -q '/early-ack-after-ack-partition.scn$' "$folder/said" ||
         fail "each kind of bad result has a case, which replaces that of an earlier run"
 done
 cat >"$folder/detour.scn" <<'EOF'
@@ -67,20 +67,20 @@ B> QLEN other
 EOF
 expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop "$folder/detour.scn"
 grep -E 'PING|QLEN' "$folder/cases/detour-lost-crash-stop.scn" && fail "a case has steps that it does not need"
-expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop --allow twice,after-ack "$folder/detour.scn"
+expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop --allow duplicate,after-ack "$folder/detour.scn"
 printf 'cluster 1\nA> ADDJOB q b 0\n  $job\n' >"$folder/short.scn"
 expect 1 '^crash-stop and disconnect .* [1-9][0-9]*$' --max-faults 2 --only crash-stop,disconnect --allow after-ack --html "$folder/report.html" "$folder/short.scn"
 counts=$(sed -n 's/^crash-stop and disconnect  *[0-9]*  *//p' "$folder/said" | sed 's/  */, /g')
 grep -qF "crashes and stays down, and a client's connection breaks\", \"counts\": [$counts]" "$folder/report.html" ||
     fail "the page has not the same table"
 grep -q '"A job is delivered after its ACKJOB", "isBad": false' "$folder/report.html" || fail "the page calls a result bad that is accepted"
-[ "$(cd "$folder/cases" && echo short-*)" = "short-lost-crash-stop.scn short-twice-disconnect.scn" ] ||
+[ "$(cd "$folder/cases" && echo short-*)" = "short-lost-crash-stop.scn short-duplicate-disconnect.scn" ] ||
     fail "two faults get a case though one of them alone does the same, or a fault gets none"
-expect 1 '/late-fetch-twice.scn$' --only crash-stop scenarios/guarantees/late-fetch.scn
-[ ! -e "$folder/cases/late-fetch-twice-crash-stop.scn" ] || fail "a fault gets a case for what happens without it too"
-rm -f "$folder/cases/late-fetch-twice.scn"
-expect 0 '^crash-stop ' --only crash-stop --allow twice,after-ack,lost scenarios/guarantees/late-fetch.scn
-[ ! -e "$folder/cases/late-fetch-twice.scn" ] || fail "a result that is accepted gets a case"
+expect 1 '/late-fetch-duplicate.scn$' --only crash-stop scenarios/guarantees/late-fetch.scn
+[ ! -e "$folder/cases/late-fetch-duplicate-crash-stop.scn" ] || fail "a fault gets a case for what happens without it too"
+rm -f "$folder/cases/late-fetch-duplicate.scn"
+expect 0 '^crash-stop ' --only crash-stop --allow duplicate,after-ack,lost scenarios/guarantees/late-fetch.scn
+[ ! -e "$folder/cases/late-fetch-duplicate.scn" ] || fail "a result that is accepted gets a case"
 # Of pairs, faults last for half of RETRY, or until RETRY and the node timeout are over.
 printf 'cluster 1\nA> ADDJOB q b 0 RETRY 2\n  $job\n' >"$folder/pairs.scn"
 restarts() { survive --max-faults 2 --only crash-restart "$@" "$folder/pairs.scn" | grep '^crash-restart and crash-restart '; }
@@ -121,7 +121,7 @@ survive --jobs 2 $pairs | cmp - "$folder/one" || fail "two processes find someth
 expect 1 '^client-killed .* [1-9][0-9]*$' --only client-killed scenarios/guarantees/retry-0.scn # a job is not done if its worker dies
 expect 1 '^crash-restart .* [1-9][0-9]*$' --only crash-restart scenarios/guarantees/replicate-1.scn
 sed 's/^cluster 3/cluster 1 reply_timeout=1s/; s/nodes=.*/nodes=A/; s/=3/=1/' scenarios/guarantees/worker.scn >"$folder/given-up.scn"
-expect 0 '^freeze ' --only freeze --allow twice "$folder/given-up.scn" # a job is not lost if its worker waits too long for a reply
+expect 0 '^freeze ' --only freeze --allow duplicate "$folder/given-up.scn" # a job is not lost if its worker waits too long for a reply
 expect 1 '^leave .* 1$' --only leave scenarios/guarantees/retry-0.scn # S-08
 expect 1 'passed, 0 failed' --html "$folder/report.html" scenarios/guarantees/library.scn
 grep -q 'delivered twice' "$folder/report.html" || fail "the report does not draw the cases"
@@ -162,7 +162,7 @@ A.worker> GETJOB COUNT 2 FROM q
 A.worker> ACKJOB $a $b
   2
 EOF
-expect 0 '^disconnect ' --only disconnect --allow twice "$folder/two.scn"
+expect 0 '^disconnect ' --only disconnect --allow duplicate "$folder/two.scn"
 grep -qE '^disconnect .* 1 +0 +0$' "$folder/said" || fail "a worker that was given one job of two does not acknowledge it"
 cat >"$folder/waits.scn" <<'EOF'
 cluster 2

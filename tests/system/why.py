@@ -71,14 +71,14 @@ def check_events(log):
     for line in log.split("\n"):
         time, _, event = line.partition(" ")
         at[time].append(event)
-    for kind, sentence, shown in re.findall(r" why (twice|lost|left|note) \S+: (.*)\n\S+ why events (.*?)(?: advice=\S+)?\n", log):
+    for kind, sentence, shown in re.findall(r" why (duplicate|lost|leftover|note) \S+: (.*)\n\S+ why events (.*?)(?: advice=\S+)?\n", log):
         places = [place.partition("+") for place in shown.split()]
         events = [at[time][int(number or 0)] for time, _, number in places]
         wanted = [re.sub(r"\\(\d)", lambda group: re.escape(found[int(group[1])]), event) for said, event in (SHOWN_OF_NOTES if kind == "note" else SHOWN) for found in re.finditer(said, sentence)]
         missing = [event for event in wanted if not any(re.match(event, other) for other in events)]
-        if kind == "twice" and sum(re.search(r" active by \S+ GETJOB$", event) is not None for event in events) < 2:
+        if kind == "duplicate" and sum(re.search(r" active by \S+ GETJOB$", event) is not None for event in events) < 2:
             missing.append("two deliveries")
-        if kind == "twice" and not any(" queued by " in event for event in events):
+        if kind == "duplicate" and not any(" queued by " in event for event in events):
             missing.append("how it was queued again")
         others = [event for event in events if not any(re.match(other, event) for other in [*wanted, *([] if kind == "note" else [ALSO])])]
         if missing or others or ("; " not in sentence and len(set(places)) < len(places)):
@@ -99,7 +99,7 @@ def check_advice(log):
     topics = set(re.findall(r"^<!-- advice: (\S+) -->$", document, re.M))
     expected = {quote: topic for quotes, topic in re.findall(r"((?:^(?:> |!\[).*\n\n)+)<!-- advice: (\S+) -->", document, re.M)
                 for quote in re.findall("^> (.*)$", quotes, re.M)}
-    found = re.findall(r" why (?:twice|lost|left) \S+: (.*)\n\S+ why events .*?(?: advice=(\S+))?$", log, re.M)
+    found = re.findall(r" why (?:duplicate|lost|leftover) \S+: (.*)\n\S+ why events .*?(?: advice=(\S+))?$", log, re.M)
     return [f"{diagnosis}\n    has the advice {topic!r}" for diagnosis, topic in found if topic not in topics or topic != expected.get(diagnosis, topic)] + [
         f"no diagnosis selects the advice {topic!r}" for topic in sorted(topics) if f'"{topic}"' not in source]
 
@@ -168,7 +168,7 @@ def check(scn, folder, seed):
     subprocess.run([scn, "run", "--quiet", "--seed", str(seed), "--log", folder / "why.log", folder / "why.scn"], check=True)
     log = (folder / "why.log").read_text()
     wrong = check_events(log)
-    log, causes = log.partition(" why ")[0], dict(re.findall(r" why twice (\S+): (.*)\n", log))
+    log, causes = log.partition(" why ")[0], dict(re.findall(r" why duplicate (\S+): (.*)\n", log))
     jobs = re.findall(r" job (\S+) active by \S+ GETJOB\n", log)
     twice = {job for job in jobs if jobs.count(job) > 1}
     return wrong + [f"seed {seed}: {job}: {causes.get(job)}" for job in sorted(twice | causes.keys())

@@ -213,7 +213,7 @@ TEST(questions_have_an_answer, struct fixture *f)
     assert_exchanges(f, rows, ARRAY_LEN(rows));
     why = ask(f, f->conn, "why", 0);
     assert_memory_equal(why, "[\"note A.waits: ", 16);
-    assert_non_null(strstr(why, ", \"left D-"));
+    assert_non_null(strstr(why, ", \"leftover D-"));
 }
 
 TEST(the_requests_of_clients_are_told, struct fixture *f)

@@ -221,7 +221,7 @@ TEST_ALONE(a_report_has_the_first_causes_and_the_last_events)
     line = bytes_cut(&rest, '\n');
     assert_true(bytes_is(line, "note B.w: GETJOB waits for a job of \"p\", and no node has queued one"));
     while ((line = bytes_cut(&rest, '\n')).size > 0) {
-        assert_memory_equal(line.data, "left D-", 7);
+        assert_memory_equal(line.data, "leftover D-", 7);
         causes++;
     }
     assert_int_equal(causes, 7);

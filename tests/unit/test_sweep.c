@@ -905,7 +905,7 @@ TEST_ALONE(a_single_run_shows_all_that_was_said)
     } cases[] = {
         {"--fault fault~any~on~ADDJOB~:~close", {SHOP}, 0, "closed at ADDJOB 1", SAID "\npassed\n", ""},
         {"--fault fault~any~on~ADDJOB~:~close",
-         {SHOP, .status = FAILS, .why = "left D-1: A has it"},
+         {SHOP, .status = FAILS, .why = "leftover D-1: A has it"},
          1,
          "closed at ADDJOB 1",
          SAID "a job D-1 was left over: A has it\n\nfailed: exit status 1\n",

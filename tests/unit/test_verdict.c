@@ -105,9 +105,11 @@ TEST(what_happened_to_several_jobs_is_said_once, struct fixture *f)
     known.items[0].items[1].text = bytes_of("D-1");
     known.items[0].items[2].text = bytes_of("body");
     known.items[0].items[3].text = bytes_of("tea");
-    why = lines(f, "left D-1: A has queued it\nlost D-4: A crashed\nleft D-2: A has queued it\n"
-                   "twice D-2: A has queued it\nleft D-3: A has queued it\nleft D-5: B has queued it\nnote "
-                   "A.1: it was slow");
+    why = lines(
+        f,
+        "leftover D-1: A has queued it\nlost D-4: A crashed\nleftover D-2: A has queued it\n"
+        "duplicate D-2: A has queued it\nleftover D-3: A has queued it\nleftover D-5: B has queued it\nnote "
+        "A.1: it was slow");
     verdict_add_reasons(&f->text, &why, &known);
     assert_string_equal(f->text.data, "a job \"tea\" was left over: A has queued it. The same for D-2, D-3\n"
                                       "a job D-4 was lost: A crashed\n"

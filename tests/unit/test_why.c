@@ -152,10 +152,11 @@ TEST_ALONE(a_fault_that_the_log_has_forgotten_is_told_as_such)
     forget_until(&f.log, "ADDJOB");
 
     assert_true(why_tell(&f.log, bytes_of(job.id), &out));
-    snprintf(expected, sizeof(expected),
-             "twice %s: A.w acknowledged it by FASTACK, but DELJOB from A to B was held back (a fault that "
-             "began before the log), so B queued it again\n",
-             job.id);
+    snprintf(
+        expected, sizeof(expected),
+        "duplicate %s: A.w acknowledged it by FASTACK, but DELJOB from A to B was held back (a fault that "
+        "began before the log), so B queued it again\n",
+        job.id);
     assert_string_equal(out.data, expected);
     buffer_fini(&out);
     mockd_free(f.cluster);
@@ -211,10 +212,10 @@ TEST_WITH(check_why_fails_if_the_sentence_is_another, set_up, tear_down, struct 
         const char *kind, *sentence;
         int rc;
     } rows[] = {
-        {"twice", "A.worker did not acknowledge it within RETRY 2 s, so B queued it again", 0},
+        {"duplicate", "A.worker did not acknowledge it within RETRY 2 s, so B queued it again", 0},
         {"lost", "A.worker did not acknowledge it within RETRY 2 s, so B queued it again", MOCKD_FAILED},
-        {"twice", "A.worker did not acknowledge it within RETRY 3 s, so B queued it again", MOCKD_FAILED},
-        {"twice", "A.worker did not acknowledge it within RETRY 2 s", MOCKD_FAILED},
+        {"duplicate", "A.worker did not acknowledge it within RETRY 3 s, so B queued it again", MOCKD_FAILED},
+        {"duplicate", "A.worker did not acknowledge it within RETRY 2 s", MOCKD_FAILED},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

@@ -30,7 +30,7 @@ class Log {
         this.queues = []; // {name, node, begin, end}
         this.troubles = []; // {what, text, places, sides: the node groups of a partition, begin, end}: a node that is down, a fault …
         this.messages = new Map(); // by number: {from, to, type, text, sent, ends, delays}
-        this.causes = []; // {kind: "twice", "lost", "left" or "note", job: not of a note, text, addresses: see findEvent, topic: see adviceOn}
+        this.causes = []; // {kind: "duplicate", "lost", "leftover" or "note", job: not of a note, text, addresses: see findEvent, topic: see adviceOn}
         this.jobCount = 0; // also of those that were forgotten
         this.skipped = 0; // lines that are no events
         this.marks = []; // {index, text, className}: lines that the page draws above these events

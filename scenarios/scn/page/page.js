@@ -31,7 +31,7 @@ const KINDS = {
 };
 const HIDDEN_AT_FIRST = ['queue', 'connection', 'gossip'];
 const SIGNS = {__proto__: null, passed: '✓ passed', failed: '✗ failed', skipped: '– skipped', found: '✗ found'};
-const VERDICTS = {__proto__: null, twice: 'was delivered twice', lost: 'was lost', left: 'was left over'};
+const VERDICTS = {__proto__: null, duplicate: 'was delivered twice', lost: 'was lost', leftover: 'was left over'};
 const SHOWN_JOBS = 12;
 const SHOWN_CAUSES = 100;
 const READ_MAX = 40000; // events of a log that grows: more wait until the reader goes to its end
@@ -333,7 +333,7 @@ class RunView {
     /* Of the job that the test got, if there is one. Jobs that are left over are no surprise if the run passed. */
     showFirstCause() {
         const {causes} = this.log, {result, got} = this.run;
-        const cause = causes.find(({job}) => job && got?.includes(job.id)) ?? causes.find(({kind}) => ['twice', 'lost'].includes(kind)) ??
+        const cause = causes.find(({job}) => job && got?.includes(job.id)) ?? causes.find(({kind}) => ['duplicate', 'lost'].includes(kind)) ??
             (result === 'failed' ? causes[0] : undefined);
 
         if (cause !== undefined)

@@ -197,10 +197,10 @@ static void add_why(struct buffer *out, const struct run *run)
         if (bytes_is(kind, "events"))
             continue;
         job = bytes_cut(&sentence, ':');
-        what = bytes_is(kind, "twice")  ? " was delivered twice"
-               : bytes_is(kind, "lost") ? " was lost"
-               : bytes_is(kind, "left") ? " is left over"
-                                        : ""; /* a note about a client */
+        what = bytes_is(kind, "duplicate")  ? " was delivered twice"
+               : bytes_is(kind, "lost")     ? " was lost"
+               : bytes_is(kind, "leftover") ? " is left over"
+                                            : ""; /* a note about a client */
         buffer_printf(&text, "%.*s%s:%.*s", BYTES_ARG(job), what, BYTES_ARG(sentence));
         add_with_names(&named, run, count < WHY_MAX ? text.data : "...");
         buffer_printf(out, "%-10s", count++ == 0 ? "why:" : "");

@@ -15,7 +15,7 @@ static const struct {
 } fates[FATE_COUNT] = {
     [FATE_NOT_ADDED] = {"not-added", "No job is added"},
     [FATE_ONCE] = {"once", "Each job is delivered once"},
-    [FATE_TWICE] = {"twice", "A job is delivered twice"},
+    [FATE_TWICE] = {"duplicate", "A job is delivered twice"},
     [FATE_ACKED] = {"after-ack", "A job is delivered after its ACKJOB"},
     [FATE_LOST] = {"lost", "A job is lost"},
 };

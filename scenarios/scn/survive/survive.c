@@ -56,7 +56,7 @@ static bool read_durations(const char *value, void *field)
 static const struct cli_option table[] = {
     {"--max-faults", "1|2",         "1 or 2",                            "how many faults strike together (1)", option_read_faults, offsetof(struct survive_options, max_faults)},
     {"--only",   "KIND,...",    "kinds of faults such as crash-restart,freeze", "try only these kinds of faults", read_kinds, offsetof(struct survive_options, kinds)},
-    {"--allow",  "RESULT,...",  "results such as twice,after-ack",   "accept these results", read_fates, offsetof(struct survive_options, allowed)},
+    {"--allow",  "RESULT,...",  "results such as duplicate,after-ack",   "accept these results", read_fates, offsetof(struct survive_options, allowed)},
     {"--durations", "DURATION,...", "durations such as 500ms,3s", "how long faults last (all that makes a difference)", read_durations, offsetof(struct survive_options, durations)},
     {"--budget",    "DURATION",    "a duration such as 5m",             "stop after this time", option_read_duration, offsetof(struct survive_options, budget_us)},
     {"--jobs",   "N",           "a number from 1 to 1024",           "run so many processes (one for each processor)", option_read_jobs, offsetof(struct survive_options, jobs)},

@@ -229,9 +229,9 @@ static void add_line_about_jobs(struct buffer *out, const struct value *why, siz
     buffer_add_text(out, "a job ");
     add_job(out, jobs, reason.id);
     buffer_printf(out, " was %s:%.*s",
-                  bytes_is(reason.kind, "twice")  ? "delivered again"
-                  : bytes_is(reason.kind, "left") ? "left over"
-                                                  : "lost",
+                  bytes_is(reason.kind, "duplicate")  ? "delivered again"
+                  : bytes_is(reason.kind, "leftover") ? "left over"
+                                                      : "lost",
                   BYTES_ARG(reason.text));
     for (size_t i = at + 1; i < why->count; i++) {
         if (!are_alike(&why->items[i], &why->items[at]))
