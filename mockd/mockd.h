@@ -43,12 +43,12 @@ struct mockd_outcome; /* why something failed */
 
 /* Functions that return int or ssize_t return one of these if they fail. */
 enum mockd_error {
-    MOCKD_AGAIN = -1,   /* nothing to read yet, or the step is not finished */
-    MOCKD_RESET = -2,   /* the connection was reset, or the server has ended */
-    MOCKD_TIMEOUT = -3, /* the deadline was reached first */
-    MOCKD_STUCK = -4,   /* the nodes and clients never stop working at one instant of time */
-    MOCKD_INVALID = -5, /* an argument is invalid, or does not fit the state of the cluster */
-    MOCKD_FAILED = -6,  /* a step found something other than expected, or a node cannot start */
+    MOCKD_AGAIN = -1,    /* nothing to read yet, or the step is not finished */
+    MOCKD_RESET = -2,    /* the connection was reset, or the server has ended */
+    MOCKD_TIMEOUT = -3,  /* the deadline was reached first */
+    MOCKD_LIVELOCK = -4, /* the nodes and clients never stop working at one instant of time */
+    MOCKD_INVALID = -5,  /* an argument is invalid, or does not fit the state of the cluster */
+    MOCKD_FAILED = -6,   /* a step found something other than expected, or a node cannot start */
 };
 
 /* Marks a destructor whose result is the test's verdict. GCC warns even if the call is cast to void, so write
@@ -78,10 +78,10 @@ struct mockd_options {
                               cluster is served: 20, or no time if its clock can stand still */
     int base_port;         /* 7711; node i has the port base_port + i, at most 65535 */
     bool no_jitter;        /* true: without the random +-250 ms that Disque adds to some times */
-    bool apart;            /* true: the nodes do not know each other; false: they have already met */
-    bool checks_delivery;  /* true: records all jobs, which the steps `check delivery` and `drain` need */
-    bool is_recorded;      /* true: records requests, replies and steps, which mockd_save needs, and the step
-                              `expect` if it has arguments */
+    bool no_join;          /* true: the nodes do not know each other; false: they have already met */
+    bool check_delivery;   /* true: records all jobs, which the steps `check delivery` and `drain` need */
+    bool record;           /* true: records requests, replies and steps, which mockd_save needs, and the step
+                                   `expect` if it has arguments */
     bool allow_unfinished; /* true: mockd_free succeeds even if a step is unfinished */
     const char *config;    /* the configuration file of each node: lines of NAME VALUE, as CONFIG SET accepts
                               them. NULL: the nodes have no file, and CONFIG REWRITE fails */
@@ -170,10 +170,10 @@ struct mockd_options {
  *     why events TIME TIME+2 ... [advice=TOPIC]   TOPIC selects the advice that the HTML report shows */
 
 /* Returns NULL if mockd_new accepts the options, or a constant string that says what is wrong. */
-const char *mockd_check(const struct mockd_options *options);
+const char *mockd_options_check(const struct mockd_options *options);
 
 /* Creates a cluster. NULL for `options` means all defaults. Returns NULL if the options are invalid, see
- * mockd_check. Free it with mockd_free. */
+ * mockd_options_check. Free it with mockd_free. */
 struct mockd *mockd_new(const struct mockd_options *options);
 
 /* Frees a cluster with its connections and faults. Does nothing if `cluster` is NULL. Returns 0, or
@@ -197,8 +197,8 @@ void mockd_end_log(struct mockd *cluster);
 /* Sets the options that the words of such a line name; the others keep their values. Returns 0, or
  * MOCKD_INVALID: then outcome->word is the index of the wrong word, and outcome->text says what is wrong.
  * Always sets *config to the string that options->config points to, or NULL; free it with free(). */
-int mockd_read_options(struct mockd_options *options, char **config, int argc, const char *const *argv,
-                       struct mockd_outcome *outcome);
+int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
+                        struct mockd_outcome *outcome);
 
 /* ---- Time ---- */
 
@@ -210,12 +210,12 @@ int64_t mockd_now_us(const struct mockd *cluster);
  * Repeats three steps: the nodes and clients do everything that can be done at this instant; done is called;
  * the clock jumps to the next timer. If the deadline has already passed, the clock does not move.
  *
- * Returns 0 if done returned true, MOCKD_TIMEOUT at the deadline, or MOCKD_STUCK. If `done` is NULL the
+ * Returns 0 if done returned true, MOCKD_TIMEOUT at the deadline, or MOCKD_LIVELOCK. If `done` is NULL the
  * cluster runs until the deadline, and the result is then 0. */
 int mockd_run(struct mockd *cluster, int64_t deadline_us, bool (*done)(void *ctx), void *ctx);
 
 /* Runs the cluster for duration_us. With 0 it handles the requests that were sent, and the clock stands
- * still. Returns 0, MOCKD_STUCK, or MOCKD_INVALID if the duration is negative. */
+ * still. Returns 0, MOCKD_LIVELOCK, or MOCKD_INVALID if the duration is negative. */
 int mockd_advance(struct mockd *cluster, int64_t duration_us);
 
 /* ---- Nodes ---- */
@@ -267,7 +267,7 @@ void mockd_close(struct mockd_conn *conn);
  * for as long as each step takes, and then finishes the work that is due at that instant. Stops at the first
  * step that fails. A script with a syntax error is rejected before any step runs.
  *
- * Returns 0, MOCKD_INVALID, MOCKD_FAILED or MOCKD_STUCK. An invalid step changes nothing and is printed to
+ * Returns 0, MOCKD_INVALID, MOCKD_FAILED or MOCKD_LIVELOCK. An invalid step changes nothing and is printed to
  * stderr with the reason. */
 __attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const char *script);
 
@@ -275,20 +275,20 @@ __attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const 
  */
 int mockd_last_line(const struct mockd *cluster);
 
-/* What came of the last step. After a failure mockd_why returns the reason or what was expected, and
- * mockd_got returns what was found instead, or "". After success mockd_why returns the result of a step that
- * has one, such as `hits`, or "". Valid until the next step. Why a job was lost or came twice is in the event
- * log. */
-const char *mockd_why(struct mockd *cluster);
-const char *mockd_got(struct mockd *cluster);
+/* What came of the last step. After a failure mockd_last_message returns the reason or what was expected, and
+ * mockd_last_actual returns what was found instead, or "". After success mockd_last_message returns the
+ * result of a step that has one, such as `hits`, or "". Valid until the next step. Why a job was lost or came
+ * twice is in the event log. */
+const char *mockd_last_message(struct mockd *cluster);
+const char *mockd_last_actual(struct mockd *cluster);
 
 /* The syntax of step 0, 1 ...; NULL after the last. */
 const char *mockd_step_usage(int index);
 
 /* The end-of-run check that scn, mockd_free and `check finished` apply. Returns the text of an unfinished
  * step, or NULL if there is none: a fault that never triggered and is not `optional`, a running background
- * client, `chaos` without a `settle`, or a step that `after` has not run yet. mockd_why returns the reason.
- * The text is valid until the cluster is used again. */
+ * client, `chaos` without a `settle`, or a step that `after` has not run yet. mockd_last_message returns the
+ * reason. The text is valid until the cluster is used again. */
 const char *mockd_unfinished(struct mockd *cluster);
 
 /* ---- Steps in parts, for programs that have their own loop ---- */
@@ -311,8 +311,8 @@ struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv,
                                   struct mockd_outcome *outcome);
 
 /* Reads a step from a line, which is split at blanks; quotes, "..." or '...', keep blanks in a word. */
-struct mockd_step *mockd_step_from(const struct mockd *cluster, const char *line,
-                                   struct mockd_outcome *outcome);
+struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
+                                    struct mockd_outcome *outcome);
 
 /* Frees a step. What the step began continues. NULL is fine. */
 void mockd_step_free(struct mockd_step *step);
@@ -332,7 +332,7 @@ const char *mockd_fault_unfinished(const struct mockd *cluster, uint64_t fault);
 
 /* Returns what has happened so far, as a scenario that `scn run` replays: requests, replies, steps, and the
  * time between them. Passwords are replaced by password1, password2 ... Free it with free(). Returns NULL
- * without options.is_recorded. mockd_save of mockd/serve.h writes it to a file. */
+ * without options.record. mockd_save of mockd/serve.h writes it to a file. */
 char *mockd_transcript(struct mockd *cluster);
 
 /* Notes a request that a client could not send, because the node of this name has refused the connection:

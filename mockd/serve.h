@@ -18,9 +18,9 @@ extern "C" {
 int mockd_connect_fd(struct mockd *cluster, const char *node);
 
 /* Writes what has happened in the cluster so far to a file, as a scenario that `scn run` replays: requests,
- * replies, steps, and the time between them. Needs options.is_recorded. Passwords are replaced by password1,
+ * replies, steps, and the time between them. Needs options.record. Passwords are replaced by password1,
  * password2 ... Replaces an older recording, but no other file, and none that is read-only. Returns 0 or
- * MOCKD_FAILED; mockd_why then says why. */
+ * MOCKD_FAILED; mockd_last_message then says why. */
 int mockd_save(struct mockd *cluster, const char *path);
 
 /* ---- A cluster at real ports ----

@@ -50,7 +50,7 @@ static struct mockd_options with_defaults(const struct mockd_options *given, boo
 
 static_assert(CLUSTER_NODES_MAX == 1000, "the message below has this number");
 
-const char *mockd_check(const struct mockd_options *given)
+const char *mockd_options_check(const struct mockd_options *given)
 {
     struct mockd_options options = with_defaults(given, false);
 
@@ -102,7 +102,7 @@ static void start_nodes(struct mockd *cluster, struct disk *disks)
         process_init(&cluster->processes[cluster->process_count], cluster, cluster->process_count,
                      disks != NULL ? &disks[cluster->process_count] : NULL);
     cluster->options.config = NULL; /* the caller may free it now */
-    if (cluster->options.apart)
+    if (cluster->options.no_join)
         return;
     FOR_EACH_NODE_UP (node, cluster) {
         FOR_EACH_NODE_UP (other, cluster)
@@ -188,7 +188,7 @@ void cluster_begin(struct mockd *cluster, const struct cluster_options *given)
     char nodes[16];
 
     /* disque-server gives the text of its configuration file, which has more than CONFIG SET accepts. */
-    assert(given->config_words != NULL || mockd_check(&given->options) == NULL);
+    assert(given->config_words != NULL || mockd_options_check(&given->options) == NULL);
     *cluster = (struct mockd){.options = with_defaults(&given->options, given->loop != NULL),
                               .config_words = given->config_words,
                               .pid = given->pid,
@@ -212,11 +212,11 @@ void cluster_begin(struct mockd *cluster, const struct cluster_options *given)
     list_init(&cluster->later_steps);
     cluster->client_faults = client_faults_new(options->seed, &cluster->active, cluster);
     init_loop(cluster, given);
-    if (options->checks_delivery)
+    if (options->check_delivery)
         cluster->delivery_check = delivery_check_new(options->link_delay_us, had_no_fault, is_held, cluster);
     list_init(&cluster->background_clients);
     start_nodes(cluster, given->disks);
-    if (options->is_recorded)
+    if (options->record)
         cluster->recording = recording_new(cluster, given->options.config);
     cluster->loop->observer = cluster->recording != NULL ? &cluster->recording->observer : NULL;
     if (given->loop != NULL && options->clock == MOCKD_AUTO)
@@ -233,7 +233,7 @@ struct mockd *cluster_new(const struct cluster_options *given)
 
 struct mockd *mockd_new(const struct mockd_options *options)
 {
-    if (mockd_check(options) != NULL)
+    if (mockd_options_check(options) != NULL)
         return NULL;
     return cluster_new(
         &(struct cluster_options){.options = options != NULL ? *options : (struct mockd_options){0}});

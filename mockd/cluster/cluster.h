@@ -42,8 +42,8 @@ struct mockd {
     int64_t drained_at_real_us;          /* when `drain` last looked at the jobs; 0: never */
     int64_t drain_next_us;         /* when the first job that `drain` waits for is queued; or CLOCK_NEVER */
     struct auto_clock *auto_clock; /* NULL unless it is served with MOCKD_AUTO */
-    struct delivery_check *delivery_check; /* NULL unless options.checks_delivery */
-    struct recording *recording;           /* NULL unless options.is_recorded */
+    struct delivery_check *delivery_check; /* NULL unless options.check_delivery */
+    struct recording *recording;           /* NULL unless options.record */
     struct mockd_outcome outcome; /* the outcome of the last mockd_step, mockd_save or mockd_unfinished */
     struct list_node later_steps; /* the steps of `after` that have not run */
     cluster_accepting_fn *on_accepting; /* may be NULL */
@@ -71,8 +71,8 @@ struct cluster_options {
     const struct bus_carrier *carrier;
 };
 
-/* Makes a cluster. mockd_check must have accepted the options. Free it with mockd_free. If a node cannot
- * start it is down, and process->problem says why. */
+/* Makes a cluster. mockd_options_check must have accepted the options. Free it with mockd_free. If a node
+ * cannot start it is down, and process->problem says why. */
 struct mockd *cluster_new(const struct cluster_options *options);
 
 /* The end-of-run check behind scn, mockd_free and `check finished`. Returns the text of an unfinished step

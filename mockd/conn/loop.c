@@ -133,7 +133,7 @@ int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), vo
 
         while (run_round(loop))
             if (++rounds == ROUNDS_MAX)
-                return MOCKD_STUCK;
+                return MOCKD_LIVELOCK;
         if (loop->on_instant != NULL)
             loop->on_instant(loop->instant_ctx);
         if (done != NULL && done(ctx))

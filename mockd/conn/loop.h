@@ -73,7 +73,7 @@ void loop_free(struct loop *loop);
 /* Runs in virtual time: serves sessions and fires timers until nothing is left to do at this instant, calls
  * `done`, moves the clock to the next timer, and repeats. The clock never passes deadline_us, and never goes
  * back. Returns 0 when done returns true, or at the deadline if done is NULL; else MOCKD_TIMEOUT; or
- * MOCKD_STUCK if there is always more to do at one instant. */
+ * MOCKD_LIVELOCK if there is always more to do at one instant. */
 int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), void *ctx);
 
 /* Does all that can be done at this real time: microseconds since any moment. Fires the timers that are due,

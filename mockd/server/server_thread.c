@@ -246,7 +246,7 @@ static const char *take_options(struct mockd_server *server, const struct mockd_
             return "set_clock needs base: a cluster on a thread of its own cannot share the program's clock";
         if (cluster->clock != MOCKD_WALL || server->options.speed != 0)
             return "set_clock needs MOCKD_WALL, and no speed";
-        cluster->is_recorded = true;
+        cluster->record = true;
         if (cluster->on_event == NULL)
             cluster->on_event = ignore_event;
     }
@@ -254,7 +254,7 @@ static const char *take_options(struct mockd_server *server, const struct mockd_
         server->options.speed = 1;
     if (!clock_can_have_speed(server->options.speed))
         return "speed must be from 0.001 to 1000";
-    return mockd_check(cluster);
+    return mockd_options_check(cluster);
 }
 
 /* Blocks signals in the new thread, so that the program's own threads get them; but not those that a thread

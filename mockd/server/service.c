@@ -239,7 +239,7 @@ static bool save_recording(struct service *service, char error[LISTENERS_ERROR_S
     is_saved = (access(path.data, F_OK) == 0 && !has_requests(service->cluster->recording)) ||
                mockd_save(service->cluster, path.data) == 0;
     if (!is_saved)
-        snprintf(error, LISTENERS_ERROR_SIZE, "--record: %s", mockd_why(service->cluster));
+        snprintf(error, LISTENERS_ERROR_SIZE, "--record: %s", mockd_last_message(service->cluster));
     buffer_fini(&path);
     return is_saved;
 }
@@ -280,7 +280,7 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
     struct listeners *listeners = service->listeners;
     const char *problem = why_cluster_stays(service, options);
 
-    assert(mockd_check(options) == NULL);
+    assert(mockd_options_check(options) == NULL);
     if (problem == NULL && is_elsewhere && settings->cluster.base_port != 0)
         problem = "`new fresh-ports` needs --port 0";
     if (problem != NULL)
@@ -331,7 +331,7 @@ static bool save_as(void *ctx, const char *path, struct buffer *answer)
         return false;
     }
     if (mockd_save(service->cluster, path) != 0) {
-        buffer_add_text(answer, mockd_why(service->cluster));
+        buffer_add_text(answer, mockd_last_message(service->cluster));
         return false;
     }
     real = realpath(path, NULL);

@@ -82,7 +82,7 @@ static bool read_for_cluster(const char *name, const char *text, void *field)
     char word[64], *config;
 
     snprintf(word, sizeof(word), "%s=%s", name, text);
-    if (mockd_read_options(&options, &config, 2, (const char *const[]){"1", word}, &outcome) != 0)
+    if (mockd_options_parse(&options, &config, 2, (const char *const[]){"1", word}, &outcome) != 0)
         return false;
     options.nodes = cluster->nodes;
     *cluster = options;
@@ -190,11 +190,11 @@ void settings_init(struct settings *settings)
 bool settings_finish(struct settings *settings)
 {
     struct mockd_options *cluster = &settings->cluster;
-    const char *problem = mockd_check(cluster);
+    const char *problem = mockd_options_check(cluster);
 
     settings->takes_steps = settings->control_port >= 0 || settings->web_port >= 0;
-    cluster->checks_delivery = settings->takes_steps;
-    cluster->is_recorded = settings->takes_steps || settings->record_path != NULL;
+    cluster->check_delivery = settings->takes_steps;
+    cluster->record = settings->takes_steps || settings->record_path != NULL;
     settings->listening.has_bus =
         settings->bus != NULL ? strcmp(settings->bus, "yes") == 0 : cluster->clock == MOCKD_WALL;
     settings->is_seed_given = cluster->seed != 0;

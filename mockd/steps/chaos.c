@@ -154,7 +154,7 @@ bool step_chaos_read(struct args *args, struct mockd_step *step)
 static bool run_line(struct mockd *cluster, const char *line)
 {
     struct mockd_outcome outcome;
-    struct mockd_step *step = mockd_step_from(cluster, line, &outcome);
+    struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
     bool ok;
 
     if (step != NULL)

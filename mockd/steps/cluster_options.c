@@ -59,7 +59,7 @@ static bool take_config(struct args *args, struct buffer *config)
     if (equals == NULL)
         return args_fail(args, "expected config.NAME=VALUE, got \"%s\"", word);
     buffer_printf(config, "%.*s %s\n", (int)(equals - name), name, equals + 1);
-    if (mockd_check(&(struct mockd_options){.config = config->data + old_size}) != NULL)
+    if (mockd_options_check(&(struct mockd_options){.config = config->data + old_size}) != NULL)
         return args_fail(args, "CONFIG SET does not accept %.*s %s", (int)(equals - name), name, equals + 1);
     return args_advance(args, true);
 }
@@ -89,9 +89,9 @@ static bool take_option(struct args *args, struct mockd_options *options, struct
     if (args_take_key(args, "jitter"))
         return take_switch(args, "on", "off", &options->no_jitter, false);
     if (args_take_key(args, "joined"))
-        return take_switch(args, "yes", "no", &options->apart, false);
+        return take_switch(args, "yes", "no", &options->no_join, false);
     if (args_take_key(args, "check_delivery"))
-        return take_switch(args, "yes", "no", &options->checks_delivery, true);
+        return take_switch(args, "yes", "no", &options->check_delivery, true);
     return args_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, option_usage);
 }
 
@@ -103,12 +103,12 @@ static bool take_nodes(struct args *args, struct mockd_options *options)
     if (!args_take_number(args, &nodes))
         return args_expected(args, "the number of nodes first, such as 3");
     options->nodes = nodes > 0 && nodes < INT_MAX ? (int)nodes : -1;
-    problem = mockd_check(options);
+    problem = mockd_options_check(options);
     return problem == NULL || args_fail(args_back(args), "%s", problem);
 }
 
-int mockd_read_options(struct mockd_options *options, char **config, int argc, const char *const *argv,
-                       struct mockd_outcome *outcome)
+int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
+                        struct mockd_outcome *outcome)
 {
     struct args args = {.argc = argc, .argv = argv, .outcome = outcome};
     struct buffer lines = {0};

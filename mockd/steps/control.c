@@ -150,8 +150,8 @@ static bool read_new(const struct control *control, struct args *args, struct mo
     bool has_steps = args_cut(args, "then", &rest), has_options = args_peek(args) != NULL;
 
     *options = has_options ? control->defaults : control->options;
-    if (has_options &&
-        mockd_read_options(options, config, args->argc - args->at, args->argv + args->at, args->outcome) != 0)
+    if (has_options && mockd_options_parse(options, config, args->argc - args->at, args->argv + args->at,
+                                           args->outcome) != 0)
         return false;
     if (!has_steps)
         return true;

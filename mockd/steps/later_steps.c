@@ -55,7 +55,7 @@ static void plan(struct mockd *cluster, int64_t after_us, struct mockd_step *ste
 void step_run_later(struct mockd *cluster, int64_t after_us, const char *line)
 {
     struct mockd_outcome outcome;
-    struct mockd_step *step = mockd_step_from(cluster, line, &outcome);
+    struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
 
     if (step != NULL)
         plan(cluster, after_us, step, NULL);

@@ -149,7 +149,7 @@ run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *forma
     va_start(args, format);
     vsnprintf(line, sizeof(line), format, args);
     va_end(args);
-    step = mockd_step_from(cluster, line, outcome);
+    step = mockd_step_parse(cluster, line, outcome);
     assert(step != NULL);
     step->is_unlogged = true;
     rc = mockd_step_run(cluster, step, outcome);

@@ -172,8 +172,8 @@ struct mockd_step *step_from_line(int nodes, const char *line, struct mockd_outc
     return step;
 }
 
-struct mockd_step *mockd_step_from(const struct mockd *cluster, const char *line,
-                                   struct mockd_outcome *outcome)
+struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
+                                    struct mockd_outcome *outcome)
 {
     return step_from_line(mockd_node_count(cluster), line, outcome);
 }
@@ -410,12 +410,12 @@ int mockd_last_line(const struct mockd *cluster)
     return cluster->outcome.line;
 }
 
-const char *mockd_why(struct mockd *cluster)
+const char *mockd_last_message(struct mockd *cluster)
 {
     return cluster->outcome.text;
 }
 
-const char *mockd_got(struct mockd *cluster)
+const char *mockd_last_actual(struct mockd *cluster)
 {
     return cluster->outcome.got;
 }

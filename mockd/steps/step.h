@@ -78,7 +78,7 @@ step_run_fn step_run_with_clients;
 /* Returns the words of a step as a line of a scenario, in the arena. */
 const char *step_join(int argc, const char *const *argv, struct arena *arena);
 
-/* Like mockd_step_from, for a cluster of that many nodes. */
+/* Like mockd_step_parse, for a cluster of that many nodes. */
 struct mockd_step *step_from_line(int nodes, const char *line, struct mockd_outcome *outcome);
 
 /* Parses a script with one step per line, skipping blank lines and comments. Sets *steps to the first step

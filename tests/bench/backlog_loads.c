@@ -157,7 +157,7 @@ void load_backlog(int64_t units)
             struct backlog backlog = {.lab = lab_new(&(struct mockd_options){.nodes = 2})};
 
             load_need(backlog.lab != NULL, "out of memory");
-            backlog.lab->patience_us = DISQ_NEVER;
+            backlog.lab->wait_budget_us = DISQ_NEVER;
             mockd_end_log(backlog.lab->cluster);
             tally_env(&backlog.env, &backlog.lab->env);
             backlog.client = disq_new(&(struct disq_options){.nodes = "A", .env = &backlog.env});

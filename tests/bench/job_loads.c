@@ -37,7 +37,7 @@ static void start(struct bench *bench, const struct pace *pace, bool count_origi
     bench->pace = pace;
     bench->lab = lab_new(&(struct mockd_options){.nodes = NODES});
     load_need(bench->lab != NULL, "out of memory");
-    bench->lab->patience_us = DISQ_NEVER; /* time stands still */
+    bench->lab->wait_budget_us = DISQ_NEVER; /* time stands still */
     tally_env(&bench->env, &bench->lab->env);
     bench->client = disq_new(&(struct disq_options){
         .nodes = "A",

@@ -34,11 +34,11 @@ static bool play(const char *name, const struct buffer *content, const char *pat
     if (scenario->cluster.seed == 0)
         scenario->cluster.seed = 1; /* as scn does */
     scenario->cluster.on_event = ignore_event;
-    scenario->cluster.is_recorded |= path != NULL;
+    scenario->cluster.record |= path != NULL;
     target = target_mock_new(&scenario->cluster, false, why);
     passed = run_scenario(&run, scenario, target);
     if (path != NULL && passed && mockd_save(target->mock, path) != 0)
-        fail_msg("%s", mockd_why(target->mock));
+        fail_msg("%s", mockd_last_message(target->mock));
     if (!passed)
         buffer_printf(why, "line %d: %.*s: %s expected %s, got %s (%s)", run.failure.step->line,
                       BYTES_ARG(run.failure.step->source), run.failure.error, run.failure.expected,

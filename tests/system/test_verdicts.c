@@ -173,7 +173,7 @@ TEST_ALONE(all_interfaces_give_same_verdict)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const struct mockd_options options = {
-            .nodes = cases[i].nodes, .link_delay_us = 1000, .checks_delivery = true};
+            .nodes = cases[i].nodes, .link_delay_us = 1000, .check_delivery = true};
 
         for (size_t k = 0; k < ARRAY_LEN(interfaces); k++) {
             int verdict = interfaces[k].run(&options, cases[i].script);
@@ -205,7 +205,7 @@ TEST_ALONE(syntax_error_rejects_whole_script)
 
     assert_int_equal(mockd_step(cluster, "crash A\n\nadvance 3h"), MOCKD_INVALID);
     assert_int_equal(mockd_last_line(cluster), 3);
-    assert_non_null(strstr(mockd_why(cluster), "wait"));
+    assert_non_null(strstr(mockd_last_message(cluster), "wait"));
     assert_true(mockd_node_is_up(cluster, 0));
     assert_int_equal(mockd_free(cluster), 0);
 }

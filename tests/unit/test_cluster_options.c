@@ -21,7 +21,7 @@ static struct mockd *new_from(const char *line, struct mockd_outcome *outcome)
     const char *const *argv;
     int argc = args_split(line, &arena, &argv, outcome);
 
-    if (argc >= 0 && mockd_read_options(&options, &config, argc, argv, outcome) == 0)
+    if (argc >= 0 && mockd_options_parse(&options, &config, argc, argv, outcome) == 0)
         cluster = mockd_new(&options);
     free(config);
     arena_fini(&arena);
@@ -106,17 +106,17 @@ TEST_ALONE(zero_is_the_default_of_each_option)
 TEST_ALONE(options_left_out_are_those_of_the_defaults)
 {
     const struct mockd_options defaults = {
-        .seed = 9, .apart = true, .checks_delivery = true, .config = "hz 20"};
+        .seed = 9, .no_join = true, .check_delivery = true, .config = "hz 20"};
     const char *const argv[] = {"2", "seed=18446744073709551615", "joined=yes", "config.hz=30"};
     struct mockd_options options = defaults;
     struct mockd_outcome outcome;
     char *config;
 
-    assert_int_equal(mockd_read_options(&options, &config, 4, argv, &outcome), 0);
+    assert_int_equal(mockd_options_parse(&options, &config, 4, argv, &outcome), 0);
     assert_int_equal(options.nodes, 2);
     assert_true(options.seed == UINT64_MAX);
-    assert_false(options.apart);
-    assert_true(options.checks_delivery);
+    assert_false(options.no_join);
+    assert_true(options.check_delivery);
     assert_string_equal(options.config, "hz 30\n");
     free(config);
 }
@@ -153,13 +153,13 @@ TEST_ALONE(each_word_sets_its_option)
                                   .link_delay_us = -7,
                                   .idle_timeout_us = 8,
                                   .no_jitter = true,
-                                  .checks_delivery = true,
+                                  .check_delivery = true,
                                   .config = "hz 20"};
 
         assert_int_equal(
-            mockd_read_options(&o, &config, 2, (const char *const[]){"3", rows[i].word}, &outcome), 0);
+            mockd_options_parse(&o, &config, 2, (const char *const[]){"3", rows[i].word}, &outcome), 0);
         snprintf(options, sizeof(options), "%d %d %s %d %d %d%d%d %s", o.nodes, (int)o.seed, clocks[o.clock],
-                 (int)o.link_delay_us, (int)o.idle_timeout_us, o.no_jitter, o.apart, o.checks_delivery,
+                 (int)o.link_delay_us, (int)o.idle_timeout_us, o.no_jitter, o.no_join, o.check_delivery,
                  o.config);
         assert_string_equal(options, rows[i].options);
         free(config);

@@ -53,8 +53,8 @@ static int set_up_clock(void **state, enum mockd_clock clock)
                                           .seed = 7,
                                           .no_jitter = true,
                                           .clock = clock,
-                                          .is_recorded = true,
-                                          .checks_delivery = true,
+                                          .record = true,
+                                          .check_delivery = true,
                                           .on_event = ignore_event};
     struct fixture *f = xcalloc(1, sizeof(*f));
 

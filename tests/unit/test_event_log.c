@@ -87,7 +87,7 @@ static int tear_down(void **state)
 static void do_step(struct told *told, const char *step)
 {
     if (mockd_step(told->cluster, step) != 0)
-        fail_msg("%s: %s, got %s", step, mockd_why(told->cluster), mockd_got(told->cluster));
+        fail_msg("%s: %s, got %s", step, mockd_last_message(told->cluster), mockd_last_actual(told->cluster));
 }
 
 static void ask(struct told *told, struct mockd_conn *conn, const char *request)
@@ -214,7 +214,7 @@ static void meddle(void *ctx, const char *line)
     assert_int_equal(mockd_step(meddler->cluster, "crash A"), MOCKD_INVALID);
     assert_int_equal(mockd_advance(meddler->cluster, 1 * SECONDS), MOCKD_INVALID);
     assert_null(mockd_connect(meddler->cluster, "A"));
-    step = mockd_step_from(meddler->cluster, "crash A", &outcome);
+    step = mockd_step_parse(meddler->cluster, "crash A", &outcome);
     assert_int_equal(mockd_step_run(meddler->cluster, step, &outcome), MOCKD_INVALID);
     mockd_step_free(step);
     meddler->tries++;
@@ -233,7 +233,7 @@ TEST_ALONE(on_event_cannot_change_the_cluster)
     assert_int_equal(mockd_step(cluster, "crash B"), 0);
     assert_int_equal(mockd_step(cluster, "crash B"), MOCKD_FAILED);
 
-    assert_string_not_equal(mockd_why(cluster), ""); /* still that of the step that has failed */
+    assert_string_not_equal(mockd_last_message(cluster), ""); /* still that of the step that has failed */
     assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 10 * MS);
     assert_true(mockd_node_is_up(cluster, 0));
     assert_true(meddler.tries > 5);

@@ -123,7 +123,7 @@ TEST(a_cluster_knows_since_when_it_had_no_fault)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .checks_delivery = true});
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .check_delivery = true});
         const struct delivery_check *check = cluster->delivery_check;
         int64_t now_us;
 
@@ -160,7 +160,7 @@ static bool is_on_this_network(void *ctx, const char *host)
 TEST_ALONE(a_node_can_be_met_at_another_address_of_its_cluster)
 {
     struct mockd *cluster = cluster_new(&(struct cluster_options){
-        .options = {.nodes = 3, .apart = true}, .is_here = is_on_this_network, .here_ctx = "10.0.0."});
+        .options = {.nodes = 3, .no_join = true}, .is_here = is_on_this_network, .here_ctx = "10.0.0."});
 
     (void)state;
     ask(cluster, "CLUSTER MEET 10.0.0.7 7712\r\n", NULL, 0);

@@ -20,7 +20,7 @@
 
 enum { LINES_MAX = 7, ID_SIZE = 40 };
 
-static const struct mockd_options two_nodes = {.nodes = 2, .no_jitter = true, .checks_delivery = true};
+static const struct mockd_options two_nodes = {.nodes = 2, .no_jitter = true, .check_delivery = true};
 
 /* Sends a request to the node that its line begins with. `$` at its end stands for the ID of the last job. */
 static void ask(struct mockd *cluster, const char *line, char *id)
@@ -50,7 +50,7 @@ static struct mockd *run_lines(const struct mockd_options *options, const char *
         else if (atoi(*lines) > 0)
             assert_int_equal(mockd_advance(cluster, atoi(*lines) * SECONDS), 0);
         else if (mockd_step(cluster, *lines) != 0)
-            fail_msg("%s: %s", *lines, mockd_why(cluster));
+            fail_msg("%s: %s", *lines, mockd_last_message(cluster));
     return cluster;
 }
 
@@ -192,7 +192,7 @@ TEST_ALONE(drain_waits_for_all_jobs_and_names_what_is_left)
 
         assert_int_equal(mockd_step(cluster, rows[i].step), rows[i].got != NULL ? MOCKD_FAILED : 0);
         assert_int_equal(mockd_now_us(cluster) - begin_us, rows[i].took_s * SECONDS);
-        snprintf(got, sizeof(got), "%s", mockd_got(cluster));
+        snprintf(got, sizeof(got), "%s", mockd_last_actual(cluster));
         hide_ids(got);
         if (rows[i].got != NULL && strncmp(got, rows[i].got, strlen(rows[i].got)) != 0)
             fail_msg("expected %s, got %s", rows[i].got, got);
@@ -211,7 +211,7 @@ TEST_ALONE(a_report_has_the_first_causes_and_the_last_events)
     int causes = 0, events = 0;
 
     options.on_event = ignore_event;
-    options.is_recorded = true;
+    options.record = true;
     cluster = run_lines(&options, lines);
     mockd_send(mockd_connect(cluster, "B.w"), "GETJOB FROM p\r\n", 15);
     assert_int_equal(mockd_advance(cluster, 60 * SECONDS), 0); /* B asks A for jobs again and again */

@@ -17,7 +17,7 @@ static int setup(void **state)
 
 static int setup_on_sockets(void **state)
 {
-    *state = lab_new_on_sockets(&(struct mockd_options){.nodes = 2, .seed = 7});
+    *state = lab_new_libevent(&(struct mockd_options){.nodes = 2, .seed = 7});
     return *state == NULL;
 }
 
@@ -181,8 +181,8 @@ static void all_waits_together_have_a_limit(void **state)
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
 
-    assert_int_equal(lab->patience_us, INT64_C(86400000000));
-    lab->patience_us = 5000000;
+    assert_int_equal(lab->wait_budget_us, INT64_C(86400000000));
+    lab->wait_budget_us = 5000000;
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 2000000), 0);
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3000000), 0);
     assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 5000000);
@@ -199,7 +199,7 @@ static void invalid_options_create_no_lab(void **state)
 /* As disq_free does, which closes connections, and disq_worker_free, which closes those in use first. */
 static void clients_can_be_freed_after_the_lab(void **state)
 {
-    struct lab *(*const make[])(const struct mockd_options *options) = {lab_new, lab_new_on_sockets};
+    struct lab *(*const make[])(const struct mockd_options *options) = {lab_new, lab_new_libevent};
 
     for (size_t i = 0; i < ARRAY_LEN(make); i++) {
         struct lab *lab = make[i](&(struct mockd_options){.nodes = 2});
@@ -242,13 +242,13 @@ static void wait_for_a_lost_job(void *ctx)
                      0);
     assert_int_equal(mockd_step(lab->cluster, "crash A"), 0);
     assert_int_equal(mockd_step(lab->cluster, "restart A"), 0);
-    lab->patience_us = 100 * INT64_C(1000000);
+    lab->wait_budget_us = 100 * INT64_C(1000000);
     for (int i = 0; i < 10; i++)
         assert_int_equal(disq_getjob(client, "q", &briefly, &job), 0);
     assert_int_equal(disq_getjob(client, "q", NULL, &job), DISQ_TIMEOUT);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->patience_us);
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->wait_budget_us);
     assert_int_equal(disq_getjob(client, "q", &briefly, &job), DISQ_TIMEOUT);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->patience_us);
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->wait_budget_us);
     disq_free(client);
 }
 

@@ -80,7 +80,7 @@ TEST(an_instant_that_never_ends_is_stuck, struct world *world)
     world->timer.fire = again_at_once;
     clock_arm(world->clock, &world->timer, 2000);
 
-    assert_int_equal(loop_run(world->loop, 9000, NULL, NULL), MOCKD_STUCK);
+    assert_int_equal(loop_run(world->loop, 9000, NULL, NULL), MOCKD_LIVELOCK);
     assert_int_equal(clock_now_us(world->clock), 2000);
 }
 

@@ -67,7 +67,7 @@ TEST_ALONE(options_at_the_end_of_their_range_are_valid)
     };
 
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
-        assert_null(mockd_check(&good[i]));
+        assert_null(mockd_options_check(&good[i]));
 }
 
 TEST_ALONE(no_options_make_one_node)

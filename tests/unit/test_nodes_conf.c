@@ -86,7 +86,8 @@ TEST(addresses_of_nodes_that_start_later_are_found)
                  bytes_of(SELF                                                  //
                               ID_B " 127.0.0.1:7712 noflags 0 0 disconnected\n" //
                           ID_C " :0 noaddr 0 0 disconnected\n"));
-    cluster = cluster_new(&(struct cluster_options){.options = {.nodes = 2, .apart = true}, .disks = disks});
+    cluster =
+        cluster_new(&(struct cluster_options){.options = {.nodes = 2, .no_join = true}, .disks = disks});
     a = cluster->processes[0].node;
 
     assert_int_equal(peer_find(a, ID_B)->address.bus_index, 1);

@@ -27,7 +27,7 @@ static int set_up(void **state)
     assert_int_equal(chdir(world->folder), 0);
     assert_int_equal(mkdir("folder.scn", 0755), 0);
     close(open("empty.scn", O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
-    world->cluster = mockd_new(&(struct mockd_options){.is_recorded = true});
+    world->cluster = mockd_new(&(struct mockd_options){.record = true});
     *state = world;
     return 0;
 }
@@ -81,9 +81,9 @@ TEST(a_recording_replaces_only_recordings, const struct world *world)
         assert_string_equal(obstacle != NULL ? obstacle : "none",
                             rows[i].obstacle != NULL ? rows[i].obstacle : "none");
         assert_int_equal(mockd_save(world->cluster, path), rows[i].obstacle != NULL ? MOCKD_FAILED : 0);
-        assert_string_equal(mockd_why(world->cluster), why);
+        assert_string_equal(mockd_last_message(world->cluster), why);
         assert_int_equal(mockd_save(world->cluster, "new.scn"), 0);
-        assert_string_equal(mockd_why(world->cluster), "");
+        assert_string_equal(mockd_last_message(world->cluster), "");
     }
 }
 
@@ -92,7 +92,7 @@ TEST(only_a_cluster_that_is_recorded_can_be_saved)
     struct mockd *cluster = mockd_new(NULL);
 
     assert_int_equal(mockd_save(cluster, "new.scn"), MOCKD_FAILED);
-    assert_string_equal(mockd_why(cluster), "cannot save new.scn: the cluster is not recorded");
+    assert_string_equal(mockd_last_message(cluster), "cannot save new.scn: the cluster is not recorded");
     assert_int_equal(access("new.scn", F_OK), -1);
     mockd_free(cluster);
 }

@@ -40,11 +40,11 @@ static char *describe(const struct settings *settings, const struct settings *us
     NUMBER(cluster.base_port);
     NUMBER(cluster.seed);
     NUMBER(is_seed_given);
-    NUMBER(cluster.apart);
+    NUMBER(cluster.no_join);
     NUMBER(cluster.clock);
     NUMBER(cluster.idle_timeout_us);
-    NUMBER(cluster.checks_delivery);
-    NUMBER(cluster.is_recorded);
+    NUMBER(cluster.check_delivery);
+    NUMBER(cluster.record);
     NUMBER(takes_steps);
     TEXT(listening.hosts);
     TEXT(listening.announced);
@@ -126,7 +126,7 @@ TEST_ALONE(without_options_it_is_one_node_for_this_machine)
 
 TEST_ALONE(each_option_changes_what_it_says)
 {
-#define STEPS "cluster.checks_delivery=1 cluster.is_recorded=1 takes_steps=1 "
+#define STEPS "cluster.check_delivery=1 cluster.record=1 takes_steps=1 "
     static const struct row rows[] = {
         {{"--nodes", "1000"}, "cluster.nodes=1000 "},
         {{"--port", "0"}, "cluster.base_port=0 "},
@@ -140,12 +140,12 @@ TEST_ALONE(each_option_changes_what_it_says)
         {{"--bind", "localhost,-::1"}, "listening.hosts=localhost,-::1 "},
         {{"--announce", "cluster.example"}, "listening.announced=cluster.example "},
         {{"--bus", "yes"}, ""},
-        {{"--joined", "no"}, "cluster.apart=1 "},
+        {{"--joined", "no"}, "cluster.no_join=1 "},
         {{"--joined", "yes"}, ""},
         {{"--seed", "1"}, "is_seed_given=1 "},
         {{"--seed", "9223372036854775807"}, "cluster.seed=9223372036854775807 is_seed_given=1 "},
         {{"--nodes", "3", "--seed", "2", "--joined", "no"},
-         "cluster.nodes=3 cluster.seed=2 is_seed_given=1 cluster.apart=1 "},
+         "cluster.nodes=3 cluster.seed=2 is_seed_given=1 cluster.no_join=1 "},
         {{"--control", "0"}, STEPS "control_port=0 "},
         {{"--control", "65535"}, STEPS "control_port=65535 "},
         {{"--web", "0"}, STEPS "web_port=0 "},
@@ -162,7 +162,7 @@ TEST_ALONE(each_option_changes_what_it_says)
         {{"--speed", "1000"}, "thousandths=1000000 "},
         {{"--dir", "d"}, "directory=d "},
         {{"--log", "l"}, "log_path=l "},
-        {{"--record", "r"}, "cluster.is_recorded=1 record_path=r "},
+        {{"--record", "r"}, "cluster.record=1 record_path=r "},
         {{"--ready-fd", "2"}, "ready_fd=2 "},
         {{"--pidfile", "p", "--daemonize", "--exit-with-parent"},
          "is_background=1 pidfile=p is_bound_to_parent=1 "},

@@ -178,7 +178,7 @@ TEST(an_error_has_the_index_of_the_wrong_word)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct mockd_outcome outcome;
-        struct mockd_step *step = mockd_step_from(*state, rows[i].line, &outcome);
+        struct mockd_step *step = mockd_step_parse(*state, rows[i].line, &outcome);
 
         if (step != NULL)
             assert_int_equal(mockd_step_run(*state, step, &outcome), MOCKD_INVALID);
@@ -199,7 +199,7 @@ TEST(an_error_in_a_value_has_its_place)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         snprintf(line, sizeof(line), "fault A : reply %s", rows[i].value);
-        assert_null(mockd_step_from(*state, line, &outcome));
+        assert_null(mockd_step_parse(*state, line, &outcome));
         if (outcome.word != 4 || outcome.offset != rows[i].offset)
             fail_msg("%s: word %d, offset %d: %s", line, outcome.word, outcome.offset, outcome.text);
     }
@@ -227,7 +227,7 @@ TEST(steps_at_the_ends_of_their_ranges_are_valid)
 
     for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
         assert_int_equal(mockd_step(*state, lines[i]), 0);
-        assert_string_equal(mockd_why(*state), "");
+        assert_string_equal(mockd_last_message(*state), "");
     }
     assert_null(mockd_unfinished(*state));
 }
@@ -289,7 +289,7 @@ TEST_ALONE(expect_compares_the_number_of_requests)
     };
 
     for (int is_recorded = 0; is_recorded < 2; is_recorded++) {
-        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .is_recorded = is_recorded});
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .record = is_recorded});
         struct mockd_conn *a = mockd_connect(cluster, "A"), *b = mockd_connect(cluster, "B");
 
         mockd_send(a, "PING\r\nQLEN 5\r\nPING\r\nQLEN //\r\n", 29);
@@ -299,9 +299,10 @@ TEST_ALONE(expect_compares_the_number_of_requests)
             int rc = mockd_step(cluster, rows[i][0]);
 
             if (rc != (rows[i][1] == NULL ? 0 : MOCKD_FAILED) ||
-                (rc != 0 && (strcmp(mockd_why(cluster), rows[i][1]) != 0 ||
-                             strcmp(mockd_got(cluster), rows[i][2]) != 0)))
-                fail_msg("%s: %s, got %s", rows[i][0], mockd_why(cluster), mockd_got(cluster));
+                (rc != 0 && (strcmp(mockd_last_message(cluster), rows[i][1]) != 0 ||
+                             strcmp(mockd_last_actual(cluster), rows[i][2]) != 0)))
+                fail_msg("%s: %s, got %s", rows[i][0], mockd_last_message(cluster),
+                         mockd_last_actual(cluster));
         }
         assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 1000); /* more do not get fewer */
         assert_int_equal(mockd_step(cluster, "expect A GETJOB q"),
@@ -330,7 +331,8 @@ TEST_ALONE(check_converged_says_what_is_missing)
         {"restart B", NULL, "A has no connection to B", NULL},
         {NULL, "CLUSTER FORGET %s", "A does not know B", ""},
     };
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .apart = true, .no_jitter = true});
+    struct mockd *cluster =
+        mockd_new(&(struct mockd_options){.nodes = 2, .no_join = true, .no_jitter = true});
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct mockd_conn *conn = mockd_connect(cluster, "A");
@@ -345,8 +347,8 @@ TEST_ALONE(check_converged_says_what_is_missing)
             assert_int_equal(mockd_advance(cluster, 0), 0);
         }
         assert_int_equal(mockd_step(cluster, "check converged"), MOCKD_FAILED);
-        if (strstr(mockd_got(cluster), rows[i].got) == NULL)
-            fail_msg("row %zu: %s", i, mockd_got(cluster));
+        if (strstr(mockd_last_actual(cluster), rows[i].got) == NULL)
+            fail_msg("row %zu: %s", i, mockd_last_actual(cluster));
         mockd_close(conn);
         if (rows[i].end != NULL && rows[i].end[0] != '\0')
             assert_int_equal(mockd_step(cluster, rows[i].end), 0);
@@ -382,7 +384,7 @@ TEST_ALONE(check_delivery_tells_the_first_finding_that_is_not_allowed)
         {"check delivery lost=1 duplicates=0", "lost=1", "0"},
         {"check delivery unexpected=1..2", "unexpected=1..2", "0"},
     };
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.checks_delivery = true});
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.check_delivery = true});
 
     ask(cluster, "ADDJOB q body 0 RETRY 1\r\nGETJOB FROM q\r\n");
     for (int i = 0; i < 2; i++) {
@@ -393,10 +395,11 @@ TEST_ALONE(check_delivery_tells_the_first_finding_that_is_not_allowed)
         const char *got = rows[i].got != NULL ? rows[i].got : "";
         int rc = mockd_step(cluster, rows[i].step);
 
-        if (rc != (rows[i].got != NULL ? MOCKD_FAILED : 0) || strcmp(mockd_why(cluster), rows[i].why) != 0 ||
-            strncmp(mockd_got(cluster), got, strlen(got)) != 0 ||
-            (strlen(got) < 2 && strcmp(mockd_got(cluster), got) != 0))
-            fail_msg("%s: %s, got %s", rows[i].step, mockd_why(cluster), mockd_got(cluster));
+        if (rc != (rows[i].got != NULL ? MOCKD_FAILED : 0) ||
+            strcmp(mockd_last_message(cluster), rows[i].why) != 0 ||
+            strncmp(mockd_last_actual(cluster), got, strlen(got)) != 0 ||
+            (strlen(got) < 2 && strcmp(mockd_last_actual(cluster), got) != 0))
+            fail_msg("%s: %s, got %s", rows[i].step, mockd_last_message(cluster), mockd_last_actual(cluster));
     }
     mockd_free(cluster);
 }
@@ -440,7 +443,7 @@ TEST_ALONE(the_first_step_that_is_unfinished_is_named)
         else
             assert_string_equal(unfinished, rows[i].unfinished);
         if (rows[i].why != NULL)
-            assert_non_null(strstr(mockd_why(cluster), rows[i].why));
+            assert_non_null(strstr(mockd_last_message(cluster), rows[i].why));
         mockd_free(cluster);
     }
 }
@@ -450,12 +453,12 @@ TEST(settle_says_what_it_waits_for)
     assert_int_equal(mockd_step(*state, "produce A queue=q count=2 every=3s"), 0);
 
     assert_int_equal(mockd_step(*state, "settle within 1s"), MOCKD_FAILED);
-    assert_non_null(strstr(mockd_why(*state), "produce A queue=q count=2 every=3s"));
-    assert_string_equal(mockd_got(*state), "it is still running");
+    assert_non_null(strstr(mockd_last_message(*state), "produce A queue=q count=2 every=3s"));
+    assert_string_equal(mockd_last_actual(*state), "it is still running");
 
     assert_int_equal(mockd_step(*state, "settle within 5s"), MOCKD_FAILED);
-    assert_string_equal(mockd_why(*state), "no job left to be delivered");
-    assert_string_equal(mockd_got(*state) + 40, " is queued on A");
+    assert_string_equal(mockd_last_message(*state), "no job left to be delivered");
+    assert_string_equal(mockd_last_actual(*state) + 40, " is queued on A");
 }
 
 TEST_ALONE(chaos_cannot_disturb_links_of_a_single_node)

@@ -15,7 +15,7 @@ static void ignore_event(void *ctx, const char *line)
 }
 
 static const struct mockd_options two_nodes = {
-    .nodes = 2, .no_jitter = true, .checks_delivery = true, .on_event = ignore_event};
+    .nodes = 2, .no_jitter = true, .check_delivery = true, .on_event = ignore_event};
 
 /* Runs steps, and lets so many milliseconds pass. */
 static struct mockd *run_steps(const char *const *steps, int ms)

@@ -50,7 +50,7 @@ static void play(struct mockd *cluster, const struct act *acts, size_t count)
 static void assert_transcript(const struct act *acts, size_t count, const char *expected)
 {
     struct mockd_options options = {
-        .nodes = 2, .no_jitter = true, .is_recorded = true, .config = "maxmemory 1gb\nhz 20\n"};
+        .nodes = 2, .no_jitter = true, .record = true, .config = "maxmemory 1gb\nhz 20\n"};
     struct mockd *cluster = mockd_new(&options);
     char *text;
 
@@ -169,7 +169,7 @@ TEST_ALONE(a_transcript_has_one_name_for_each_connection)
 
 TEST_ALONE(a_transcript_has_requests_that_no_node_got)
 {
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.is_recorded = true});
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.record = true});
     char *text;
 
     assert_int_equal(mockd_step(cluster, "refuse A"), 0);
@@ -441,7 +441,7 @@ TEST_ALONE(a_transcript_has_what_a_replay_needs)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct mockd_options options = {
-            .nodes = 2, .no_jitter = true, .is_recorded = true, .checks_delivery = true};
+            .nodes = 2, .no_jitter = true, .record = true, .check_delivery = true};
         struct mockd *cluster = mockd_new(&options);
         size_t count = 0;
         char *text;
@@ -479,7 +479,7 @@ TEST_ALONE(any_reply_is_expected_where_it_may_differ)
 {
     static const char *const requests[] = {"TIME",          "INFO",  "HELLO", "CLIENT LIST", "CLUSTER INFO",
                                            "CLUSTER NODES", "JSCAN", "QSCAN", "COMMAND"};
-    const struct mockd_options options = {.is_recorded = true};
+    const struct mockd_options options = {.record = true};
     char expected[64];
 
     for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
@@ -596,14 +596,14 @@ TEST_ALONE(a_transcript_begins_with_the_options_of_the_cluster)
     const struct mockd_options options = {.nodes = 3,
                                           .seed = 7,
                                           .no_jitter = true,
-                                          .apart = true,
+                                          .no_join = true,
                                           .link_delay_us = 5000,
                                           .config = "hz 20",
-                                          .is_recorded = true};
+                                          .record = true};
 
     assert_ends(&options, "PING",
                 "\ncluster 3 seed=7 jitter=off joined=no link_delay=5ms config.hz=20\nA.w> PING\n  +PONG\n");
-    assert_ends(&(struct mockd_options){.is_recorded = true, .config = "requirepass sesame\nhz 20\n"},
+    assert_ends(&(struct mockd_options){.record = true, .config = "requirepass sesame\nhz 20\n"},
                 "AUTH sesame",
                 "\ncluster 1 seed=1 link_delay=1ms config.requirepass=password1 config.hz=20\n"
                 "A.w> AUTH password1\n  +OK\n");
@@ -640,7 +640,7 @@ TEST_ALONE(a_long_recording_counts_the_requests_that_are_missing)
 {
     enum { BODY = 1 << 20 };
     static const char ping[] = "*2\r\n$4\r\nPING\r\n$1048576\r\n";
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.is_recorded = true});
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.record = true});
     struct mockd_conn *conn = mockd_connect(cluster, "A.w");
     char *body = malloc(BODY);
 

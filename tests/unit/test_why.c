@@ -224,7 +224,7 @@ TEST_WITH(check_why_fails_if_the_sentence_is_another, set_up, tear_down, struct 
         snprintf(step, sizeof(step), "check why %s %s \"%s\"", f->id, rows[i].kind, rows[i].sentence);
         assert_int_equal(mockd_step(f->cluster, step), rows[i].rc);
         if (rows[i].rc != 0)
-            assert_non_null(strstr(mockd_got(f->cluster), rows[0].sentence));
+            assert_non_null(strstr(mockd_last_actual(f->cluster), rows[0].sentence));
     }
 }
 

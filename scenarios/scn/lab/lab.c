@@ -82,11 +82,11 @@ static int64_t now_us(void *ctx)
     if (at_us != state->read_at_us) {
         state->since_us = at_us;
         state->readings = 0;
-    } else if (++state->readings > READINGS_MAX && state->lab.patience_us != DISQ_NEVER) {
+    } else if (++state->readings > READINGS_MAX && state->lab.wait_budget_us != DISQ_NEVER) {
         passes_us = 10 + (at_us - state->since_us) / 1000;
         mockd_advance(state->lab.cluster, passes_us);
         state->waited_us += passes_us;
-        if (state->waited_us > state->lab.patience_us) {
+        if (state->waited_us > state->lab.wait_budget_us) {
             give_up(state);
             abort();
         }
@@ -237,7 +237,8 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
 {
     struct lab_state *state = state_of(ctx);
     struct waiting waiting = {.state = state, .ready = ready, .count = count};
-    int64_t begun_us = mockd_now_us(state->lab.cluster), left_us = state->lab.patience_us - state->waited_us;
+    int64_t begun_us = mockd_now_us(state->lab.cluster),
+            left_us = state->lab.wait_budget_us - state->waited_us;
     bool is_limited = left_us < deadline_us - begun_us;
     int rc = mockd_run(state->lab.cluster, is_limited ? begun_us + left_us : deadline_us, is_ready, &waiting);
 
@@ -290,7 +291,7 @@ static struct lab *make(const struct mockd_options *options, struct disq_env env
         "an event loop cannot wait for a lab, whose time is virtual: serve the cluster in the loop, by "
         "mockd_serve";
     state->lab.env = env;
-    state->lab.patience_us = PATIENCE_US;
+    state->lab.wait_budget_us = PATIENCE_US;
     state->on_event = logged.on_event;
     state->event_ctx = logged.event_ctx;
     logged.on_event = on_event;
@@ -314,7 +315,7 @@ struct lab *lab_new(const struct mockd_options *options)
                                            .wait = memory_poll});
 }
 
-struct lab *lab_new_on_sockets(const struct mockd_options *options)
+struct lab *lab_new_libevent(const struct mockd_options *options)
 {
     struct disq_env env;
 

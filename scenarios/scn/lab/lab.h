@@ -32,16 +32,16 @@ struct lab {
      *
      * The event log is kept for that reason, also without options.on_event. It takes 10 us for each job; if
      * you have millions of them, end it by mockd_end_log. */
-    int64_t patience_us;
+    int64_t wait_budget_us;
 };
 
 /* Creates a cluster and an environment that connects to it. Returns NULL if the options are invalid:
- * mockd_check tells why. */
+ * mockd_options_check tells why. */
 struct lab *lab_new(const struct mockd_options *options);
 
 /* The same, but each connection is a pair of sockets (mockd_connect_fd), and its handle is a file descriptor.
  * A node that resets such a connection only closes it. */
-struct lab *lab_new_on_sockets(const struct mockd_options *options);
+struct lab *lab_new_libevent(const struct mockd_options *options);
 
 /* Returns an environment whose connections have this name: a fault on A.worker meets those of "worker". The
  * lab owns it. */

@@ -26,7 +26,7 @@ static const char *find_skip(const struct options *options, struct scenario *sce
 {
     const struct mockd_options *cluster = &scenario->cluster;
     const char *option = cluster->no_jitter            ? "jitter=off"
-                         : cluster->apart              ? "joined=no"
+                         : cluster->no_join            ? "joined=no"
                          : cluster->link_delay_us != 0 ? "link_delay="
                          : cluster->config != NULL     ? "config."
                                                        : NULL; /* the first that a real cluster cannot have */

@@ -28,7 +28,7 @@ bool mock_step_parse(struct parser *parser)
     if (!words_take_step(words, &parser->cursor))
         return false;
     if (bytes_is_word(word_literal(&words->list[0]), "expect"))
-        parser->scenario->cluster.is_recorded = true; /* arguments are compared with the recording */
+        parser->scenario->cluster.record = true; /* arguments are compared with the recording */
     for (size_t i = 0; i < words->count; i++)
         if (!word_is_literal(&words->list[i]))
             return true;
@@ -93,5 +93,5 @@ bool faults_check_end(struct run *run)
     }
     /* A step that `after` or a fault runs has no line of its own. */
     return run_error(run, &scenario->steps[scenario->step_count - 1], "unfinished step: %s: %s", unfinished,
-                     mockd_why(cluster));
+                     mockd_last_message(cluster));
 }

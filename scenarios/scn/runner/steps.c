@@ -68,8 +68,8 @@ static bool read_options(struct parser *parser)
     struct mockd_outcome outcome;
     const char *at = parser->cursor.end;
     char *config;
-    int rc = mockd_read_options(options, &config, (int)words->count,
-                                words_text(words, parser->cursor.names, arena), &outcome);
+    int rc = mockd_options_parse(options, &config, (int)words->count,
+                                 words_text(words, parser->cursor.names, arena), &outcome);
 
     if (config != NULL)
         options->config = arena_copy(arena, bytes_of(config)).data;
@@ -83,7 +83,7 @@ static bool cluster_parse(struct parser *parser)
 {
     struct mockd_options *options = &parser->scenario->cluster;
 
-    options->checks_delivery = true;
+    options->check_delivery = true;
     if (!words_take(&parser->step->words, &parser->cursor, false) || !take_own_options(parser) ||
         !read_options(parser))
         return false;

@@ -17,7 +17,7 @@ static void free_target(struct target *target)
 
 struct target *target_mock_new(const struct mockd_options *options, bool is_on_sockets, struct buffer *error)
 {
-    const char *problem = mockd_check(options);
+    const char *problem = mockd_options_check(options);
     int64_t link_us = options->link_delay_us == 0 ? LINK_DELAY_US : options->link_delay_us;
     struct mockd_options cluster = *options;
     struct lab *lab = NULL;
@@ -25,12 +25,12 @@ struct target *target_mock_new(const struct mockd_options *options, bool is_on_s
 
     cluster.allow_unfinished = true; /* faults_check_end reports these, with a line number */
     if (problem == NULL)
-        lab = is_on_sockets ? lab_new_on_sockets(&cluster) : lab_new(&cluster);
+        lab = is_on_sockets ? lab_new_libevent(&cluster) : lab_new(&cluster);
     if (lab == NULL) {
         buffer_add_text(error, problem != NULL ? problem : "out of memory");
         return NULL;
     }
-    lab->patience_us = DISQ_NEVER; /* scenarios have their own */
+    lab->wait_budget_us = DISQ_NEVER; /* scenarios have their own */
     target = xcalloc(1, sizeof(*target));
     *target = (struct target){
         .env = lab->env,

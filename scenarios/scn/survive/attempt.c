@@ -334,7 +334,7 @@ static void die(struct attempt *attempt, const struct strike *strike)
 static void apply_step(struct mockd *cluster, const char *line)
 {
     struct mockd_outcome outcome;
-    struct mockd_step *step = mockd_step_from(cluster, line, &outcome);
+    struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
 
     if (step != NULL)
         mockd_step_run(cluster, step, &outcome);
@@ -574,8 +574,8 @@ enum fate attempt(const struct subject *subject, const struct strike *strikes, s
     struct target *target;
     enum fate fate;
 
-    options.checks_delivery = false;
-    options.is_recorded |= script != NULL; /* `expect` needs it too */
+    options.check_delivery = false;
+    options.record |= script != NULL; /* `expect` needs it too */
     options.on_event = moments != NULL ? on_event : NULL;
     options.event_ctx = &attempt;
     target = target_mock_new(&options, false, &(struct buffer){0});

@@ -22,7 +22,7 @@ enum {
 
 static struct mockd *new_cluster(int nodes, bool apart)
 {
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = nodes, .apart = apart});
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = nodes, .no_join = apart});
 
     need(cluster != NULL, "no cluster");
     return cluster;
@@ -84,8 +84,8 @@ static double time_client_lives(void)
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     double start;
 
-    mockd_end_log(lab->cluster);   /* other clusters have none */
-    lab->patience_us = DISQ_NEVER; /* time stands still */
+    mockd_end_log(lab->cluster);      /* other clusters have none */
+    lab->wait_budget_us = DISQ_NEVER; /* time stands still */
     start = cpu_us();
 
     for (int i = 0; i < CLIENT_LIVES; i++) {

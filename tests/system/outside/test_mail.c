@@ -14,7 +14,7 @@ static enum disq_outcome send_mail(void *sent, struct disq_worker *worker, const
 
 static void job_survives_node_crash(void **state)
 {
-    struct mockd_serve_options options = {.cluster = {.nodes = 3, .checks_delivery = true},
+    struct mockd_serve_options options = {.cluster = {.nodes = 3, .check_delivery = true},
                                           .base = event_base_new(),
                                           .set_clock = mockd_set_clock};
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
