@@ -77,7 +77,7 @@ struct disq_call {
     uint64_t serial; /* 1, 2, 3, … in the order of the calls */
     struct disq_request *requests;
     bool is_done;
-    bool may_repeat; /* the user allows to send it again, though the command is not idempotent */
+    bool allow_resend; /* the user allows to send it again, though the command is not idempotent */
     int rc;
     int64_t begun_at_us;
 

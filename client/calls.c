@@ -43,7 +43,8 @@ void disq_calls_step(struct disq *client)
     if (is_idle(client))
         client->search.is_on = false;
     disq_check(client);
-    assert(is_idle(client) || disq_wants(client, NULL, 0) > 0 || disq_next_deadline(client) != DISQ_NEVER);
+    assert(is_idle(client) || disq_poll_handles(client, NULL, 0) > 0 ||
+           disq_next_deadline(client) != DISQ_NEVER);
 }
 
 int disq_process(struct disq *client)
@@ -103,7 +104,7 @@ void disq_cancel(struct disq *client)
 
 /* ---- Waiting ---- */
 
-size_t disq_wants(const struct disq *client, struct disq_ready *ready, size_t size)
+size_t disq_poll_handles(const struct disq *client, struct disq_ready *ready, size_t size)
 {
     size_t count = 0;
 
@@ -115,7 +116,7 @@ size_t disq_wants(const struct disq *client, struct disq_ready *ready, size_t si
         if (count < size) {
             ready[count] = (struct disq_ready){
                 .handle = conn->handle,
-                .wanted = disq_conn_has_output(conn) ? DISQ_READABLE | DISQ_WRITABLE : DISQ_READABLE,
+                .events = disq_conn_has_output(conn) ? DISQ_READABLE | DISQ_WRITABLE : DISQ_READABLE,
             };
         }
         count++;
@@ -123,7 +124,7 @@ size_t disq_wants(const struct disq *client, struct disq_ready *ready, size_t si
     return count;
 }
 
-int disq_check_loop(struct disq *client)
+int disq_use_event_loop(struct disq *client)
 {
     struct disq_env standard;
     const struct disq_env *env;
@@ -166,7 +167,7 @@ int disq_calls_poll(struct disq *client, int64_t deadline_us)
     }
     if (count == 1 && !disq_conn_has_output(waiting))
         return disq_conn_wait(waiting, env, deadline_us);
-    return env->wait(env->ctx, client->ready, disq_wants(client, client->ready, client->conn_count),
+    return env->wait(env->ctx, client->ready, disq_poll_handles(client, client->ready, client->conn_count),
                      deadline_us);
 }
 

@@ -26,7 +26,7 @@
  *   Disque's if there is none.
  * - A handle must be used by one thread at a time.
  * - The library has no global variables, installs no signal handlers and reads no environment variables. It
- *   starts threads only to resolve names for a client in an event loop: see disq_check_loop.
+ *   starts threads only to resolve names for a client in an event loop: see disq_use_event_loop.
  *
  * A program that was built with this header runs with every later libdisq.so of the same number. A later
  * version may have new functions; new error codes and other values at the end of an enum; new fields where
@@ -124,8 +124,8 @@ enum disq_event_mask {
 
 struct disq_ready {
     int handle;
-    unsigned wanted; /* DISQ_READABLE, DISQ_WRITABLE or both */
-    unsigned got;    /* set by `wait`; a broken connection may set both */
+    unsigned events;  /* DISQ_READABLE, DISQ_WRITABLE or both */
+    unsigned revents; /* set by `wait`; a broken connection may set both */
 };
 
 struct disq_env {
@@ -168,7 +168,7 @@ struct disq_env {
     ssize_t (*recv_until)(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us);
 
     /* NULL if an event loop can wait for the client: handles are file descriptors, and the clock runs by
-     * itself. Otherwise a text that says why not; disq_check_loop then fails with it. */
+     * itself. Otherwise a text that says why not; disq_use_event_loop then fails with it. */
     const char *no_loop;
 
     void *reserved[4]; /* NULL */
@@ -382,7 +382,7 @@ struct disq_addjob_options {
     int64_t delay_s;
     int64_t maxlen;
     bool async;
-    bool may_repeat;     /* send again if the reply is lost, which may add the job twice */
+    bool allow_resend;   /* send again if the reply is lost, which may add the job twice */
     int64_t reserved[4]; /* 0 */
 };
 
@@ -399,7 +399,7 @@ struct disq_getjob_options {
 };
 
 /* ADDJOB, to the home node. Writes the job's ID and a NUL, DISQ_ID_SIZE + 1 bytes, to id_out. Not repeated
- * unless .may_repeat is set: returns DISQ_MAYBE_SENT if the job may have been added although no reply
+ * unless .allow_resend is set: returns DISQ_MAYBE_SENT if the job may have been added although no reply
  * confirmed it. */
 int disq_addjob(struct disq *client, const char *queue, const void *body, size_t body_size,
                 const struct disq_addjob_options *options, char *id_out);
@@ -446,9 +446,9 @@ enum disq_pause_state {
     DISQ_PAUSE_ASK = 4, /* do not change the state, only return it */
 };
 
-/* PAUSE: sets the state of the queue on the home node, or on all nodes if `everywhere`. Writes the state that
+/* PAUSE: sets the state of the queue on the home node, or on all nodes if `broadcast`. Writes the state that
  * the queue has now to *now. Not repeated if it changes only the home node. */
-int disq_pause(struct disq *client, const char *queue, size_t queue_size, unsigned state, bool everywhere,
+int disq_pause(struct disq *client, const char *queue, size_t queue_size, unsigned state, bool broadcast,
                int64_t *now);
 
 int disq_ping(struct disq *client);
@@ -550,7 +550,7 @@ struct disq_qscan_options {
     int64_t min_length;  /* only queues with at least this many jobs */
     int64_t max_length;  /* only queues with at most this many jobs. 0: no limit */
     int64_t import_rate; /* only queues that import at least this many jobs per second */
-    bool all_at_once;    /* one request for everything, during which the node serves nobody else */
+    bool busyloop;       /* one request for everything, during which the node serves nobody else */
     int64_t reserved[4]; /* 0 */
 };
 
@@ -567,8 +567,8 @@ struct disq_jscan_options {
     const char *queue; /* only jobs of this queue */
     size_t queue_size;
     unsigned states;     /* only jobs in these states: DISQ_STATE_ACTIVE | DISQ_STATE_QUEUED. 0: all */
-    bool whole;          /* items are whole jobs, for disq_show_parse, instead of IDs */
-    bool all_at_once;    /* as in disq_qscan_options */
+    bool full_jobs;      /* items are whole jobs, for disq_show_parse, instead of IDs */
+    bool busyloop;       /* as in disq_qscan_options */
     int64_t reserved[4]; /* 0 */
 };
 
@@ -610,7 +610,7 @@ int disq_auth(struct disq *client, const char *password);
  *
  *     rc = disq_getjob_start(client, "mail", NULL);
  *     while (!disq_is_done(client)) {
- *         count = disq_wants(client, ready, 8);
+ *         count = disq_poll_handles(client, ready, 8);
  *         ... poll these connections, at most until disq_next_deadline(client) ...
  *         disq_process(client);
  *     }
@@ -639,7 +639,7 @@ int disq_deljob_start(struct disq *client, const char *const *ids, size_t count)
 int disq_qlen_start(struct disq *client, const char *queue, size_t queue_size);
 int disq_qpeek_start(struct disq *client, const char *queue, size_t queue_size, int64_t count);
 int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, unsigned state,
-                     bool everywhere);
+                     bool broadcast);
 int disq_ping_start(struct disq *client);
 int disq_time_start(struct disq *client);
 int disq_hello_start(struct disq *client);
@@ -715,7 +715,7 @@ int64_t disq_now_us(const struct disq *client);
 
 /* Writes the connections to poll to `ready`, at most `size` of them. Returns how many there are, which may be
  * more. */
-size_t disq_wants(const struct disq *client, struct disq_ready *ready, size_t size);
+size_t disq_poll_handles(const struct disq *client, struct disq_ready *ready, size_t size);
 
 /* When to call disq_process even if no connection is ready, on the clock of disq_now_us. Or DISQ_NEVER. Check
  * disq_is_done before you wait: a blocking call or disq_cancel may have completed the first call. */
@@ -724,7 +724,7 @@ int64_t disq_next_deadline(const struct disq *client);
 /* Call it before you drive the client in an event loop; the libevent adapter does. From then on, host names
  * are resolved on threads, so that the loop is not blocked. DISQ_INVALID: an event loop cannot wait for this
  * environment, and disq_error_text says why. */
-int disq_check_loop(struct disq *client);
+int disq_use_event_loop(struct disq *client);
 
 /* Blocks until the first call is done. */
 void disq_wait(struct disq *client);
@@ -780,7 +780,7 @@ enum disq_outcome {
     DISQ_JOB_DONE,    /* acknowledge it */
     DISQ_JOB_FAILED,  /* put it back at once, as disq_worker_retry does with a pause of 0 */
     DISQ_JOB_DEAD,    /* it can never succeed: move it to dead_queue, or without one, do nothing */
-    DISQ_JOB_LEFT,    /* do nothing: Disque delivers it again after its retry time */
+    DISQ_JOB_UNACKED, /* do nothing: Disque delivers it again after its retry time */
     DISQ_JOB_PENDING, /* nothing yet: you will call disq_worker_done */
 };
 
@@ -833,7 +833,7 @@ void disq_worker_free(struct disq_worker *worker);
 int disq_worker_run(struct disq_worker *worker);
 
 /* For your own event loop: does what can be done without blocking and handles at most one job. Returns
- * DISQ_AGAIN while the worker runs: poll the connections of disq_wants, at most until
+ * DISQ_AGAIN while the worker runs: poll the connections of disq_poll_handles, at most until
  * disq_worker_next_deadline, and call it again. Otherwise returns what disq_worker_run does. */
 int disq_worker_step(struct disq_worker *worker);
 int64_t disq_worker_next_deadline(struct disq_worker *worker);
@@ -861,15 +861,15 @@ enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct dis
 
 /* Sends the WORKING commands that are due. Call it from a handler that takes longer than half a second, as
  * often as you can: the retry time of the job began when it was queued. */
-void disq_worker_beat(struct disq_worker *worker);
+void disq_worker_heartbeat(struct disq_worker *worker);
 
 struct disq_worker_counts {
     int64_t done;
-    int64_t failed; /* put back, to be tried again */
-    int64_t left;   /* includes jobs that could not be put back or moved to dead_queue */
-    int64_t dead;   /* moved to dead_queue */
+    int64_t failed;  /* put back, to be tried again */
+    int64_t unacked; /* includes jobs that could not be put back or moved to dead_queue */
+    int64_t dead;    /* moved to dead_queue */
     int64_t heartbeats;
-    int64_t in_hand;     /* jobs that the worker holds now */
+    int64_t held;        /* jobs that the worker holds now */
     int64_t reserved[4]; /* 0 */
 };
 

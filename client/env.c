@@ -322,8 +322,8 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
     for (size_t i = 0; i < count; i++)
         polled[i] = (struct pollfd){
             .fd = ready[i].handle,
-            .events = (short)((ready[i].wanted & DISQ_READABLE ? POLLIN : 0) |
-                              (ready[i].wanted & DISQ_WRITABLE ? POLLOUT : 0)),
+            .events = (short)((ready[i].events & DISQ_READABLE ? POLLIN : 0) |
+                              (ready[i].events & DISQ_WRITABLE ? POLLOUT : 0)),
         };
     n = poll(polled, count, timeout_ms(deadline_us));
     if (n < 0)
@@ -331,8 +331,8 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
     for (size_t i = 0; i < count; i++) {
         short events = n > 0 ? polled[i].revents : 0;
 
-        ready[i].got = (events & (POLLIN | POLLHUP | POLLERR | POLLNVAL) ? DISQ_READABLE : 0) |
-                       (events & (POLLOUT | POLLHUP | POLLERR | POLLNVAL) ? DISQ_WRITABLE : 0);
+        ready[i].revents = (events & (POLLIN | POLLHUP | POLLERR | POLLNVAL) ? DISQ_READABLE : 0) |
+                           (events & (POLLOUT | POLLHUP | POLLERR | POLLNVAL) ? DISQ_WRITABLE : 0);
     }
     if (polled != few)
         free(polled);
@@ -342,7 +342,7 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
 /* A signal interrupts recv, so that a worker notices a disq_worker_stop in a signal handler at once. */
 static ssize_t receive_until(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us)
 {
-    struct disq_ready ready = {.handle = handle, .wanted = DISQ_READABLE};
+    struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
     int rc;
 
     if (deadline_us - now_us(ctx) >= RECEIVE_TIMEOUT_US) {

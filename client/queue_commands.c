@@ -56,7 +56,7 @@ int disq_addjob_start(struct disq *client, const char *queue, const void *body, 
         return rc;
     timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : call->timeout_ms;
     call->timeout_ms = timeout_ms < 0 ? DISQ_NO_TIMEOUT : timeout_ms + DISQ_GRACE_US / 1000;
-    call->may_repeat = options->may_repeat;
+    call->allow_resend = options->allow_resend;
     disq_writer_add_queue(writer, queue, options->queue_size);
     disq_writer_add(writer, body, body_size);
     disq_writer_add_number(writer, timeout_ms < 0 ? 0 : timeout_ms);
@@ -208,14 +208,14 @@ static const struct disq_command pause_here = {"PAUSE", 0, DISQ_RESULT_NUMBER, o
 static const struct disq_command pause_everywhere = {"PAUSE", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_pause};
 
 int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, unsigned state,
-                     bool everywhere)
+                     bool broadcast)
 {
-    bool is_idempotent = everywhere || state == DISQ_PAUSE_ASK;
+    bool is_idempotent = broadcast || state == DISQ_PAUSE_ASK;
 
     if (!disq_check_number(disq_refusal(client), "state", state, 0, DISQ_PAUSE_ASK))
         return DISQ_INVALID;
     return disq_call_start(client, is_idempotent ? &pause_everywhere : &pause_here,
                            (struct disq_bytes[]){disq_queue_arg(queue, queue_size),
                                                  disq_text_arg(pause_words[state]), disq_text_arg("bcast")},
-                           everywhere ? 3 : 2);
+                           broadcast ? 3 : 2);
 }

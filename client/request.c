@@ -64,7 +64,7 @@ int disq_request_failure(const struct disq_request *request, int why)
 void disq_request_on_loss(struct disq_request *request, bool was_sent, int why)
 {
     struct disq_call *call = request->call;
-    bool is_repeatable = (call->command->flags & DISQ_IDEMPOTENT) || call->may_repeat;
+    bool is_repeatable = (call->command->flags & DISQ_IDEMPOTENT) || call->allow_resend;
 
     if (call->is_done)
         return;
@@ -94,7 +94,7 @@ static void on_leaving(struct disq_request *request, struct disq_conn *conn, int
 {
     const struct disq_call *call = request->call;
     bool may_move =
-        (call->command->flags & (DISQ_IDEMPOTENT | DISQ_READS)) || call->may_repeat || code == DISQ_NOREPL;
+        (call->command->flags & (DISQ_IDEMPOTENT | DISQ_READS)) || call->allow_resend || code == DISQ_NOREPL;
 
     conn->node->priority = DISQ_PRIORITY_LEAVING;
     conn->node->leaving_since = call->serial;

@@ -120,9 +120,9 @@ BLOCKING(qpeek, (struct disq *client, const char *queue, size_t queue_size, int6
          (client, queue, queue_size, count), JOBS, jobs)
 BLOCKING(qlen, (struct disq *client, const char *queue, size_t queue_size, int64_t *length),
          (client, queue, queue_size), NUMBER, length)
-BLOCKING(pause, (struct disq *client, const char *queue, size_t queue_size, unsigned state, bool everywhere,
+BLOCKING(pause, (struct disq *client, const char *queue, size_t queue_size, unsigned state, bool broadcast,
                  int64_t *now),
-         (client, queue, queue_size, state, everywhere), NUMBER, now)
+         (client, queue, queue_size, state, broadcast), NUMBER, now)
 BLOCKING(ping, (struct disq *client), (client), NONE, NULL)
 BLOCKING(time, (struct disq *client, int64_t *unix_us), (client), NUMBER, unix_us)
 BLOCKING(hello, (struct disq *client, struct disq_hello *hello), (client), HELLO, hello)

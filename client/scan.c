@@ -61,7 +61,7 @@ int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_
     disq_writer_add_option(writer, "MINLEN", options->min_length);
     disq_writer_add_option(writer, "MAXLEN", options->max_length);
     disq_writer_add_option(writer, "IMPORTRATE", options->import_rate);
-    disq_writer_add_flag(writer, "BUSYLOOP", options->all_at_once);
+    disq_writer_add_flag(writer, "BUSYLOOP", options->busyloop);
     return disq_call_send(call, 0);
 }
 
@@ -98,11 +98,11 @@ int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_
         disq_writer_add_queue(writer, options->queue, options->queue_size);
     }
     add_states(writer, options->states);
-    if (options->whole) {
+    if (options->full_jobs) {
         disq_writer_add_word(writer, "REPLY");
         disq_writer_add_word(writer, "all");
     }
-    disq_writer_add_flag(writer, "BUSYLOOP", options->all_at_once);
+    disq_writer_add_flag(writer, "BUSYLOOP", options->busyloop);
     return disq_call_send(call, 0);
 }
 

@@ -154,7 +154,7 @@ static int set_outcome(struct disq_worker *worker, struct held *held, enum disq_
     } else if (outcome == DISQ_JOB_DEAD && worker->options.dead_queue != NULL) {
         disq_held_set_state(worker, held, HELD_TO_ADD);
     } else {
-        counts->left++;
+        counts->unacked++;
         disq_held_free(worker, held);
     }
     return 0;
@@ -298,7 +298,7 @@ void disq_worker_stop(struct disq_worker *worker)
         worker->is_stopping = true;
 }
 
-void disq_worker_beat(struct disq_worker *worker)
+void disq_worker_heartbeat(struct disq_worker *worker)
 {
     if (worker == NULL)
         return;
@@ -315,7 +315,7 @@ struct disq_worker_counts disq_worker_counts(const struct disq_worker *worker)
 
     if (worker != NULL) {
         counts = worker->counts;
-        counts.in_hand = (int64_t)worker->held_count;
+        counts.held = (int64_t)worker->held_count;
     }
     return counts;
 }

@@ -166,7 +166,7 @@ static void finish_job(struct disq_worker *worker, struct held *held, int rc)
         disq_worker_finish_job(worker, held);
         return;
     }
-    worker->counts.left += rc != 0 && held->state != HELD_TO_ACK;
+    worker->counts.unacked += rc != 0 && held->state != HELD_TO_ACK;
     disq_held_free(worker, held);
 }
 
@@ -354,7 +354,7 @@ static void make_place(struct disq_worker *worker)
         worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent(worker))
         return;
     if (last != NULL && last->has_retry) {
-        worker->counts.left++;
+        worker->counts.unacked++;
         disq_held_free(worker, last);
     }
 }
@@ -393,7 +393,7 @@ void disq_worker_start_calls(struct disq_worker *worker)
     start_adds(worker);
     for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && gives_up(worker, 0); state++) {
         while (worker->in_state[state] != NULL) { /* the call could not be started */
-            worker->counts.left += state != HELD_TO_ACK;
+            worker->counts.unacked += state != HELD_TO_ACK;
             disq_held_free(worker, first_held(worker->in_state[state]));
         }
     }

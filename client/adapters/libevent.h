@@ -96,17 +96,17 @@ static inline void disq_libevent_on_event(evutil_socket_t fd, short what, void *
 
 static inline bool disq_libevent_watch(struct disq_libevent *adapter)
 {
-    size_t count = disq_wants(adapter->client, NULL, 0);
+    size_t count = disq_poll_handles(adapter->client, NULL, 0);
     struct disq_ready *ready = (struct disq_ready *)calloc(count + 1, sizeof(*ready));
     bool is_complete;
 
     adapter->events = (struct event **)calloc(count + 1, sizeof(*adapter->events));
     is_complete = ready != NULL && adapter->events != NULL;
     if (is_complete)
-        disq_wants(adapter->client, ready, count);
+        disq_poll_handles(adapter->client, ready, count);
     for (size_t i = 0; i < count && is_complete; i++) {
-        short what = (short)((ready[i].wanted & DISQ_READABLE ? EV_READ : 0) |
-                             (ready[i].wanted & DISQ_WRITABLE ? EV_WRITE : 0));
+        short what = (short)((ready[i].events & DISQ_READABLE ? EV_READ : 0) |
+                             (ready[i].events & DISQ_WRITABLE ? EV_WRITE : 0));
         struct event *event =
             event_new(adapter->base, ready[i].handle, what, disq_libevent_on_event, adapter);
 
@@ -172,7 +172,7 @@ static inline struct disq_libevent *disq_libevent_new(struct event_base *base, s
                                                       disq_libevent_done *on_done, void *ctx)
 {
     struct disq_libevent *adapter =
-        disq_check_loop(client) == 0 ? (struct disq_libevent *)calloc(1, sizeof(*adapter)) : NULL;
+        disq_use_event_loop(client) == 0 ? (struct disq_libevent *)calloc(1, sizeof(*adapter)) : NULL;
 
     if (adapter == NULL)
         return NULL;

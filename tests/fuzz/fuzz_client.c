@@ -75,7 +75,7 @@ static void wait_for_replies(struct world *world, int64_t duration_us)
     int64_t deadline_us = disq_next_deadline(world->client);
     struct disq_ready ready[WANTED_MAX];
 
-    env->wait(env->ctx, ready, disq_wants(world->client, ready, WANTED_MAX),
+    env->wait(env->ctx, ready, disq_poll_handles(world->client, ready, WANTED_MAX),
               deadline_us < until_us ? deadline_us : until_us);
     disq_process(world->client);
     finish_calls(world);
@@ -100,7 +100,7 @@ static void do_step(struct world *world, unsigned what, unsigned with)
                           &(struct disq_addjob_options){.replicate = with % 4, .retry_s = 1});
         break;
     case 3:
-        disq_addjob_start(client, "q", "x", 1, &(struct disq_addjob_options){.may_repeat = true});
+        disq_addjob_start(client, "q", "x", 1, &(struct disq_addjob_options){.allow_resend = true});
         break;
     case 4:
     case 5:

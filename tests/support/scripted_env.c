@@ -142,14 +142,14 @@ static void env_close(void *ctx, int handle)
 static unsigned readiness(struct scripted *world, const struct disq_ready *ready)
 {
     const struct wire *wire = world->wires[ready->handle];
-    unsigned got = ready->wanted & DISQ_WRITABLE;
+    unsigned got = ready->events & DISQ_WRITABLE;
 
     if (got != 0)
         world->room_left = world->room;
     if (wire->is_refused || wire->is_reset)
         return DISQ_READABLE | DISQ_WRITABLE;
     if (wire_next_at_us(wire) <= world->now_us)
-        got |= ready->wanted & DISQ_READABLE;
+        got |= ready->events & DISQ_READABLE;
     return got;
 }
 
@@ -158,8 +158,8 @@ static int look(struct scripted *world, struct disq_ready *ready, size_t count)
     int n = 0;
 
     for (size_t i = 0; i < count; i++) {
-        ready[i].got = readiness(world, &ready[i]);
-        n += ready[i].got != 0;
+        ready[i].revents = readiness(world, &ready[i]);
+        n += ready[i].revents != 0;
     }
     return n;
 }
@@ -196,7 +196,7 @@ static int env_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t d
 
 static ssize_t env_recv_until(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us)
 {
-    struct disq_ready ready = {.handle = handle, .wanted = DISQ_READABLE};
+    struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
     int rc = env_wait(ctx, &ready, 1, deadline_us);
 
     if (rc > 0)

@@ -87,7 +87,7 @@ static bool play_scans(struct disq *client, const struct disq_env *env)
     while (disq_scan_next(scan, &item) == 0 && item != NULL)
         disq_qlen(client, item->text, item->size, NULL);
     disq_scan_free(scan);
-    scan = disq_jscan(client, &(struct disq_jscan_options){.count = 1, .queue = "x", .whole = true});
+    scan = disq_jscan(client, &(struct disq_jscan_options){.count = 1, .queue = "x", .full_jobs = true});
     while (disq_scan_next(scan, &item) == 0 && item != NULL)
         disq_show_parse(item, &(struct disq_show){.ttl_s = 0});
     disq_scan_free(scan);
@@ -117,12 +117,12 @@ static bool play_move(struct disq *client, const struct disq_env *env)
 
 static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
-    static const enum disq_outcome outcomes[] = {DISQ_JOB_DONE, DISQ_JOB_DEAD, DISQ_JOB_LEFT,
+    static const enum disq_outcome outcomes[] = {DISQ_JOB_DONE, DISQ_JOB_DEAD, DISQ_JOB_UNACKED,
                                                  DISQ_JOB_PENDING};
     int *handled = ctx;
     enum disq_outcome outcome = outcomes[(*handled)++ % 4];
 
-    disq_worker_beat(worker);
+    disq_worker_heartbeat(worker);
     if (outcome == DISQ_JOB_PENDING)
         disq_worker_done(worker, job, DISQ_JOB_DONE);
     return outcome;
@@ -131,7 +131,7 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 static void wait_for(struct disq *client, struct disq_worker *worker, const struct disq_env *env)
 {
     struct disq_ready ready[8];
-    size_t count = disq_wants(client, ready, 8);
+    size_t count = disq_poll_handles(client, ready, 8);
     int64_t deadline_us = disq_worker_next_deadline(worker);
     int64_t limit_us = disq_now_us(client) + SECOND_US;
 

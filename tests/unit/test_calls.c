@@ -50,8 +50,8 @@ TEST(requests_that_are_sent_in_parts_arrive_whole, struct play *play)
     scripted_reply(play->a, ":3\r\n");
     assert_int_equal(disq_addjob_start(client, "a queue with a long name", "and a body", 10, NULL), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN);
-    assert_int_equal(disq_wants(client, &ready, 1), 1);
-    assert_int_equal(ready.wanted, DISQ_READABLE | DISQ_WRITABLE);
+    assert_int_equal(disq_poll_handles(client, &ready, 1), 1);
+    assert_int_equal(ready.events, DISQ_READABLE | DISQ_WRITABLE);
     assert_string_equal(scripted_requests(play->a), "");
     assert_int_equal(disq_ping_start(client), 0);
     assert_int_equal(disq_qlen_start(client, "q", 0), 0);

@@ -120,11 +120,11 @@ TEST(a_request_may_be_sent_in_parts, struct script *script)
     open_and_send(script);
     assert_true(bytes_is(buffer_bytes(&script->taken), "PING"));
     assert_int_equal(script->conn.out.size, 2);
-    assert_int_equal(conn_wants(&script->conn).wanted, DISQ_READABLE | DISQ_WRITABLE);
+    assert_int_equal(conn_wants(&script->conn).events, DISQ_READABLE | DISQ_WRITABLE);
 
     script->takings = 1;
     conn_process(&script->conn);
-    assert_int_equal(conn_wants(&script->conn).wanted, DISQ_READABLE);
+    assert_int_equal(conn_wants(&script->conn).events, DISQ_READABLE);
     assert_true(bytes_is(buffer_bytes(&script->taken), "PING\r\n"));
     assert_int_equal(script->conn.out.size, 0);
     assert_string_equal(conn_state_text(&script->conn), "no reply");
@@ -230,10 +230,10 @@ TEST(who_has_sent_everything_may_still_receive, struct script *script)
     script->conn.may_end_first = true;
     conn_process(&script->conn);
     assert_int_equal(script->conn.in.size, 6);
-    assert_int_equal(conn_wants(&script->conn).wanted, 0);
+    assert_int_equal(conn_wants(&script->conn).events, 0);
 
     conn_write(&script->conn, bytes_of("+PONG\r\n"));
-    assert_int_equal(conn_wants(&script->conn).wanted, DISQ_WRITABLE);
+    assert_int_equal(conn_wants(&script->conn).events, DISQ_WRITABLE);
     conn_process(&script->conn);
     assert_true(bytes_is(buffer_bytes(&script->taken), "+PONG\r\n"));
     assert_int_equal(script->conn.state, CONN_OPEN);
@@ -246,10 +246,10 @@ TEST(a_paused_connection_receives_nothing, struct script *script)
     script->conn.is_paused = true;
     conn_process(&script->conn);
     assert_int_equal(script->conn.in.size, 0);
-    assert_int_equal(conn_wants(&script->conn).wanted, 0);
+    assert_int_equal(conn_wants(&script->conn).events, 0);
 
     script->conn.is_paused = false;
-    assert_int_equal(conn_wants(&script->conn).wanted, DISQ_READABLE);
+    assert_int_equal(conn_wants(&script->conn).events, DISQ_READABLE);
     conn_process(&script->conn);
     assert_int_equal(script->conn.in.size, 7);
 }

@@ -138,7 +138,7 @@ TEST_ALONE(a_name_does_not_block_an_event_loop)
     struct disq *client = disq_new(&(struct disq_options){.nodes = "slow:1", .connect_attempts = 1});
 
     sem_init(&name_server, 0, 0);
-    assert_int_equal(disq_check_loop(client), 0);
+    assert_int_equal(disq_use_event_loop(client), 0);
     assert_int_equal(disq_ping_start(client), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN);
     assert_true(disq_next_deadline(client) > disq_now_us(client) - 1000000);
@@ -149,7 +149,7 @@ TEST_ALONE(a_name_does_not_block_an_event_loop)
     disq_free(client);
 
     client = disq_new(&(struct disq_options){.nodes = "slow:1"});
-    disq_check_loop(client);
+    disq_use_event_loop(client);
     disq_ping_start(client);
     disq_process(client);
     disq_free(client); /* while the thread waits */
@@ -247,7 +247,7 @@ TEST_ALONE(an_address_that_refuses_is_told_from_a_lost_connection)
 {
     char text[DISQ_ADDRESS_SIZE], byte;
     int port = bind_somewhere(text);
-    struct disq_ready ready = {.wanted = DISQ_READABLE};
+    struct disq_ready ready = {.events = DISQ_READABLE};
     struct disq_env env;
     ssize_t rc;
 
@@ -255,7 +255,7 @@ TEST_ALONE(an_address_that_refuses_is_told_from_a_lost_connection)
     rc = ready.handle = env.connect(env.ctx, text);
     if (rc >= 0) { /* the kernel says so later */
         assert_int_equal(env.wait(env.ctx, &ready, 1, DISQ_NEVER), 1);
-        assert_true(ready.got & DISQ_READABLE);
+        assert_true(ready.revents & DISQ_READABLE);
         rc = env.recv(env.ctx, ready.handle, &byte, 1);
         env.close(env.ctx, ready.handle);
     }
@@ -333,7 +333,7 @@ TEST(recv_until_waits_on_when_recv_has_timed_out, struct pair *pair)
 TEST(a_wait_lasts_as_long_as_poll_allows)
 {
     const struct pair *pair = *state;
-    struct disq_ready ready = {.handle = pair->handle, .wanted = DISQ_WRITABLE}; /* it is at once */
+    struct disq_ready ready = {.handle = pair->handle, .events = DISQ_WRITABLE}; /* it is at once */
     const int64_t year_us = INT64_C(365) * 86400 * 1000000;
 
     assert_int_equal(pair->env.wait(pair->env.ctx, &ready, 1, DISQ_NEVER), 1);
@@ -351,28 +351,28 @@ TEST(any_number_of_connections_can_be_waited_for, const struct pair *pair)
 
     for (int i = 0; i < COUNT; i++)
         ready[i] = (struct disq_ready){.handle = pair->handle,
-                                       .wanted = i + 1 < COUNT ? DISQ_READABLE : DISQ_WRITABLE};
+                                       .events = i + 1 < COUNT ? DISQ_READABLE : DISQ_WRITABLE};
     assert_int_equal(pair->env.wait(pair->env.ctx, ready, COUNT, DISQ_NEVER), 1);
-    assert_int_equal(ready[COUNT - 2].got, 0);
-    assert_int_equal(ready[COUNT - 1].got, DISQ_WRITABLE);
+    assert_int_equal(ready[COUNT - 2].revents, 0);
+    assert_int_equal(ready[COUNT - 1].revents, DISQ_WRITABLE);
     assert_int_equal(send(pair->peer, "x", 1, 0), 1);
     assert_int_equal(pair->env.wait(pair->env.ctx, ready, COUNT, DISQ_NEVER), COUNT);
-    assert_int_equal(ready[COUNT - 2].got, DISQ_READABLE);
-    assert_int_equal(ready[COUNT - 1].got, DISQ_WRITABLE);
+    assert_int_equal(ready[COUNT - 2].revents, DISQ_READABLE);
+    assert_int_equal(ready[COUNT - 1].revents, DISQ_WRITABLE);
 }
 
 TEST(wait_says_what_is_ready, struct pair *pair)
 {
-    struct disq_ready ready[2] = {{.handle = pair->handle, .wanted = DISQ_READABLE | DISQ_WRITABLE},
-                                  {.handle = pair->handle, .wanted = DISQ_READABLE}};
+    struct disq_ready ready[2] = {{.handle = pair->handle, .events = DISQ_READABLE | DISQ_WRITABLE},
+                                  {.handle = pair->handle, .events = DISQ_READABLE}};
 
     assert_int_equal(pair->env.wait(pair->env.ctx, ready, 2, 0), 1);
-    assert_int_equal(ready[0].got, DISQ_WRITABLE);
-    assert_int_equal(ready[1].got, 0);
+    assert_int_equal(ready[0].revents, DISQ_WRITABLE);
+    assert_int_equal(ready[1].revents, 0);
     assert_int_equal(send(pair->peer, "x", 1, 0), 1);
     assert_int_equal(pair->env.wait(pair->env.ctx, ready, 2, DISQ_NEVER), 2);
-    assert_int_equal(ready[0].got, DISQ_READABLE | DISQ_WRITABLE);
-    assert_int_equal(ready[1].got, DISQ_READABLE);
+    assert_int_equal(ready[0].revents, DISQ_READABLE | DISQ_WRITABLE);
+    assert_int_equal(ready[1].revents, DISQ_READABLE);
 }
 
 static void ignore(int signal)
@@ -383,14 +383,14 @@ static void ignore(int signal)
 TEST(a_signal_ends_waiting_without_an_error, struct pair *pair)
 {
     const struct itimerval soon = {.it_interval.tv_usec = 1000, .it_value.tv_usec = 1000}, never = {0};
-    struct disq_ready ready = {.handle = pair->handle, .wanted = DISQ_READABLE};
+    struct disq_ready ready = {.handle = pair->handle, .events = DISQ_READABLE};
     char bytes[8];
 
     assert_int_equal(sigaction(SIGALRM, &(struct sigaction){.sa_handler = ignore}, NULL), 0);
     setitimer(ITIMER_REAL, &soon, NULL);
     assert_int_equal(receive_until(pair, bytes, DISQ_NEVER), DISQ_AGAIN);
     assert_int_equal(pair->env.wait(pair->env.ctx, &ready, 1, DISQ_NEVER), 0);
-    assert_int_equal(ready.got, 0);
+    assert_int_equal(ready.revents, 0);
     setitimer(ITIMER_REAL, &never, NULL);
 }
 

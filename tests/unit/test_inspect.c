@@ -21,7 +21,7 @@ TEST_ALONE(a_scan_returns_every_queue_and_job)
     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     const struct disq_jscan_options of_queue = {
-        .queue = "q7 and more", .queue_size = 2, .states = DISQ_STATE_QUEUED, .whole = true};
+        .queue = "q7 and more", .queue_size = 2, .states = DISQ_STATE_QUEUED, .full_jobs = true};
     const struct disq_addjob_options two = {.queue_size = 3};
     const struct disq_reply *item;
     struct disq_scan *scan;
@@ -247,9 +247,9 @@ TEST(each_call_sends_its_command, struct play *play)
 {
     struct disq *client = play_connected(play, (struct disq_options){0});
     const struct disq_jscan_options jobs = {
-        .count = 7, .queue = "q", .states = DISQ_STATE_WAIT_REPL | DISQ_STATE_ACKED, .all_at_once = true};
+        .count = 7, .queue = "q", .states = DISQ_STATE_WAIT_REPL | DISQ_STATE_ACKED, .busyloop = true};
     const struct disq_qscan_options queues = {
-        .count = 3, .min_length = 1, .max_length = 9, .import_rate = 1, .all_at_once = true};
+        .count = 3, .min_length = 1, .max_length = 9, .import_rate = 1, .busyloop = true};
 
     scripted_reply(play->a, "+in\r\n");
     assert_int_equal(pause_queue(client), 0);

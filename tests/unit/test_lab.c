@@ -44,7 +44,7 @@ static int connect_to(struct lab *lab, const char *address)
 
 static int wait_for(struct lab *lab, int handle, unsigned wanted, int64_t duration_us)
 {
-    struct disq_ready ready = {.handle = handle, .wanted = wanted};
+    struct disq_ready ready = {.handle = handle, .events = wanted};
 
     return lab->env.wait(lab->env.ctx, &ready, 1, lab->env.now_us(lab->env.ctx) + duration_us);
 }

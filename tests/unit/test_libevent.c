@@ -292,7 +292,7 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 
     assert_string_equal(job->body, "x");
     if (f->done++ == 0)
-        return DISQ_JOB_LEFT; /* the server delivers the same job each time */
+        return DISQ_JOB_UNACKED; /* the server delivers the same job each time */
     disq_worker_stop(worker);
     return DISQ_JOB_DONE;
 }
@@ -313,7 +313,7 @@ TEST(a_worker_needs_no_function_for_its_end, struct fixture *f)
     f->worker = disq_worker_new(
         f->clients[0], &(struct disq_worker_options){.queue = "q", .handle = handle, .ctx = f, .batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
-    while (f->done < 2 || disq_worker_counts(f->worker).in_hand > 0)
+    while (f->done < 2 || disq_worker_counts(f->worker).held > 0)
         event_base_loop(f->base, EVLOOP_ONCE);
 }
 

@@ -17,7 +17,7 @@ static int call_addjob(struct disq *client)
 
 static int call_addjob_twice_is_fine(struct disq *client)
 {
-    return disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.may_repeat = true}, NULL);
+    return disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.allow_resend = true}, NULL);
 }
 
 static int call_getjob(struct disq *client)
@@ -367,7 +367,7 @@ TEST(the_reply_to_a_cancelled_call_is_not_mixed_up)
     disq_cancel(play->client);
     disq_cancel(play->client);
     assert_int_equal(disq_next_deadline(play->client), DISQ_NEVER);
-    assert_int_equal(disq_wants(play->client, NULL, 0), 0);
+    assert_int_equal(disq_poll_handles(play->client, NULL, 0), 0);
     assert_int_equal(disq_process(play->client), 0);
     assert_int_equal(disq_finish(play->client), DISQ_CANCELLED);
     assert_int_equal(scripted_open_count(play->world), 0);

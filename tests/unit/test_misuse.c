@@ -76,7 +76,7 @@ TEST(calls_of_a_client_that_could_not_be_created_fail)
         assert_int_equal(disq_worker_retry(worker, NULL, 1), DISQ_JOB_PENDING);
         assert_true(disq_worker_next_deadline(worker) == DISQ_NEVER);
         assert_int_equal(disq_worker_counts(worker).done, 0);
-        disq_worker_beat(worker);
+        disq_worker_heartbeat(worker);
         disq_worker_stop(worker);
         disq_worker_free(worker);
 
@@ -90,14 +90,14 @@ TEST(calls_of_a_client_that_could_not_be_created_fail)
         assert_int_equal(disq_on_done(client, disq_ping_start(client), NULL, NULL), DISQ_INVALID);
         assert_int_equal(disq_on_done(client, 0, NULL, NULL), DISQ_INVALID);
         assert_int_equal(disq_auth(client, "secret"), DISQ_INVALID);
-        assert_int_equal(disq_check_loop(client), DISQ_INVALID);
+        assert_int_equal(disq_use_event_loop(client), DISQ_INVALID);
         assert_int_equal(disq_finish(client), DISQ_INVALID);
         assert_int_equal(disq_finish_jobs(client, &job), DISQ_INVALID);
         assert_int_equal(disq_process(client), 0);
         assert_true(disq_is_done(client) && !disq_dispatch(client));
         assert_true(disq_next_deadline(client) == DISQ_NEVER && disq_now_us(client) >= 0);
-        assert_int_equal(disq_pending(client) + disq_wants(client, NULL, 0) + disq_origins(client, NULL, 0),
-                         0);
+        assert_int_equal(
+            disq_pending(client) + disq_poll_handles(client, NULL, 0) + disq_origins(client, NULL, 0), 0);
         assert_string_equal(disq_node(client), "");
         assert_string_equal(disq_home(client), "");
         disq_wait(client);
@@ -255,12 +255,12 @@ TEST(structs_that_programs_create_keep_their_size)
     } rows[] = {
         {sizeof(struct disq_env), 120, offsetof(struct disq_env, no_loop), 80},
         {sizeof(struct disq_options), 232, offsetof(struct disq_options, max_pending), 176},
-        {sizeof(struct disq_addjob_options), 104, offsetof(struct disq_addjob_options, may_repeat), 65},
+        {sizeof(struct disq_addjob_options), 104, offsetof(struct disq_addjob_options, allow_resend), 65},
         {sizeof(struct disq_getjob_options), 80, offsetof(struct disq_getjob_options, withcounters), 41},
-        {sizeof(struct disq_qscan_options), 72, offsetof(struct disq_qscan_options, all_at_once), 32},
-        {sizeof(struct disq_jscan_options), 64, offsetof(struct disq_jscan_options, all_at_once), 29},
+        {sizeof(struct disq_qscan_options), 72, offsetof(struct disq_qscan_options, busyloop), 32},
+        {sizeof(struct disq_jscan_options), 64, offsetof(struct disq_jscan_options, busyloop), 29},
         {sizeof(struct disq_worker_options), 272, offsetof(struct disq_worker_options, add), 104},
-        {sizeof(struct disq_worker_counts), 80, offsetof(struct disq_worker_counts, in_hand), 40},
+        {sizeof(struct disq_worker_counts), 80, offsetof(struct disq_worker_counts, held), 40},
         {sizeof(struct disq_show), 168, offsetof(struct disq_show, body), 120},
         {sizeof(struct disq_qstat), 120, offsetof(struct disq_qstat, pause), 80},
         {sizeof(struct disq_hello), 72, 0, 0},

@@ -124,7 +124,7 @@ static void tell_jobs(FILE *out, struct disq *client, struct disq_job *jobs)
 static void make_call(struct stage *stage, FILE *out, char **word, size_t count, bool is_start)
 {
     struct disq *client = stage->play->client;
-    const struct disq_addjob_options adding = {.may_repeat = count > 1};
+    const struct disq_addjob_options adding = {.allow_resend = count > 1};
     char id[DISQ_ID_SIZE + 1] = "", copies[16][DISQ_ID_SIZE + 1];
     struct disq_job *jobs = NULL;
     const char *ids[16];

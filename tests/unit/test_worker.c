@@ -35,7 +35,7 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
     snprintf(shift->bodies + used, sizeof(shift->bodies) - used, "%s|", job->body);
     for (int64_t us = 0; us < shift->takes_us; us += 100 * MILLISECONDS) {
         mockd_advance(shift->lab->cluster, 100 * MILLISECONDS);
-        disq_worker_beat(worker);
+        disq_worker_heartbeat(worker);
     }
     if (shift->world != NULL)
         scripted_advance(shift->world, 1 * SECONDS);
@@ -126,7 +126,7 @@ TEST_WITH(jobs_are_handled_in_order_and_acknowledged, setup, teardown, struct fi
     assert_int_equal(f->shift.count, 40);
     assert_memory_equal(f->shift.bodies, "0|1|2|3|4|5|6|7|8|9|10|11|", 26);
     assert_int_equal(disq_worker_counts(f->worker).done, 40);
-    assert_int_equal(disq_worker_counts(f->worker).in_hand, 0);
+    assert_int_equal(disq_worker_counts(f->worker).held, 0);
     mockd_advance(f->lab->cluster, 2 * SECONDS);
     assert_int_equal(known_jobs(f), 0);
 }
@@ -134,12 +134,12 @@ TEST_WITH(jobs_are_handled_in_order_and_acknowledged, setup, teardown, struct fi
 TEST_WITH(a_job_that_is_left_is_delivered_again_after_its_retry_time, setup, teardown, struct fixture *f)
 {
     add(f, "x", (struct disq_addjob_options){.retry_s = 5});
-    f->shift =
-        (struct shift){.outcomes = {DISQ_JOB_LEFT, DISQ_JOB_DEAD, DISQ_JOB_DONE}, .last = 2, .stop_after = 3};
+    f->shift = (struct shift){
+        .outcomes = {DISQ_JOB_UNACKED, DISQ_JOB_DEAD, DISQ_JOB_DONE}, .last = 2, .stop_after = 3};
 
     assert_int_equal(disq_worker_run(hire(f, (struct disq_worker_options){0})), 0); /* without dead_queue */
     assert_int_equal(f->shift.count, 3);
-    assert_int_equal(disq_worker_counts(f->worker).left, 2);
+    assert_int_equal(disq_worker_counts(f->worker).unacked, 2);
     assert_in_range(mockd_now_us(f->lab->cluster), MOCKD_EPOCH_US + 10 * SECONDS,
                     MOCKD_EPOCH_US + 11 * SECONDS);
 }
@@ -196,7 +196,7 @@ TEST_WITH(a_job_delivered_too_often_moves_to_the_dead_queue, setup, teardown, st
     hire(f, (struct disq_worker_options){
                 .deliveries_max = 3, .dead_queue = name, .dead_queue_size = 4, .batch = 1});
     name[0] = 'x'; /* the worker has a copy */
-    while (disq_worker_counts(f->worker).dead == 0 || disq_worker_counts(f->worker).in_hand > 0) {
+    while (disq_worker_counts(f->worker).dead == 0 || disq_worker_counts(f->worker).held > 0) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
     }
@@ -320,7 +320,7 @@ TEST_WITH(several_jobs_can_be_pending, setup, teardown, struct fixture *f)
         first = i == 0 || f->shift.count == 1 ? f->shift.job : first;
     }
     assert_string_equal(f->shift.bodies, "one|two|");
-    assert_int_equal(disq_worker_counts(f->worker).in_hand, 2);
+    assert_int_equal(disq_worker_counts(f->worker).held, 2);
     assert_true(disq_worker_counts(f->worker).heartbeats >= 7);
 
     assert_int_equal(disq_worker_done(f->worker, f->shift.job, DISQ_JOB_PENDING), DISQ_INVALID);
@@ -360,7 +360,7 @@ TEST_WITH(a_worker_whose_only_job_is_left_asks_for_another_one_at_once, setup, t
     }
     assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
     assert_true(disq_worker_next_deadline(f->worker) > disq_now_us(f->client));
-    assert_int_equal(disq_worker_done(f->worker, f->shift.job, DISQ_JOB_LEFT), 0);
+    assert_int_equal(disq_worker_done(f->worker, f->shift.job, DISQ_JOB_UNACKED), 0);
     assert_true(disq_worker_next_deadline(f->worker) <= disq_now_us(f->client));
 }
 
@@ -423,10 +423,10 @@ static void assert_counts(const struct disq_worker *worker, struct disq_worker_c
 
     assert_int_equal(counts.done, expected.done);
     assert_int_equal(counts.failed, expected.failed);
-    assert_int_equal(counts.left, expected.left);
+    assert_int_equal(counts.unacked, expected.unacked);
     assert_int_equal(counts.dead, expected.dead);
     assert_int_equal(counts.heartbeats, expected.heartbeats);
-    assert_int_equal(counts.in_hand, expected.in_hand);
+    assert_int_equal(counts.held, expected.held);
 }
 
 /* The fourth job was delivered four times, the others three times. */
@@ -441,7 +441,7 @@ TEST(each_job_of_a_batch_gets_the_command_for_its_outcome, struct play *play)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct shift shift = {
-            .outcomes = {DISQ_JOB_DONE, DISQ_JOB_FAILED, DISQ_JOB_LEFT}, .last = 2, .stop_after = 3};
+            .outcomes = {DISQ_JOB_DONE, DISQ_JOB_FAILED, DISQ_JOB_UNACKED}, .last = 2, .stop_after = 3};
         const struct disq_worker_options options = {.deliveries_max = 3,
                                                     .dead_queue = "dead",
                                                     .fast_ack = rows[i].fast_ack,
@@ -473,7 +473,7 @@ TEST(each_job_of_a_batch_gets_the_command_for_its_outcome, struct play *play)
                  "ADDJOB dead x4 30 REPLICATE %d RETRY 7|%s %s|",
                  rows[i].ack, ID(1), ID(2), rows[i].copies, rows[i].ack, ID(4));
         assert_string_equal(scripted_requests(play->a), text);
-        assert_counts(worker, (struct disq_worker_counts){.done = 1, .failed = 1, .left = 1, .dead = 1});
+        assert_counts(worker, (struct disq_worker_counts){.done = 1, .failed = 1, .unacked = 1, .dead = 1});
         disq_worker_free(worker); /* before its client */
         play->worker = NULL;
     }
@@ -656,7 +656,7 @@ TEST(a_stopping_worker_gives_up_on_failing_acks, struct play *play)
     assert_int_equal(disq_worker_run(worker), 0);
     assert_int_equal(play_ms(play), 100 + 200 + 400);
     assert_int_equal(disq_worker_counts(worker).done, 1);
-    assert_int_equal(disq_worker_counts(worker).left, 0);
+    assert_int_equal(disq_worker_counts(worker).unacked, 0);
 }
 
 /* The first ACKJOB has no reply, and then no node can be reached. */
@@ -760,8 +760,7 @@ TEST(a_worker_that_stops_handles_the_jobs_that_still_come, struct play *play)
     scripted_advance(play->world, 500 * MILLISECONDS);
     assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
     assert_string_equal(shift.bodies, "x|");
-    assert_counts(worker,
-                  (struct disq_worker_counts){.done = 1, .in_hand = 1}); /* until it is acknowledged */
+    assert_counts(worker, (struct disq_worker_counts){.done = 1, .held = 1}); /* until it is acknowledged */
 
     assert_int_equal(disq_worker_run(worker), 0);
     assert_int_equal(play_ms(play), 700);
@@ -841,7 +840,7 @@ TEST(a_job_that_cannot_be_put_back_or_moved_is_left, struct play *play)
     scripted_reply(play->a, "-OOM command not allowed\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_int_equal(disq_worker_counts(worker).left, 2);
+    assert_int_equal(disq_worker_counts(worker).unacked, 2);
     assert_null(strstr(scripted_requests(play->a), "ACKJOB"));
 }
 
@@ -853,7 +852,7 @@ static int64_t work(struct play *play)
     do {
         assert_int_equal(disq_worker_step(play->worker), DISQ_AGAIN);
         deadline_us = disq_worker_next_deadline(play->worker);
-    } while (deadline_us <= scripted_now_us(play->world) || disq_wants(play->client, NULL, 0) > 0);
+    } while (deadline_us <= scripted_now_us(play->world) || disq_poll_handles(play->client, NULL, 0) > 0);
     return deadline_us != DISQ_NEVER ? deadline_us - scripted_now_us(play->world) : DISQ_NEVER;
 }
 
@@ -943,7 +942,7 @@ TEST(a_refused_heartbeat_does_not_delay_the_next_getjob, struct play *play)
     assert_string_equal(scripted_requests(play->a),
                         "GETJOB TIMEOUT 1000 COUNT 1 FROM mail|GETJOB TIMEOUT 500 COUNT 1 FROM mail|"
                         "WORKING " ID(1) "|GETJOB TIMEOUT 500 COUNT 1 FROM mail|");
-    assert_counts(worker, (struct disq_worker_counts){.heartbeats = 1, .in_hand = 1});
+    assert_counts(worker, (struct disq_worker_counts){.heartbeats = 1, .held = 1});
 }
 
 /* WORKING is sent four times, then the call fails. */
@@ -963,7 +962,7 @@ TEST(a_heartbeat_whose_connections_break_is_followed_by_another_one, struct play
     assert_int_equal(work(play), 100 * MILLISECONDS);
     scripted_advance(play->world, 100 * MILLISECONDS);
     assert_int_equal(work(play), 150 * SECONDS);
-    assert_counts(play->worker, (struct disq_worker_counts){.heartbeats = 2, .in_hand = 1});
+    assert_counts(play->worker, (struct disq_worker_counts){.heartbeats = 2, .held = 1});
 }
 
 TEST(a_late_reply_to_working_is_not_used_for_another_job, struct play *play)
@@ -981,7 +980,7 @@ TEST(a_late_reply_to_working_is_not_used_for_another_job, struct play *play)
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
         scripted_advance(play->world, 50 * MILLISECONDS);
     }
-    assert_int_equal(disq_worker_done(worker, shift.job, DISQ_JOB_LEFT), 0);
+    assert_int_equal(disq_worker_done(worker, shift.job, DISQ_JOB_UNACKED), 0);
     while (play_ms(play) < 1200) {
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
         scripted_advance(play->world, 50 * MILLISECONDS);
@@ -989,7 +988,7 @@ TEST(a_late_reply_to_working_is_not_used_for_another_job, struct play *play)
 
     assert_int_equal(shift.count, 2);
     assert_non_null(strstr(scripted_requests(play->a), "WORKING " ID(2) "|"));
-    assert_int_equal(disq_worker_counts(worker).in_hand, 1);
+    assert_int_equal(disq_worker_counts(worker).held, 1);
 }
 
 TEST(surplus_jobs_are_left, struct play *play)

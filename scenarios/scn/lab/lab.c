@@ -194,7 +194,7 @@ static int memory_poll(void *ctx, struct disq_ready *ready, size_t count, int64_
     for (size_t i = 0; i < count; i++) {
         const struct mockd_conn *conn = conn_of(ctx, ready[i].handle);
 
-        ready[i].got = DISQ_WRITABLE | (conn == NULL || mockd_is_readable(conn) ? DISQ_READABLE : 0);
+        ready[i].revents = DISQ_WRITABLE | (conn == NULL || mockd_is_readable(conn) ? DISQ_READABLE : 0);
     }
     return 0;
 }
@@ -227,8 +227,8 @@ static bool is_ready(void *ctx)
     waiting->ready_count = 0;
     waiting->state->poll(waiting->state, waiting->ready, waiting->count, 0);
     for (size_t i = 0; i < waiting->count; i++) {
-        waiting->ready[i].got &= waiting->ready[i].wanted;
-        waiting->ready_count += waiting->ready[i].got != 0;
+        waiting->ready[i].revents &= waiting->ready[i].events;
+        waiting->ready_count += waiting->ready[i].revents != 0;
     }
     return waiting->ready_count > 0;
 }

@@ -220,7 +220,7 @@ size_t control_wants(const struct control *control, struct disq_ready *ready)
 {
     size_t count = 0;
 
-    ready[count++] = (struct disq_ready){.handle = control->listener, .wanted = DISQ_READABLE};
+    ready[count++] = (struct disq_ready){.handle = control->listener, .events = DISQ_READABLE};
     LIST_FOR_EACH (struct asker, asker, &control->askers, in_list)
         ready[count++] = conn_wants(&asker->conn);
     return count;

@@ -427,9 +427,9 @@ static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *
     int64_t until_us = real_now_us() + (has_more ? 0 : CALM_US);
     size_t count = control_wants(&proxy->control, ready), first = count + 1;
 
-    ready[count++] = (struct disq_ready){.handle = signals, .wanted = DISQ_READABLE};
+    ready[count++] = (struct disq_ready){.handle = signals, .events = DISQ_READABLE};
     if (proxy->port_state == PORT_OPEN)
-        ready[count++] = (struct disq_ready){.handle = proxy->listener, .wanted = DISQ_READABLE};
+        ready[count++] = (struct disq_ready){.handle = proxy->listener, .events = DISQ_READABLE};
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list) {
         const struct conn *const sides[] = {&link->client, &link->server};
 
@@ -440,13 +440,13 @@ static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *
         link->server.is_paused =
             link->state == LINK_HANGING || link->client.out.size + link->late.size > WAITING_MAX_BYTES;
         for (int i = 0; i < 2; i++)
-            if (sides[i]->state == CONN_OPEN && conn_wants(sides[i]).wanted != 0)
+            if (sides[i]->state == CONN_OPEN && conn_wants(sides[i]).events != 0)
                 ready[count++] = conn_wants(sides[i]);
     }
     proxy->has_released = false;
     proxy->server.env.wait(NULL, ready, count, until_us);
     for (size_t i = first; i < count; i++)
-        if (ready[i].got != 0 || has_more)
+        if (ready[i].revents != 0 || has_more)
             proxy->heard_at_us = real_now_us();
     proxy->is_calm = real_now_us() - proxy->heard_at_us >= CALM_US;
 }

@@ -100,7 +100,7 @@ static const struct call_option addjob_options[] = {
     {"delay", offsetof(struct disq_addjob_options, delay_s), TEXT_S},
     {"maxlen", offsetof(struct disq_addjob_options, maxlen), TEXT_NUMBER},
     {"async", offsetof(struct disq_addjob_options, async), TEXT_YES},
-    {"may_repeat", offsetof(struct disq_addjob_options, may_repeat), TEXT_YES},
+    {"allow_resend", offsetof(struct disq_addjob_options, allow_resend), TEXT_YES},
 };
 
 static const struct call_option getjob_options[] = {

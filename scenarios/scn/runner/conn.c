@@ -99,7 +99,7 @@ struct disq_ready conn_wants(const struct conn *conn)
 {
     return (struct disq_ready){
         .handle = conn->handle,
-        .wanted = (conn->is_paused || conn->has_ended ? 0u : DISQ_READABLE) |
+        .events = (conn->is_paused || conn->has_ended ? 0u : DISQ_READABLE) |
                   (conn->out.size > 0 ? DISQ_WRITABLE : 0u),
     };
 }

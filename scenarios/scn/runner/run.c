@@ -190,10 +190,10 @@ static int wait_for_any(struct run *run, int64_t deadline_us)
         const struct run_client *client = &run->clients[i];
 
         if (client->call != NULL) {
-            size_t more = disq_wants(client->handle, NULL, 0);
+            size_t more = disq_poll_handles(client->handle, NULL, 0);
 
             ready = xrealloc(ready, (count + more + clients - i) * sizeof(*ready));
-            count += COUNTED(disq_wants(client->handle, ready + count, more));
+            count += COUNTED(disq_poll_handles(client->handle, ready + count, more));
             deadline_us = earlier(deadline_us, call_next_deadline(client));
         } else if (client->conn.state == CONN_OPEN) {
             ready[count++] = conn_wants(&client->conn);

@@ -141,7 +141,7 @@ static void watched_close(void *ctx, int handle)
 {
     struct real *real = ctx;
     const struct disq_env *env = &real->env;
-    struct disq_ready ready = {.handle = handle, .wanted = DISQ_READABLE};
+    struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
     int64_t deadline_us = env->now_us(env->ctx) + CLOSE_US;
     char bytes[4096];
     ssize_t got;
