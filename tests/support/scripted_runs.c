@@ -90,8 +90,8 @@ int program_start(struct program *command, char *const *argv, bool shows_output)
 
     if (all.count == RUNS_MAX)
         return ENOMEM;
-    *run = (struct test_run){.act = find_act(getenv("DISQUE_FAULT")), .begin_us = all.world->now_us};
-    snprintf(run->fault, sizeof(run->fault), "%s", getenv("DISQUE_FAULT"));
+    *run = (struct test_run){.act = find_act(getenv("SCN_FAULT")), .begin_us = all.world->now_us};
+    snprintf(run->fault, sizeof(run->fault), "%s", getenv("SCN_FAULT"));
     snprintf(run->step, sizeof(run->step), "%s", all.step);
     all.world->advanced_ms = 0;
     buffer_printf(&all.world->begun, "%s%s", all.count > 0 ? ", " : "",

@@ -62,7 +62,7 @@ has said "2 of 3 runs, 2 failed, [1-9][0-9]* s left"
 unset COLUMNS
 expect 2 "^  127.0.0.1:\([0-9]*\),127.0.0.1:\([0-9]*\) \1 \2 \(127.0.0.1:[0-9]*\) \3 2 seed=7 160$" --cluster "2 seed=7" -- \
     sh -c 'echo "$DISQUE_NODES $* $DISQUE_CONTROL $DISQUE_CLUSTER $COLUMNS"; exit 1' sh "{port}" "{port2}" "{control}"
-expect 1 "^closed at ADDJOB 1$" --fault "fault any on ADDJOB : close" -- sh -c "$shop; [ -z \"\$DISQUE_FAULT\" ] || { echo \"\$DISQUE_FAULT\"; exit 1; }"
+expect 1 "^closed at ADDJOB 1$" --fault "fault any on ADDJOB : close" -- sh -c "$shop; [ -z \"\$SCN_FAULT\" ] || { echo \"\$SCN_FAULT\"; exit 1; }"
 (export COLUMNS=70 && expect 2 "^  70$" -- sh -c 'echo "$COLUMNS"; exit 1')
 
 # Every `fault` step must trigger unless it is optional. The test sends one PING, so only one fault can.
@@ -148,7 +148,7 @@ expect 1 "^✗ added twice in 3 runs" --only ADDJOB,reply-lost -- \
 
 # The test knows the fault.
 expect 0 " 0 failed" --only ACKJOB,reply-lost -- \
-    sh -c "case \$DISQUE_FAULT in 'reply-lost at ACKJOB '[123]) exec $shop; esac; $shop early" sh
+    sh -c "case \$SCN_FAULT in 'reply-lost at ACKJOB '[123]) exec $shop; esac; $shop early" sh
 
 # What is allowed or known does not fail. Another fault or another result does, wherever it was.
 expect 0 "6 of these are known" --only ADDJOB,reply-lost,reply-truncated --allow added-twice -- $shop resend
@@ -195,7 +195,7 @@ has said "^        wait .* of cluster time$"
 # A test that gets no time on a busy processor is slow, not hung.
 timeout 10 taskset -c 0 sh -c 'while :; do :; done' &
 expect 0 "^1 run in .* 1 passed" --quick --only ADDJOB,closed --timeout 1s -- \
-    sh -c "[ -n \"\$DISQUE_FAULT\" ] || exec $shop; exec taskset -c 0 chrt --idle 0 $shop" sh
+    sh -c "[ -n \"\$SCN_FAULT\" ] || exec $shop; exec taskset -c 0 chrt --idle 0 $shop" sh
 kill "$!" 2>/dev/null || true
 
 # How a connection broke makes no difference.

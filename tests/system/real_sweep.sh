@@ -42,7 +42,7 @@ if "$python" -c "import pytest" 2>"$folder/log"; then
     SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$folder/test_kept.py" >"$folder/log" || true
     grep -q "^there are 4 orders$" "$folder/log" || { cat "$folder/said" "$folder/log"; exit 1; }
     # Within its own command, as `pytest tests` may be, it does not begin again.
-    DISQUE_FAULT= SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$folder/test_kept.py"
+    SCN_FAULT= SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$folder/test_kept.py"
 
     # The swept suite uses the fixture itself. Its regression test passes after a fix, or asks for a new sweep if the fix
     # replaces the command.
@@ -70,7 +70,7 @@ expect 0 "^worker-killed  *1 not restarted$" --quick --only BLPOP,worker-killed 
 expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,worker-killed -- $worker beside
 # On a busy machine the next worker may come too late, so the run is repeated.
 expect 1 "^worker-killed  *1 failed$" --quick --only BLPOP,worker-killed -- \
-    sh -c "[ -z \"\$DISQUE_FAULT\" ] || [ -e $folder/late ] || { touch $folder/late; exec $worker alone; }; exec $worker"
+    sh -c "[ -z \"\$SCN_FAULT\" ] || [ -e $folder/late ] || { touch $folder/late; exec $worker alone; }; exec $worker"
 
 # What the client of an INCR is told, what comes of its next request, and how many of `a` and `b` are there then. `a` was there
 # before, and is never lost. Sooner or later the server can write again.
@@ -94,7 +94,7 @@ said = [ask(b'SET a 1', first), ask(b'INCR b', first), ask(b'SET c 1', first), a
 expected = {'': (':1', '+OK', ':2'), 'hang': ('silence', 'silence', ':1'), 'closed': ('', '', ':1'), 'reply-lost': ('', '', ':2'),
             'reply-truncated': (':1\r', '', ':2'), 'reply-late': ('silence', ':1', ':2'), 'restart': ('', '', ':2'),
             'read-only': ('-READONLY', '-READONLY', ':1'), 'oom': ('-OOM', '-OOM', ':1'), 'write-lost': (':1', '', ':1')}
-if said != ['+OK', *expected[os.environ['DISQUE_FAULT'].split(' ')[0]], '+OK']:
+if said != ['+OK', *expected[os.environ['SCN_FAULT'].split(' ')[0]], '+OK']:
     sys.exit(str(said))"
 
 # After the command, nobody can connect for a while. Who has connected before is still served.
@@ -111,7 +111,7 @@ while second is None:
 for stream in first, second:
     stream.sendall(b'GET a\r\n')
     said += stream.recv(99)
-sys.exit(said != b'+OK\r\n' + 2 * b'\$1\r\n1\r\n' or (refusals > 0) != bool(os.environ['DISQUE_FAULT']))"
+sys.exit(said != b'+OK\r\n' + 2 * b'\$1\r\n1\r\n' or (refusals > 0) != bool(os.environ['SCN_FAULT']))"
 
 # A fault that is shadowed by a later one, or is misspelled, fails the run.
 ping="exec 3<>/dev/tcp/127.0.0.1/{port}; echo PING >&3; read -r _ <&3"
@@ -134,7 +134,7 @@ spawn=$own
 # Who ends a sweep still sees what it has found. Here the test does so, in its first run with a fault.
 code=0
 "$scn" sweep --jobs 1 --only GET,closed --spawn "$spawn" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3
-[ -z \"\$DISQUE_FAULT\" ] || { kill \$(cat $folder/pid); sleep 99; }" >"$folder/said" 2>&1 &
+[ -z \"\$SCN_FAULT\" ] || { kill \$(cat $folder/pid); sleep 99; }" >"$folder/said" 2>&1 &
 echo $! >"$folder/pid"
 wait $! || code=$?
 [ $code = 143 ] && grep -q "^0 runs in .* 1 cancelled$" "$folder/said" || { echo "ended with $code"; cat "$folder/said"; exit 1; }
@@ -188,7 +188,7 @@ expect 0 " 5 passed, 0 failed$" --quick --only INCR,hang,closed,reply-lost,reply
             counts = redis.Redis(port={port}).mget('a', 'b')
         except redis.ConnectionError:
             pass
-    fault = os.environ['DISQUE_FAULT'].split(' ')[0]
+    fault = os.environ['SCN_FAULT'].split(' ')[0]
     expected = {'': [b'1', b'1'], 'hang': [None, None], 'closed': [None, None]}
     sys.exit(counts != expected.get(fault, [b'1', None]))"
 
@@ -230,7 +230,7 @@ count = 0
 while not select.select([stream], [], [], 0)[0]:
     other.sendall(b'INCR b\r\n')
     count = int(other.recv(99)[1:])
-sys.exit(bool(os.environ['DISQUE_FAULT']) and count < 50)"
+sys.exit(bool(os.environ['SCN_FAULT']) and count < 50)"
 
 # As at a replica, EXEC fails after a command that was not queued.
 ask ok SET,read-only "said = ask(b'MULTI;SET a 1;EXEC', 3)
@@ -245,12 +245,12 @@ replies.readline()
 others[1].sendall(b'GET a\r\n')
 others[1].recv(99)
 said = ask(b'EXEC', 1)[0]
-if os.environ['DISQUE_FAULT']:
+if os.environ['SCN_FAULT']:
     sys.exit(not (b'EXECABORT' in said and b'READONLY' in said and b'UNBLOCKED' in replies.read()))"
 
 # Some commands write only with a certain second word. The fault is missed if nothing is written.
 ask ok XGROUP,read-only "said = ask(b'XGROUP CREATE a b 0 MKSTREAM', 1)[0]
-sys.exit((b'READONLY' in said) != bool(os.environ['DISQUE_FAULT']))"
+sys.exit((b'READONLY' in said) != bool(os.environ['SCN_FAULT']))"
 ask "1 missed" GET,read-only "ask(b'GET a', 1)"
 
 # A client that does not try again notices that it is refused, and that a reply is late.
@@ -260,13 +260,13 @@ ask(b'PING', 1)"
 
 # Three bytes of a reply arrive, then the connection closes.
 ask ok PING,reply-truncated "stream.sendall(b'PING\r\n')
-sys.exit(lines.read(3) != b'+PO' or (os.environ['DISQUE_FAULT'] != '' and lines.read() != b''))"
+sys.exit(lines.read(3) != b'+PO' or (os.environ['SCN_FAULT'] != '' and lines.read() != b''))"
 
 # A server without memory refuses what needs some, and then has it again.
 ask ok SET,oom "said = [ask(b'SET a 1', 1)[0], ask(b'CONFIG SET timeout 0', 1)[0]]
 while b'OOM' in ask(b'SET a 1', 1)[0]:
     pass
-sys.exit((b'OOM' in said[0]) != bool(os.environ['DISQUE_FAULT']) or b'OK' not in said[1])"
+sys.exit((b'OOM' in said[0]) != bool(os.environ['SCN_FAULT']) or b'OK' not in said[1])"
 
 # What the server has answered may be gone after a failover. A command that changes nothing is not hit.
 ask ok INCR,write-lost "ask(b'INCR a', 1)
@@ -276,7 +276,7 @@ except OSError:
     pass
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
-sys.exit(ask(b'INCR a', 1) != [b':1\r\n' if os.environ['DISQUE_FAULT'] else b':2\r\n'])"
+sys.exit(ask(b'INCR a', 1) != [b':1\r\n' if os.environ['SCN_FAULT'] else b':2\r\n'])"
 ask "1 missed" SREM,write-lost "ask(b'SREM a b', 1)"
 expect 2 "no fault fits --only GET,write-lost$" --quick --only GET,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3"
@@ -288,7 +288,7 @@ spawn=$own
 
 # What fails before the fault strikes is not because of it.
 expect 0 "^closed  *1 missed$" --quick --only INCR,closed -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo PING >&3; read -r _ <&3
-[ -z \"\$DISQUE_FAULT\" ] || exit 1; echo INCR a >&3; read -r _ <&3"
+[ -z \"\$SCN_FAULT\" ] || exit 1; echo INCR a >&3; read -r _ <&3"
 
 # With --jobs 1 there is no run beside another one, even while that only waits.
 expect 0 " 2 passed, 0 failed$" --jobs 1 --quick --only GET,hang,reply-late -- "$python" -c "import os, socket
@@ -303,25 +303,25 @@ os.rmdir('$folder/alone')"
 
 # A test that fails every other time is a race in the program, not chance.
 expect 1 "^closed  *1 race$" --quick --only INCR,closed -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
-[ -n \"\$DISQUE_FAULT\" ] || exit 0
+[ -n \"\$SCN_FAULT\" ] || exit 0
 echo x >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
 
 # Of two failures that look alike, the second is repeated too if the first passes then.
 expect 0 " 0 passed, 0 failed, 2 flaky$" --quick --only INCR,closed,reply-truncated -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
-fault=\${DISQUE_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $folder/\$fault ] || { touch $folder/\$fault; exit 1; }"
+fault=\${SCN_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $folder/\$fault ] || { touch $folder/\$fault; exit 1; }"
 
 # Once it is known, it stays so, also if the test fails each time.
 rm "$folder/runs"
 expect 0 "1 of these are known" --quick --only INCR,closed --allow-file "$folder/known" --update -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
-echo INCR a >&3; read -r _ <&3; [ -n \"\$DISQUE_FAULT\" ] || exit 0
+echo INCR a >&3; read -r _ <&3; [ -n \"\$SCN_FAULT\" ] || exit 0
 echo >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
 expect 0 "1 of these are known" --quick --only INCR,closed --allow-file "$folder/known" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
-echo INCR a >&3; read -r _ <&3; [ -z \"\$DISQUE_FAULT\" ]"
+echo INCR a >&3; read -r _ <&3; [ -z \"\$SCN_FAULT\" ]"
 
 # That is said too if the signal comes while failures are repeated, here in the second run with a fault.
 code=0
 "$scn" sweep --only GET,closed --spawn "$spawn" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3
-[ -z \"\$DISQUE_FAULT\" ] || { [ ! -e $folder/failed ] || { kill \$(cat $folder/pid); sleep 99; }; touch $folder/failed; exit 1; }" \
+[ -z \"\$SCN_FAULT\" ] || { [ ! -e $folder/failed ] || { kill \$(cat $folder/pid); sleep 99; }; touch $folder/failed; exit 1; }" \
     >"$folder/said" 2>&1 &
 echo $! >"$folder/pid"
 wait $! || code=$?
@@ -375,7 +375,7 @@ except OSError:
     pass
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
-sys.exit(ask(b'EXISTS a', 1) != [b':0\r\n' if os.environ['DISQUE_FAULT'] else b':1\r\n'])"
+sys.exit(ask(b'EXISTS a', 1) != [b':0\r\n' if os.environ['SCN_FAULT'] else b':1\r\n'])"
 
 # A script runs until it writes.
 ask ok SET,read-only "said = ask(b'SET a 1;EVAL \"return 7\" 0;EVAL \"return redis.call([[SET]], [[a]], 1)\" 0', 3)
@@ -408,7 +408,7 @@ ask "1 missed" BLPOP,reply-lost "ask(b'BLPOP a 0', 0)"
 # A client that has sent everything may still read.
 ask ok PING,closed "stream.sendall(b'PING\r\n')
 stream.shutdown(socket.SHUT_WR)
-sys.exit(not os.environ['DISQUE_FAULT'] and lines.read() != b'+PONG\r\n')"
+sys.exit(not os.environ['SCN_FAULT'] and lines.read() != b'+PONG\r\n')"
 
 # Scripts that begin alike are told apart by their SHA-1.
 ask ok "return-7#8407,closed" "ask(b'EVAL \"return 7\" 0;EVAL \"return 7 \" 0', 2)"
@@ -419,7 +419,7 @@ for end in b'12':
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
     stream.sendall(b'SET a %s%d\r\n' % (b'.' * 2000, end))
     stream.recv(9)
-sys.exit('oh' if os.environ['DISQUE_FAULT'] else 0)"
+sys.exit('oh' if os.environ['SCN_FAULT'] else 0)"
 
 # A test that waits for ever only once, on a busy machine, has all of its runs.
 expect 0 "^2 runs in .* 1 passed, 0 failed, 1 flaky$" --only SET,hang --timeout 2s -- "$python" -c "import os, socket, time

@@ -746,7 +746,7 @@ TEST_ALONE(the_test_is_told_where_its_cluster_is)
     assert_string_equal(getenv("DISQUE_NODES"), "127.0.0.1:1,127.0.0.1:2");
     assert_string_equal(getenv("DISQUE_CONTROL"), "127.0.0.1:9");
     assert_string_equal(getenv("DISQUE_CLUSTER"), "5 seed=2");
-    assert_string_equal(getenv("DISQUE_FAULT"), "closed at ADDJOB 1");
+    assert_string_equal(getenv("SCN_FAULT"), "closed at ADDJOB 1");
     assert_string_equal(getenv("COLUMNS"), "160"); /* pytest cuts errors there */
     assert_null(getenv("REDIS_URL"));
     setenv("COLUMNS", "70", true);

@@ -18,7 +18,7 @@ static void add_words(struct buffer *out, char *const *argv, const char *port)
     }
 }
 
-/* The command may be `npm test`, which also runs the generated test; DISQUE_FAULT prevents that recursion.
+/* The command may be `npm test`, which also runs the generated test; SCN_FAULT prevents that recursion.
  * DISQUE_CONTROL makes fixtures in the command use this server instead of starting their own. */
 static void write_for_jest(struct buffer *out, const char *title, struct bytes fault, char *const *argv)
 {
@@ -26,9 +26,9 @@ static void write_for_jest(struct buffer *out, const char *title, struct bytes f
     buffer_add_json(out, bytes_of(title));
     buffer_add_text(out,
                     ", require(\"disque-mockd\").withRedisServer(async (server) => {\n"
-                    "    if (\"DISQUE_FAULT\" in process.env) return; // the command may run this test too\n"
+                    "    if (\"SCN_FAULT\" in process.env) return; // the command may run this test too\n"
                     "    const env = { ...process.env, REDIS_URL: server.url, DISQUE_CONTROL: "
-                    "`127.0.0.1:${server.control}`, DISQUE_FAULT: ");
+                    "`127.0.0.1:${server.control}`, SCN_FAULT: ");
     buffer_add_json(out, bytes_of(title));
     buffer_add_text(out, " };\n    const fault = await server.fault(");
     buffer_add_json(out, fault);
@@ -47,11 +47,11 @@ static void write_for_pytest(struct buffer *out, const char *title, struct bytes
     for (const char *at = title; *at != '\0'; at++)
         buffer_add_char(out, (char)(isalnum((unsigned char)*at) ? tolower((unsigned char)*at) : '_'));
     buffer_add_text(out, "(redis_server):\n"
-                         "    if \"DISQUE_FAULT\" in os.environ:\n"
+                         "    if \"SCN_FAULT\" in os.environ:\n"
                          "        return  # the command may run this test too\n"
                          "    env = {**os.environ, \"REDIS_URL\": redis_server.url, \"DISQUE_CONTROL\": "
                          "f\"127.0.0.1:{redis_server.control}\",\n"
-                         "           \"DISQUE_FAULT\": ");
+                         "           \"SCN_FAULT\": ");
     buffer_add_json(out, bytes_of(title));
     buffer_add_text(out, "}\n    fault = redis_server.fault(");
     buffer_add_json(out, fault);

@@ -39,7 +39,7 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
     setenv("DISQUE_NODES", slot->server.nodes.data, true);
     setenv("DISQUE_CONTROL", slot->server.control, true);
     setenv("DISQUE_CLUSTER", sweep->options.cluster, true);
-    setenv("DISQUE_FAULT", slot->trial->title, true);
+    setenv("SCN_FAULT", slot->trial->title, true);
     setenv("COLUMNS", "160", false); /* pytest cuts errors at this width; its default is 80 */
     setenv("NO_COLOR", "1", false);  /* Vitest colours its errors in CI, and in a pipe too */
     if (sweep->options.spawn != NULL) {

@@ -326,7 +326,7 @@ static int print_help(void)
           "and the results.\n"
           "\n"
           "The test finds the nodes in DISQUE_NODES, as HOST:PORT,..., mockd's control\n"
-          "port in DISQUE_CONTROL, and the name of the fault in DISQUE_FAULT. In its\n"
+          "port in DISQUE_CONTROL, and the name of the fault in SCN_FAULT. In its\n"
           "arguments {nodes} and {control} stand for the first two, {port} for the port of\n"
           "the first node, and {port2} for that of the second.\n"
           "\n"
