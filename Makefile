@@ -5,9 +5,9 @@
 .DEFAULT_GOAL := help
 FUZZ_SECONDS ?= 20
 SEEDS ?= 200
-FOR ?= 10m
-FROM ?= 1
-INTO ?= build/overhead
+DURATION ?= 10m
+FIRST_SEED ?= 1
+OUT ?= build/overhead
 WORKLOAD ?= read_jobs_counting
 SOURCE ?= client/counter.c
 BASELINE ?= tests/bench/figures
@@ -23,8 +23,8 @@ FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist pytho
 # redis-tools, and this directory has a symlink to it for machines without another redis-server.
 export PATH := $(PATH):$(CURDIR)/tests/support/bin
 
-.PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm page pictures test-page test-playground test-fixtures test-npm seeds coverage bench bench-update overhead profile bench-client \
-	bench-mockd torture fuzz explore guarantees judge defects static image-files npm release test-release test-dockerfile debian test-packages check format clean
+.PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm playground diagrams test-page test-playground test-fixtures test-npm test-determinism coverage bench bench-update overhead profile bench-client \
+	bench-mockd torture fuzz explore guarantees test-why test-mutants static image-files npm release test-release test-dockerfile test-debian test-packages soak format clean
 
 # Install the Debian packages for all tests, including those that are skipped when a language or library is missing.
 deps:
@@ -52,18 +52,18 @@ test: export ASAN_OPTIONS ?= quarantine_size_mb=8
 test: deps-test ## build with sanitizers and run the tests that find nearly every mistake, in three minutes
 	@cmake --preset dev >/dev/null && .ci/build build/dev && .ci/test --label-exclude slow
 
-test-all: deps-test ## run every test: those too that measure, compile or take long; WITH='-L slow': only those
-	@cmake --preset dev >/dev/null && .ci/build build/dev --target all slow-tests && .ci/test $(WITH)
+test-all: deps-test ## run every test: those too that measure, compile or take long; ARGS='-L slow': only those
+	@cmake --preset dev >/dev/null && .ci/build build/dev --target all slow-tests && .ci/test $(ARGS)
 
 # emcc starts Python for each file, and the one of pyenv takes four times as long to start as Debian's.
-wasm page npm: export EMSDK_PYTHON ?= /usr/bin/python3
+wasm playground npm: export EMSDK_PYTHON ?= /usr/bin/python3
 wasm:
 	@.ci/deps emscripten && .ci/debian-files build/wasm/source hiredis
 	@emcmake cmake -S . -B build/wasm -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DTESTTUBE_TESTS=OFF \
 		-DHIREDIS_SOURCE="$(CURDIR)/build/wasm/source" >build/wasm/log 2>&1 || { cat build/wasm/log; exit 1; }
 
 # Build the playground, build/page/index.html: write and run scenarios in a browser.
-page: wasm
+playground: wasm
 	@.ci/build build/wasm --target playground
 
 # Build the npm package, build/npm/disque-mockd-VERSION.tgz: mockd where only Node is installed.
@@ -71,7 +71,7 @@ npm: wasm
 	@command -v npm >/dev/null || .ci/deps npm
 	@.ci/build build/wasm --target mockd-js && packaging/npm.sh build/wasm/bin build/npm
 
-pictures: deps-build ## draw the runs of scenarios that README.md and docs/ show, in docs/pictures
+diagrams: deps-build ## draw the runs of scenarios that README.md and docs/ show, in docs/pictures
 	@.ci/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
 	@python3 tests/page/pictures.py build/dev/bin/scn $(REPORT)
 
@@ -91,20 +91,20 @@ test-fixtures: deps-build mockd
 	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
 
 # Test the npm package, and that scenarios have the same event log in WebAssembly.
-test-npm: deps-build mockd npm page
+test-npm: deps-build mockd npm playground
 	@.ci/deps $(FIXTURE_PACKAGES)
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
 	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_package.py build/mockd/bin/mockd build/fixtures build/npm/mockd
 	@node tests/system/wasm_logs.js build/release/bin/scn build/wasm/bin/scn.js
 
 # Use the playground in a real Chromium, as people do.
-test-playground: deps-build page
+test-playground: deps-build playground
 	@.ci/deps $(BUILD_PACKAGES) chromium && python3 tests/page/test_playground.py build/page/index.html
 
-check: seeds torture fuzz guarantees judge defects ## look for errors for an hour or two; each of these also runs alone: seeds torture fuzz guarantees judge defects
+soak: test-determinism torture fuzz guarantees test-why test-mutants ## look for errors for an hour or two; each of these also runs alone: test-determinism torture fuzz guarantees test-why test-mutants
 
 # The same seed gives the same event log: SEEDS=200 seeds on gcc and clang, -O0 and -O2.
-seeds:
+test-determinism:
 	@.ci/deps $(BUILD_PACKAGES) clang && cmake -DSOURCE="$(CURDIR)" -DBINARY="$(CURDIR)/build" -DSEEDS=$(SEEDS) \
 		"-DBUILDS=gcc -O0;gcc -O2;clang -O0;clang -O2" -P tests/system/seeds.cmake
 
@@ -120,8 +120,8 @@ bench: deps-test ## verify the counter, measure the client, and compare the resu
 bench-update: deps-test ## record the baseline for `make bench` in BASELINE=tests/bench/figures
 	@cmake --preset release >/dev/null && build/release/tools/bench --update "$(BASELINE)"
 
-overhead: deps-test ## report what counting costs, to the instruction; INTO=docs: for the page there
-	@cmake --preset release >/dev/null && build/release/tools/overhead --output-dir $(INTO)
+overhead: deps-test ## report what counting costs, to the instruction; OUT=docs: for the page there
+	@cmake --preset release >/dev/null && build/release/tools/overhead --output-dir $(OUT)
 
 profile: deps-test ## list the hottest functions of WORKLOAD=read_jobs_counting and the hottest lines in SOURCE=client/counter.c
 	@cmake --preset release >/dev/null && build/release/tools/hotspots --source "$(SOURCE)" $(WORKLOAD)
@@ -144,42 +144,42 @@ fuzz:
 	@cmake --build --preset fuzz && ctest --preset fuzz --verbose >build/fuzz/log 2>&1; status=$$?; \
 	grep -E 'Done|Passed|Failed|ERROR' build/fuzz/log; exit $$status
 
-explore: deps-build ## run random scenarios for FOR=10m, from seed FROM=1 on; those that fail are made short and written to build/explore
+explore: deps-build ## run random scenarios for DURATION=10m, from seed FIRST_SEED=1 on; those that fail are made short and written to build/explore
 	@cmake --preset release -B build/explore -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g" >/dev/null
 	@.ci/build build/explore --target explore
-	@build/explore/tests/explore/explore --seeds $(FROM).. --budget $(FOR) --output-dir build/explore
+	@build/explore/tests/explore/explore --seeds $(FIRST_SEED).. --budget $(DURATION) --output-dir build/explore
 
-# Try each fault at each moment, and compare with docs/guarantees.md; WITH=--write: write its tables anew.
+# Try each fault at each moment, and compare with docs/guarantees.md; ARGS=--write: write its tables anew.
 guarantees: deps-build
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
-	@/usr/bin/python3 tests/guarantees.py build/release/bin/scn $(WITH)
+	@/usr/bin/python3 tests/guarantees.py build/release/bin/scn $(ARGS)
 
-# Try whether the causes that `why` names are causes, in COUNT=10000 random scenarios from number FROM=1 on.
-judge: deps-build
+# Try whether the causes that `why` names are causes, in COUNT=10000 random scenarios from number FIRST_SEED=1 on.
+test-why: deps-build
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
-	@/usr/bin/python3 tests/system/causes.py build/release/bin/scn build/judge $(FROM) $(or $(COUNT),10000)
+	@/usr/bin/python3 tests/system/causes.py build/release/bin/scn build/judge $(FIRST_SEED) $(or $(COUNT),10000)
 
 # Have `make explore` find defects that are planted in the nodes, one after the other.
-defects: deps-build
+test-mutants: deps-build
 	@cmake --preset release >/dev/null && cmake --build --preset release --target defects
 
-PROCESSORS ?= x86_64 aarch64
-# Build mockd and scn for any Linux on x86-64 and arm64, without libraries: build/static/PROCESSOR/bin has them.
+ARCHS ?= x86_64 aarch64
+# Build mockd and scn for any Linux on x86-64 and arm64, without libraries: build/static/ARCH/bin has them.
 static:
-	@.ci/deps valgrind $(patsubst %,gcc-%-linux-gnu,$(subst _,-,$(filter-out $(shell uname -m),$(PROCESSORS))))
-	@.ci/debian-files build/static/files $(patsubst %,musl-dev:%,$(subst x86_64,amd64,$(subst aarch64,arm64,$(PROCESSORS)))) \
+	@.ci/deps valgrind $(patsubst %,gcc-%-linux-gnu,$(subst _,-,$(filter-out $(shell uname -m),$(ARCHS))))
+	@.ci/debian-files build/static/files $(patsubst %,musl-dev:%,$(subst x86_64,amd64,$(subst aarch64,arm64,$(ARCHS)))) \
 		libevent hiredis
-	@for processor in $(PROCESSORS); do \
+	@for processor in $(ARCHS); do \
 		cmake --preset $$processor >build/static/log 2>&1 || { cat build/static/log; exit 1; }; \
 		.ci/build build/static/$$processor --target mockd-server scn || exit; \
 	done
 
-image-files: PROCESSORS = $(shell uname -m)
+image-files: ARCHS = $(shell uname -m)
 # Build what is in the container image; the Dockerfile copies it.
 image-files: static
 	@/usr/bin/python3 packaging/release.py image
 
-release: static npm page ## put into build/release-files what a release has: programs, packages for pip and npm, container images, the playground
+release: static npm playground ## put into build/release-files what a release has: programs, packages for pip and npm, container images, the playground
 	@.ci/deps $(RELEASE_PACKAGES) && /usr/bin/python3 packaging/release.py
 
 test-release: ## install what `make release` has built and use it, arm64 too; root also runs the pipelines of docs/ci.md with it
@@ -190,7 +190,7 @@ test-dockerfile:
 	@/usr/bin/python3 tests/release/test_dockerfile.py $(TARGET)
 
 # Build and test on another Debian release (RELEASE=trixie), including the WebAssembly and static builds; needs root.
-debian:
+test-debian:
 	@tests/debian.sh $(RELEASE)
 
 format: ## lay out all C files as .clang-format says

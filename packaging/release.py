@@ -26,7 +26,7 @@ VERSION = re.search(r"VERSION ([\d.]+)", (SOURCE / "CMakeLists.txt").read_text()
 # The date of all that is packed is that of the commit. With --git-dir, git also reads the checkout of another user, as root in a
 # container does.
 BUILT_AT = int(subprocess.check_output("git --git-dir=.git log -1 --format=%ct 2>/dev/null || date -r CHANGELOG.md +%s", shell=True, cwd=SOURCE))
-PROCESSORS = {"x86_64": "amd64", "aarch64": "arm64"}  # the names that Linux and Debian have for them
+ARCHS = {"x86_64": "amd64", "aarch64": "arm64"}  # the names that Linux and Debian have for them
 LINKED = {"musl": "musl-dev:*/usr/share/doc/musl-dev/copyright", "libevent": "libevent/LICENSE", "hiredis": "hiredis/COPYING"}
 
 

@@ -196,7 +196,7 @@ add_test(NAME system/why COMMAND ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/sy
          ${PROJECT_BINARY_DIR} 3 WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 label_test(system/why system)
 
-# Whether causes are causes: small random scenarios run again without them. `make judge` tries thousands.
+# Whether causes are causes: small random scenarios run again without them. `make test-why` tries thousands.
 add_test(NAME system/causes COMMAND ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/causes.py $<TARGET_FILE:scn>
          ${PROJECT_BINARY_DIR}/causes 0 150)
 label_test(system/causes system)

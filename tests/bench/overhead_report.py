@@ -142,7 +142,7 @@ def text(document):
 
 def markdown(document):
     parts = ["# What counting costs",
-             "In instructions, at the time of the last release: `make overhead INTO=docs` writes this page.\n"
+             "In instructions, at the time of the last release: `make overhead OUT=docs` writes this page.\n"
              "The same commit and the same programs, which are named below, give the same digits every time.",
              "![instructions per job and per event](overhead.svg)",
              "```\n%s\n```" % tables.head(document["toolchain"])]

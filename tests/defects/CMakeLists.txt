@@ -12,7 +12,7 @@ foreach(program explore-defects scn-defects)
     target_link_options(${program} PRIVATE -fno-lto ${wrapped}) # whole-program optimization would inline them
 endforeach()
 
-# All of them, but the scenario of only one is made short; the others take longer: `make defects`.
+# All of them, but the scenario of only one is made short; the others take longer: `make test-mutants`.
 add_test(NAME system/defects COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/defects.sh $<TARGET_FILE:explore-defects> --quick)
 label_test(system/defects system)
 add_test(NAME system/shrink COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/defects.sh $<TARGET_FILE:explore-defects> queued-not-sent)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What people do in the playground, in a real browser. usage: test_playground.py PAGE, which `make page` builds"""
+"""What people do in the playground, in a real browser. usage: test_playground.py PAGE, which `make playground` builds"""
 import json
 import os
 import re

@@ -21,7 +21,7 @@ from xml.etree import ElementTree
 
 SOURCE = Path(__file__).resolve().parents[2]
 FILES = Path(sys.argv.pop(1)).resolve()
-PROCESSORS = {"x86_64": "amd64", "aarch64": "arm64"}
+ARCHS = {"x86_64": "amd64", "aarch64": "arm64"}
 TIMEOUT_S = 120
 IMAGE_SIZE_MAX = 5_000_000
 TEST = """

@@ -1,5 +1,5 @@
 # The same seed gives the same event log of all scenarios, byte for byte, in memory and on sockets. Another seed gives
-# another log. `make seeds` compares compilers too.
+# another log. `make test-determinism` compares compilers too.
 set(folder ${BINARY}/determinism${QUICK}) # both forms can run at the same time
 file(REMOVE_RECURSE ${folder})
 file(MAKE_DIRECTORY ${folder})

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The playground (`make page`): an editor beside the diagram of page.js, and the runner as WebAssembly.
+/* The playground (`make playground`): an editor beside the diagram of page.js, and the runner as WebAssembly.
  *
  * The page holds the runner's program in the element #program, and an element .example for each scenario. Each run has a
  * worker of its own, so that a scenario without an end cannot stop the page: Stop ends the worker. */

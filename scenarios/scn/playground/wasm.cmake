@@ -1,4 +1,4 @@
-# The runner as WebAssembly, for `make page`. Of hiredis, whose source is in HIREDIS_SOURCE, only the reader of replies is needed.
+# The runner as WebAssembly, for `make playground`. Of hiredis, whose source is in HIREDIS_SOURCE, only the reader of replies is needed.
 add_compile_options(-w) # gcc has warned already
 add_library(PkgConfig::EVENT INTERFACE IMPORTED)
 
