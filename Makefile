@@ -71,7 +71,7 @@ npm: wasm
 	@command -v npm >/dev/null || .ci/deps npm
 	@.ci/build build/wasm --target mockd-js && packaging/npm.sh build/wasm/bin build/npm
 
-diagrams: deps-build ## draw the runs of scenarios that README.md and docs/ show, in docs/pictures
+diagrams: deps-build ## draw the runs of scenarios that README.md and docs/ show, in docs/images
 	@.ci/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
 	@python3 tests/page/pictures.py build/dev/bin/scn $(REPORT)
 

@@ -125,7 +125,7 @@ file(GLOB page_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/scenarios/scn/page/
 add_custom_command(OUTPUT ${page}
     COMMAND ${CMAKE_COMMAND} -DOUT=${page} -DHEADER=mockd/server/web.h -DLIVE=ON
             -P ${PROJECT_SOURCE_DIR}/scenarios/scn/page/page.cmake
-    DEPENDS ${page_files} ${PROJECT_SOURCE_DIR}/docs/why-twice.md
+    DEPENDS ${page_files} ${PROJECT_SOURCE_DIR}/docs/troubleshooting.md
     VERBATIM)
 add_library(web_page STATIC ${page})
 target_link_libraries(web_page PRIVATE house)

@@ -159,7 +159,8 @@ struct mockd_options {
  *     GC, maxmemory, appendonly        garbage collection, lack of memory, loading the append-only file
  *
  * The log ends with notes about clients, and a line for each job that was delivered twice or more, lost,
- * never delivered or left over, in the order in which the jobs were added. docs/why-twice.md explains them:
+ * never delivered or left over, in the order in which the jobs were added. docs/troubleshooting.md explains
+ * them:
  *
  *     why twice ID: ...                A.worker took longer than RETRY to acknowledge it, for instance
  *     why lost ID: ...                 no node has it any more, and no client ever got it

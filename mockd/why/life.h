@@ -17,7 +17,7 @@ struct life {
 };
 
 /* Selects the advice that reports show with the diagnosis. `topic` is a constant that names an "advice:"
- * comment in docs/why-twice.md. The last call wins. */
+ * comment in docs/troubleshooting.md. The last call wins. */
 void life_advise(const struct life *life, const char *topic);
 
 void life_say(const struct life *life, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -7,7 +7,7 @@
 struct log;
 
 /* Why jobs were delivered twice, were lost, or are left over: the sentences at the end of the event log.
- * docs/why-twice.md explains each. No node needs any of this. A cause is found in four steps:
+ * docs/troubleshooting.md explains each. No node needs any of this. A cause is found in four steps:
  *
  * 1. job_events.c sorts the events of the log by job: its states on each node, and the requests and messages
  *    about it.

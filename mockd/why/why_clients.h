@@ -5,7 +5,8 @@
 #include "mockd/cluster/cluster.h"
 
 /* Why clients wait for a reply, what to do about errors whose text does not say it, and which clients added a
- * job twice. Each sentence is appended as a line "note CLIENT: SENTENCE". docs/why-twice.md explains them. */
+ * job twice. Each sentence is appended as a line "note CLIENT: SENTENCE". docs/troubleshooting.md explains
+ * them. */
 
 /* Appends a note for each kind of error in the event log, and for each job that was added again. With
  * `tells_events`, each has a line "events TIME ..." behind it: see why_tell_all. */

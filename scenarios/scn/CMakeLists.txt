@@ -12,7 +12,7 @@ foreach(name page sweep_page)
     add_custom_command(OUTPUT ${page}
         COMMAND ${CMAKE_COMMAND} -DOUT=${page} -DHEADER=scenarios/scn/page/page.h -DNAME=${name}
                 -P ${CMAKE_CURRENT_SOURCE_DIR}/page/page.cmake
-        DEPENDS ${page_files} ${PROJECT_SOURCE_DIR}/docs/why-twice.md
+        DEPENDS ${page_files} ${PROJECT_SOURCE_DIR}/docs/troubleshooting.md
         VERBATIM)
 endforeach()
 add_library(page STATIC ${pages})

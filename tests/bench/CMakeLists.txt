@@ -82,7 +82,7 @@ target_compile_options(bench-peers PRIVATE ${release_flags} ${whole_program})
 target_link_options(bench-peers PRIVATE ${whole_program} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc
                     LINKER:--wrap=write,--wrap=send,--wrap=read,--wrap=recv,--wrap=poll)
 
-# Somebody's own client, as docs/measuring.md counts it: the same digits each time.
+# Somebody's own client, as docs/benchmarking.md counts it: the same digits each time.
 add_executable(bench-shop ${PROJECT_SOURCE_DIR}/client/examples/test_shop.c)
 target_link_libraries(bench-shop PRIVATE plain clock bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
 target_compile_options(bench-shop PRIVATE ${release_flags})

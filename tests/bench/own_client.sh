@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks that the "Your own client" recipe in docs/measuring.md gives identical counts regardless of the caller's
+# Checks that the "Your own client" recipe in docs/benchmarking.md gives identical counts regardless of the caller's
 # environment, directory and glibc settings. usage: own_client.sh PROGRAM
 set -eu
 command -v valgrind >/dev/null || exit 77

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Makes the pictures that README.md and docs/ show. usage: pictures.py SCN [REPORT], in the source tree
 
-docs/pictures/NAME.svg is a run of scenarios/TOPIC/NAME.scn, as the page saves it. sweep.png is the page of a sweep, and
+docs/images/NAME.svg is a run of scenarios/TOPIC/NAME.scn, as the page saves it. sweep.png is the page of a sweep, and
 sweep-redis.png that of the BullMQ example in docs/sweep-redis.md: REPORT, which takes minutes. Without it, that picture stays."""
 import pathlib
 import re
@@ -11,7 +11,7 @@ import tempfile
 
 from browser import Browser
 
-DIR = pathlib.Path("docs/pictures")
+DIR = pathlib.Path("docs/images")
 
 
 def find_names():

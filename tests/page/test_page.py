@@ -271,7 +271,7 @@ class PageTest(BrowserTest):
 
     def test_each_cause_has_its_advice(self):
         self.open_report(COPY)
-        topics = re.findall(r"^<!-- advice: (\S+) -->$", pathlib.Path("docs/why-twice.md").read_text(encoding="utf-8"), re.M)
+        topics = re.findall(r"^<!-- advice: (\S+) -->$", pathlib.Path("docs/troubleshooting.md").read_text(encoding="utf-8"), re.M)
 
         self.assertEqual(self.browser.run(f"{json.dumps(topics)}.map((topic) => adviceOn(topic).length)"), [topics.count(topic) for topic in topics])
         self.assertIn("longer RETRY", self.browser.run("adviceOn('slow-worker')")[0])
@@ -463,7 +463,7 @@ class PageTest(BrowserTest):
         self.assertEqual(sorted(path.stem for path in pictures.DIR.glob("*.svg")), names)
         for name in names:
             is_same = (pictures.DIR / f"{name}.svg").read_text(encoding="utf-8") == pictures.draw(self.browser, SCN, name)
-            self.assertTrue(is_same, f"docs/pictures/{name}.svg is not what the page draws now: run `make diagrams`")
+            self.assertTrue(is_same, f"docs/images/{name}.svg is not what the page draws now: run `make diagrams`")
 
     def test_a_connection_that_closes_without_an_answer_is_shown(self):
         self.open_scenario("cluster 1\nfault A on PING : close\nA> PING\n  closed\nA> PING\nA close\nwait 1s\n")

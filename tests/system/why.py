@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Looks for the causes that event logs end with in the events before them. usage: why.py SCN DIR SEEDS, in the source tree
 
-docs/why-twice.md must explain the sentences of all scenarios in scenarios/why. The page shows the events that a sentence speaks of: all of them must be
+docs/troubleshooting.md must explain the sentences of all scenarios in scenarios/why. The page shows the events that a sentence speaks of: all of them must be
 named behind it, and no others. Then it runs a scenario in which much goes wrong, once with each seed. Each job that was delivered twice must have a cause, and the
 messages, faults and requests that its sentence names must be in the log."""
 import collections
@@ -94,7 +94,7 @@ def check_events_of_scenarios(scn, folder):
 
 def check_advice(log):
     """Returns the job diagnoses whose advice topic is missing, or differs from the one that directly follows their quotation in the document."""
-    document = Path("docs/why-twice.md").read_text()
+    document = Path("docs/troubleshooting.md").read_text()
     source = "".join(path.read_text() for path in Path("mockd/why").glob("*.c"))
     topics = set(re.findall(r"^<!-- advice: (\S+) -->$", document, re.M))
     expected = {quote: topic for quotes, topic in re.findall(r"((?:^(?:> |!\[).*\n\n)+)<!-- advice: (\S+) -->", document, re.M)
@@ -177,7 +177,7 @@ def check(scn, folder, seed):
 
 def check_page():
     """Returns the sentences that only the page has, and the first ones of scenarios of which the page has none."""
-    page = set(re.findall("^> (.*)$", Path("docs/why-twice.md").read_text(), re.M))
+    page = set(re.findall("^> (.*)$", Path("docs/troubleshooting.md").read_text(), re.M))
     scenarios = [[sentence.replace('\\"', '"') for sentence in re.findall(r'^check why \S+ \w+ "(.*)"$', path.read_text(), re.M)]
                  for path in Path("scenarios/why").iterdir()]
     return sorted(page - set(sum(scenarios, []))) + [sentences[0] for sentences in scenarios if not page & set(sentences)]

@@ -45,7 +45,7 @@ elseif(NAME STREQUAL sweep_page)
 endif()
 set(script "'use strict';\n")
 if(document STREQUAL page.html)
-    file(READ ${here}/../../../docs/why-twice.md advice)
+    file(READ ${here}/../../../docs/troubleshooting.md advice)
     string(REGEX REPLACE "([\\`$])" "\\\\\\1" advice "${advice}")
     string(REPLACE "<" "\\x3c" advice "${advice}") # a script must not contain HTML comments
     string(APPEND script "const ADVICE = `${advice}`;\n")
