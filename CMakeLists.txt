@@ -28,21 +28,21 @@ else()
     endif()
 endif()
 
-# How every target is compiled. Never global flags: targets link to `house`, what is measured to `plain`. Aliasing
+# How every target is compiled. Never global flags: targets link to `project_options`, what is measured to `base_options`. Aliasing
 # is not strict, as in most of what is written on sockets: it would save the client 0.2 % of its instructions.
-add_library(plain INTERFACE)
-target_compile_features(plain INTERFACE c_std_11)
-target_compile_definitions(plain INTERFACE _GNU_SOURCE MOCKD_VERSION="${PROJECT_VERSION}")
-target_compile_options(plain INTERFACE -Wall -Wextra -Wno-unused-parameter -Wshadow -Wconversion -Wstrict-prototypes
+add_library(base_options INTERFACE)
+target_compile_features(base_options INTERFACE c_std_11)
+target_compile_definitions(base_options INTERFACE _GNU_SOURCE MOCKD_VERSION="${PROJECT_VERSION}")
+target_compile_options(base_options INTERFACE -Wall -Wextra -Wno-unused-parameter -Wshadow -Wconversion -Wstrict-prototypes
                                        -Wmissing-prototypes -fno-strict-aliasing)
-target_include_directories(plain INTERFACE ${PROJECT_SOURCE_DIR})
+target_include_directories(base_options INTERFACE ${PROJECT_SOURCE_DIR})
 set(CMAKE_C_VISIBILITY_PRESET hidden) # of what is not in a library's header
 if(TESTTUBE_WERROR)
-    target_compile_options(plain INTERFACE -Werror)
+    target_compile_options(base_options INTERFACE -Werror)
 endif()
 if(CMAKE_C_COMPILER_ID MATCHES Clang)
-    target_compile_options(plain INTERFACE -gdwarf-4) # what valgrind 3.19 reads
-    target_compile_options(plain INTERFACE -Wno-enum-float-conversion) # constants are enums here
+    target_compile_options(base_options INTERFACE -gdwarf-4) # what valgrind 3.19 reads
+    target_compile_options(base_options INTERFACE -Wno-enum-float-conversion) # constants are enums here
 endif()
 
 # Inlining across files is worth a third of what mockd takes, and a seventh of what the client does. Fat objects:
@@ -50,24 +50,24 @@ endif()
 set(lto_flags "$<$<C_COMPILER_ID:GNU>:-flto=auto;-ffat-lto-objects>")
 set(whole_program "$<$<CONFIG:RelWithDebInfo>:${lto_flags}>")
 
-add_library(house INTERFACE)
-target_link_libraries(house INTERFACE plain)
+add_library(project_options INTERFACE)
+target_link_libraries(project_options INTERFACE base_options)
 if(TESTTUBE_SANITIZE)
-    target_compile_options(house INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all
+    target_compile_options(project_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all
                                            -fno-omit-frame-pointer)
-    target_link_options(house INTERFACE -fsanitize=address,undefined)
+    target_link_options(project_options INTERFACE -fsanitize=address,undefined)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # programs start in two thirds of the time; clang does it by itself
         set(is_program "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>")
-        target_link_options(house INTERFACE "$<${is_program}:-static-libasan;-static-libubsan>")
+        target_link_options(project_options INTERFACE "$<${is_program}:-static-libasan;-static-libubsan>")
     endif()
 endif()
 if(TESTTUBE_COVERAGE)
-    target_compile_options(house INTERFACE --coverage -fprofile-abs-path -fprofile-update=atomic)
-    target_link_options(house INTERFACE --coverage)
+    target_compile_options(project_options INTERFACE --coverage -fprofile-abs-path -fprofile-update=atomic)
+    target_link_options(project_options INTERFACE --coverage)
 endif()
 if(TESTTUBE_FUZZ)
-    target_compile_options(house INTERFACE -fsanitize=fuzzer-no-link)
-    target_link_options(house INTERFACE -fsanitize=fuzzer-no-link)
+    target_compile_options(project_options INTERFACE -fsanitize=fuzzer-no-link)
+    target_link_options(project_options INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
 add_subdirectory(mockd)

@@ -31,7 +31,7 @@ add_library(disq STATIC
     writer.c
 )
 set_target_properties(disq PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library contains it
-target_link_libraries(disq PRIVATE house PkgConfig::HIREDIS)
+target_link_libraries(disq PRIVATE project_options PkgConfig::HIREDIS)
 target_compile_options(disq PRIVATE ${whole_program})
 target_include_directories(disq PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)
 
@@ -39,7 +39,7 @@ foreach(example hello producer worker events test_shop)
     add_executable(example-${example} examples/${example}.c)
     set_target_properties(example-${example} PROPERTIES OUTPUT_NAME ${example}
                           RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/examples)
-    target_link_libraries(example-${example} PRIVATE house disq)
+    target_link_libraries(example-${example} PRIVATE project_options disq)
 endforeach()
 target_link_libraries(example-events PRIVATE PkgConfig::EVENT)
 target_link_libraries(example-test_shop PRIVATE clock mockd PkgConfig::EVENT)

@@ -3,8 +3,8 @@
 find_program(LCOV lcov REQUIRED)
 find_program(GENHTML genhtml REQUIRED)
 
-add_custom_target(forget_counts ALL
-    COMMAND ${CMAKE_COMMAND} -DBINARY=${PROJECT_BINARY_DIR} -P ${PROJECT_SOURCE_DIR}/coverage/forget.cmake
+add_custom_target(reset_coverage ALL
+    COMMAND ${CMAKE_COMMAND} -DBINARY=${PROJECT_BINARY_DIR} -P ${PROJECT_SOURCE_DIR}/coverage/reset.cmake
     VERBATIM)
 
 add_custom_target(report

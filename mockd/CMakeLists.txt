@@ -90,7 +90,7 @@ set(core
 )
 
 add_library(mockd-core STATIC EXCLUDE_FROM_ALL ${core})
-target_link_libraries(mockd-core PRIVATE plain)
+target_link_libraries(mockd-core PRIVATE base_options)
 
 # The same, and what serves it on sockets and threads, which a browser lacks.
 set(server server/cli.c server/machine_files.c server/output_file.c)
@@ -109,14 +109,14 @@ if(NOT EMSCRIPTEN)
 endif()
 add_library(mockd STATIC ${core} ${server})
 set_target_properties(mockd PROPERTIES POSITION_INDEPENDENT_CODE ON) # a shared one is made of it too
-target_link_libraries(mockd PRIVATE house PkgConfig::EVENT Threads::Threads)
+target_link_libraries(mockd PRIVATE project_options PkgConfig::EVENT Threads::Threads)
 target_compile_options(mockd PRIVATE ${whole_program})
 
 # What tests link in addition, to share one virtual clock with a cluster.
 if(NOT EMSCRIPTEN)
     add_library(clock STATIC clock.c)
     set_target_properties(clock PROPERTIES POSITION_INDEPENDENT_CODE ON)
-    target_link_libraries(clock PRIVATE plain) # a sanitizer reads the clock before it is ready
+    target_link_libraries(clock PRIVATE base_options) # a sanitizer reads the clock before it is ready
 endif()
 
 # The page of `mockd --web`, as one file in an array.
@@ -128,7 +128,7 @@ add_custom_command(OUTPUT ${page}
     DEPENDS ${page_files} ${PROJECT_SOURCE_DIR}/docs/troubleshooting.md
     VERBATIM)
 add_library(web_page STATIC ${page})
-target_link_libraries(web_page PRIVATE house)
+target_link_libraries(web_page PRIVATE project_options)
 
 set(served
     server/http_rules.c
@@ -148,7 +148,7 @@ if(EMSCRIPTEN)
         server/save_file.c
     )
     set_target_properties(mockd-js PROPERTIES OUTPUT_NAME core)
-    target_link_libraries(mockd-js PRIVATE web_page mockd house)
+    target_link_libraries(mockd-js PRIVATE web_page mockd project_options)
     target_link_options(mockd-js PRIVATE --no-entry -sENVIRONMENT=node -sSINGLE_FILE=0 -sNODERAWFS=1 -sEXPORT_NAME=load
         -sEXPORTED_FUNCTIONS=_malloc,_free -sEXPORTED_RUNTIME_METHODS=UTF8ToString,stringToUTF8,allocateUTF8,ERRNO_CODES)
     return()
@@ -161,7 +161,7 @@ add_executable(mockd-server
     server/http.c
 )
 set_target_properties(mockd-server PROPERTIES OUTPUT_NAME mockd)
-target_link_libraries(mockd-server PRIVATE web_page PkgConfig::EVENT_HTTP mockd house)
+target_link_libraries(mockd-server PRIVATE web_page PkgConfig::EVENT_HTTP mockd project_options)
 target_compile_options(mockd-server PRIVATE ${whole_program})
 target_link_options(mockd-server PRIVATE ${whole_program})
 

@@ -47,7 +47,7 @@ function(add_shared library name package)
     add_library(${library}_shared SHARED $<TARGET_OBJECTS:${library}>)
     set_target_properties(${library}_shared PROPERTIES OUTPUT_NAME ${name} EXPORT_NAME ${library}
                           VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR})
-    target_link_libraries(${library}_shared PRIVATE $<BUILD_INTERFACE:house> ${ARGN})
+    target_link_libraries(${library}_shared PRIVATE $<BUILD_INTERFACE:project_options> ${ARGN})
     target_link_options(${library}_shared PRIVATE ${whole_program} LINKER:--as-needed)
     target_include_directories(${library}_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
                                $<BUILD_INTERFACE:${installed}/${CMAKE_INSTALL_INCLUDEDIR}>)

@@ -1,7 +1,7 @@
 # Connects libdisq to a simulated cluster in the same process.
 add_library(lab STATIC lab/lab.c)
 set_target_properties(lab PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
-target_link_libraries(lab PUBLIC mockd disq PRIVATE house)
+target_link_libraries(lab PUBLIC mockd disq PRIVATE project_options)
 target_include_directories(lab PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)
 
 # The page that draws event logs, and that of `scn sweep`, each as one file in an array.
@@ -16,7 +16,7 @@ foreach(name page sweep_page)
         VERBATIM)
 endforeach()
 add_library(page STATIC ${pages})
-target_link_libraries(page PRIVATE house)
+target_link_libraries(page PRIVATE project_options)
 
 # The runner without main.c, which tests and fuzz targets link too.
 add_library(scn_runner STATIC
@@ -42,7 +42,7 @@ add_library(scn_runner STATIC
     runner/text.c
     runner/processes.c
 )
-target_link_libraries(scn_runner PUBLIC disq PRIVATE house lab)
+target_link_libraries(scn_runner PUBLIC disq PRIVATE project_options lab)
 if(TESTTUBE_SANITIZE OR TESTTUBE_COVERAGE)
     set_property(SOURCE runner/meter.c APPEND PROPERTY COMPILE_DEFINITIONS SCN_INSTRUMENTED)
 endif()
@@ -66,7 +66,7 @@ add_library(scn_survive STATIC
     survive/subject.c
     survive/survive.c
 )
-target_link_libraries(scn_survive PUBLIC scn_runner PRIVATE house)
+target_link_libraries(scn_survive PUBLIC scn_runner PRIVATE project_options)
 
 # Programs and servers of others, and the proxy between them.
 add_library(scn_real STATIC
@@ -84,7 +84,7 @@ add_library(scn_real STATIC
     real/resp3.c
     real/sha1.c
 )
-target_link_libraries(scn_real PUBLIC scn_runner PRIVATE house)
+target_link_libraries(scn_real PUBLIC scn_runner PRIVATE project_options)
 
 # `scn sweep`.
 add_library(scn_sweep STATIC
@@ -100,12 +100,12 @@ add_library(scn_sweep STATIC
     sweep/verdict.c
     sweep/slot.c
 )
-target_link_libraries(scn_sweep PUBLIC scn_real PRIVATE house page)
+target_link_libraries(scn_sweep PUBLIC scn_real PRIVATE project_options page)
 
 # `scn bench`.
 add_library(scn_bench STATIC bench/bench.c bench/measure.c)
-target_link_libraries(scn_bench PUBLIC scn_runner PRIVATE house)
+target_link_libraries(scn_bench PUBLIC scn_runner PRIVATE project_options)
 
 add_executable(scn runner/main.c)
 target_compile_definitions(scn PRIVATE SCN_VERSION="${PROJECT_VERSION}")
-target_link_libraries(scn PRIVATE house page scn_survive scn_bench $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:scn_sweep>)
+target_link_libraries(scn PRIVATE project_options page scn_survive scn_bench $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:scn_sweep>)

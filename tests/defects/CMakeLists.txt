@@ -8,7 +8,7 @@ add_executable(scn-defects EXCLUDE_FROM_ALL defects.c ${PROJECT_SOURCE_DIR}/scen
 target_compile_definitions(scn-defects PRIVATE SCN_VERSION="defects")
 target_link_libraries(scn-defects PRIVATE scn_survive scn_sweep)
 foreach(program explore-defects scn-defects)
-    target_link_libraries(${program} PRIVATE house mockd)
+    target_link_libraries(${program} PRIVATE project_options mockd)
     target_link_options(${program} PRIVATE -fno-lto ${wrapped}) # whole-program optimization would inline them
 endforeach()
 

@@ -20,7 +20,7 @@ target_compile_definitions(test_disque_server PRIVATE
 get_target_property(daemon_sources mockd-server SOURCES)
 list(TRANSFORM daemon_sources PREPEND ${PROJECT_SOURCE_DIR}/mockd/)
 add_executable(mockd-failing ${daemon_sources} support/failing_calls.c)
-target_link_libraries(mockd-failing PRIVATE web_page PkgConfig::EVENT_HTTP mockd house)
+target_link_libraries(mockd-failing PRIVATE web_page PkgConfig::EVENT_HTTP mockd project_options)
 target_link_options(mockd-failing PRIVATE
     LINKER:--wrap=open,--wrap=write,--wrap=fsync,--wrap=ftruncate,--wrap=rename)
 foreach(name test_control test_disque_server test_save test_busy_session)

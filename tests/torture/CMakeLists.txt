@@ -22,7 +22,7 @@ add_custom_target(renamed DEPENDS ${disq_renamed} ${hiredis_renamed})
 add_executable(torture acts.c allocations.c main.c scene.c)
 set_target_properties(torture PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 add_dependencies(torture renamed scn_runner lab mockd)
-target_link_libraries(torture PRIVATE house $<TARGET_FILE:scn_runner> $<TARGET_FILE:lab> ${disq_renamed}
+target_link_libraries(torture PRIVATE project_options $<TARGET_FILE:scn_runner> $<TARGET_FILE:lab> ${disq_renamed}
                                       ${hiredis_renamed} $<TARGET_FILE:mockd> PkgConfig::EVENT)
 target_link_options(torture PRIVATE LINKER:--wrap=disq_new)
 

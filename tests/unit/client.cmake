@@ -10,7 +10,7 @@ add_library(play STATIC
     support/scripted_server.c
     support/scripted_wire.c
 )
-target_link_libraries(play PUBLIC disq PRIVATE house)
+target_link_libraries(play PUBLIC disq PRIVATE project_options)
 
 add_unit_test(test_connecting play)
 add_unit_test(test_lost play)

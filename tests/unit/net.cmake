@@ -9,7 +9,7 @@ add_unit_test(test_set_clock clock mockd PkgConfig::EVENT PkgConfig::HIREDIS)
 # Without the rest of the daemon. cmocka has a function print_error too.
 add_library(settings STATIC ${PROJECT_SOURCE_DIR}/mockd/server/settings.c ${PROJECT_SOURCE_DIR}/mockd/server/disque_server.c)
 target_compile_definitions(settings PRIVATE print_error=print_settings_error)
-target_link_libraries(settings PRIVATE mockd house)
+target_link_libraries(settings PRIVATE mockd project_options)
 add_unit_test(test_settings settings mockd)
 add_unit_test(test_foreign_links clock mockd PkgConfig::EVENT)
 add_unit_test(test_listener mockd PkgConfig::EVENT)

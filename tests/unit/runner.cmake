@@ -32,4 +32,4 @@ target_link_options(test_sweep PRIVATE -Wl,--wrap=poll,--wrap=real_now_us,--wrap
 
 # Runs tests/system/test_proxy.py.
 add_executable(behind_proxy ${PROJECT_SOURCE_DIR}/tests/support/behind_proxy.c)
-target_link_libraries(behind_proxy PRIVATE house scn_sweep)
+target_link_libraries(behind_proxy PRIVATE project_options scn_sweep)
