@@ -28,92 +28,92 @@ export PATH := $(PATH):$(CURDIR)/tests/support/bin
 
 # Install the Debian packages for all tests, including those that are skipped when a language or library is missing.
 deps:
-	@.ci/deps $(TEST_PACKAGES) $(FIXTURE_PACKAGES) lcov clang libclang-rt-dev clang-format \
+	@scripts/deps $(TEST_PACKAGES) $(FIXTURE_PACKAGES) lcov clang libclang-rt-dev clang-format \
 		golang-github-gomodule-redigo-dev php-cli php-predis ruby ruby-redis python3-celery
 
 deps-build:
-	@.ci/deps $(BUILD_PACKAGES)
+	@scripts/deps $(BUILD_PACKAGES)
 
 deps-test:
-	@.ci/deps $(TEST_PACKAGES)
+	@scripts/deps $(TEST_PACKAGES)
 
 demo: ## build scn and mockd in build/release/bin, run the scenarios, and measure the counter overhead
-	@.ci/demo
+	@scripts/demo
 
 mockd: ## build only mockd and disque-server, with no library but libevent: build/mockd/bin has them
-	@.ci/deps && cmake --preset mockd >/dev/null && .ci/build build/mockd
+	@scripts/deps && cmake --preset mockd >/dev/null && scripts/build build/mockd
 
 build: deps-build ## build all but the tests, optimized: build/release/bin has mockd and scn
 	@cmake --preset release >/dev/null
-	@.ci/build build/release --target client/all mockd/all scenarios/scn/all libraries
+	@scripts/build build/release --target client/all mockd/all scenarios/scn/all libraries
 
 # Freed memory that is used again sooner makes the tests a quarter faster.
 test: export ASAN_OPTIONS ?= quarantine_size_mb=8
 test: deps-test ## build with sanitizers and run the tests that find nearly every mistake, in three minutes
-	@cmake --preset dev >/dev/null && .ci/build build/dev && .ci/test --label-exclude slow
+	@cmake --preset dev >/dev/null && scripts/build build/dev && scripts/test --label-exclude slow
 
 test-all: deps-test ## run every test: those too that measure, compile or take long; ARGS='-L slow': only those
-	@cmake --preset dev >/dev/null && .ci/build build/dev --target all slow-tests && .ci/test $(ARGS)
+	@cmake --preset dev >/dev/null && scripts/build build/dev --target all slow-tests && scripts/test $(ARGS)
 
 # emcc starts Python for each file, and the one of pyenv takes four times as long to start as Debian's.
 wasm playground npm: export EMSDK_PYTHON ?= /usr/bin/python3
 wasm:
-	@.ci/deps emscripten && .ci/debian-files build/wasm/source hiredis
+	@scripts/deps emscripten && scripts/debian-files build/wasm/source hiredis
 	@emcmake cmake -S . -B build/wasm -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DTESTTUBE_TESTS=OFF \
 		-DHIREDIS_SOURCE="$(CURDIR)/build/wasm/source" >build/wasm/log 2>&1 || { cat build/wasm/log; exit 1; }
 
 # Build the playground, build/page/index.html: write and run scenarios in a browser.
 playground: wasm
-	@.ci/build build/wasm --target playground
+	@scripts/build build/wasm --target playground
 
 # Build the npm package, build/npm/disque-mockd-VERSION.tgz: mockd where only Node is installed.
 npm: wasm
-	@command -v npm >/dev/null || .ci/deps npm
-	@.ci/build build/wasm --target mockd-js && packaging/npm.sh build/wasm/bin build/npm
+	@command -v npm >/dev/null || scripts/deps npm
+	@scripts/build build/wasm --target mockd-js && packaging/npm.sh build/wasm/bin build/npm
 
 diagrams: deps-build ## draw the runs of scenarios that README.md and docs/ show, in docs/images
-	@.ci/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
+	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
 	@python3 tests/page/pictures.py build/dev/bin/scn $(REPORT)
 
 test-packages: test-fixtures test-page test-playground test-npm ## test the fixtures, the pages and the npm package as people use them
 
 # Use a report, and the page of a running cluster, in a real Chromium, as people do.
 test-page: deps-build
-	@.ci/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn mockd-server
+	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn mockd-server
 	@python3 tests/page/test_page.py build/dev/bin/scn
 	@python3 tests/page/test_sweep.py build/dev/bin/scn
 	@python3 tests/page/test_web.py build/dev/bin/mockd
 
 # Test the packages in fixtures/, with the test runners of their languages.
 test-fixtures: deps-build mockd
-	@.ci/deps $(FIXTURE_PACKAGES)
+	@scripts/deps $(FIXTURE_PACKAGES)
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
 	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
 
 # Test the npm package, and that scenarios have the same event log in WebAssembly.
 test-npm: deps-build mockd npm playground
-	@.ci/deps $(FIXTURE_PACKAGES)
+	@scripts/deps $(FIXTURE_PACKAGES)
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
 	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_package.py build/mockd/bin/mockd build/fixtures build/npm/mockd
 	@node tests/system/wasm_logs.js build/release/bin/scn build/wasm/bin/scn.js
 
 # Use the playground in a real Chromium, as people do.
 test-playground: deps-build playground
-	@.ci/deps $(BUILD_PACKAGES) chromium && python3 tests/page/test_playground.py build/page/index.html
+	@scripts/deps $(BUILD_PACKAGES) chromium && python3 tests/page/test_playground.py build/page/index.html
 
 soak: test-determinism torture fuzz guarantees test-why test-mutants ## look for errors for an hour or two; each of these also runs alone: test-determinism torture fuzz guarantees test-why test-mutants
 
 # The same seed gives the same event log: SEEDS=200 seeds on gcc and clang, -O0 and -O2.
 test-determinism:
-	@.ci/deps $(BUILD_PACKAGES) clang && cmake -DSOURCE="$(CURDIR)" -DBINARY="$(CURDIR)/build" -DSEEDS=$(SEEDS) \
+	@scripts/deps $(BUILD_PACKAGES) clang && cmake -DSOURCE="$(CURDIR)" -DBINARY="$(CURDIR)/build" -DSEEDS=$(SEEDS) \
 		"-DBUILDS=gcc -O0;gcc -O2;clang -O0;clang -O2" -P tests/system/seeds.cmake
 
 coverage: ## report which lines, functions and branches the tests reach, in HTML too; fails below coverage/floor
-	@.ci/deps $(TEST_PACKAGES) lcov libjson-xs-perl && cmake --preset coverage >/dev/null && .ci/build build/coverage
+	@scripts/deps $(TEST_PACKAGES) lcov libjson-xs-perl && cmake --preset coverage >/dev/null && scripts/build build/coverage
 	@ctest --preset coverage && cmake --build --preset report
 
 bench: deps-test ## verify the counter, measure the client, and compare the results with the baseline
-	@cmake --preset release >/dev/null && .ci/build build/release --target lockstep-ours
+	@cmake --preset release >/dev/null && scripts/build build/release --target lockstep-ours
 	@build/release/tests/lockstep-ours 300000 1
 	@build/release/tools/bench --compare "$(BASELINE)"
 
@@ -140,13 +140,13 @@ torture: deps-build
 
 # Let each fuzz target look for FUZZ_SECONDS=20; says how many inputs it tried.
 fuzz:
-	@.ci/deps $(BUILD_PACKAGES) clang libclang-rt-dev && cmake --preset fuzz -DTESTTUBE_FUZZ_SECONDS=$(FUZZ_SECONDS) >/dev/null
+	@scripts/deps $(BUILD_PACKAGES) clang libclang-rt-dev && cmake --preset fuzz -DTESTTUBE_FUZZ_SECONDS=$(FUZZ_SECONDS) >/dev/null
 	@cmake --build --preset fuzz && ctest --preset fuzz --verbose >build/fuzz/log 2>&1; status=$$?; \
 	grep -E 'Done|Passed|Failed|ERROR' build/fuzz/log; exit $$status
 
 explore: deps-build ## run random scenarios for DURATION=10m, from seed FIRST_SEED=1 on; those that fail are made short and written to build/explore
 	@cmake --preset release -B build/explore -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g" >/dev/null
-	@.ci/build build/explore --target explore
+	@scripts/build build/explore --target explore
 	@build/explore/tests/explore/explore --seeds $(FIRST_SEED).. --budget $(DURATION) --output-dir build/explore
 
 # Try each fault at each moment, and compare with docs/guarantees.md; ARGS=--write: write its tables anew.
@@ -166,12 +166,12 @@ test-mutants: deps-build
 ARCHS ?= x86_64 aarch64
 # Build mockd and scn for any Linux on x86-64 and arm64, without libraries: build/static/ARCH/bin has them.
 static:
-	@.ci/deps valgrind $(patsubst %,gcc-%-linux-gnu,$(subst _,-,$(filter-out $(shell uname -m),$(ARCHS))))
-	@.ci/debian-files build/static/files $(patsubst %,musl-dev:%,$(subst x86_64,amd64,$(subst aarch64,arm64,$(ARCHS)))) \
+	@scripts/deps valgrind $(patsubst %,gcc-%-linux-gnu,$(subst _,-,$(filter-out $(shell uname -m),$(ARCHS))))
+	@scripts/debian-files build/static/files $(patsubst %,musl-dev:%,$(subst x86_64,amd64,$(subst aarch64,arm64,$(ARCHS)))) \
 		libevent hiredis
 	@for processor in $(ARCHS); do \
 		cmake --preset $$processor >build/static/log 2>&1 || { cat build/static/log; exit 1; }; \
-		.ci/build build/static/$$processor --target mockd-server scn || exit; \
+		scripts/build build/static/$$processor --target mockd-server scn || exit; \
 	done
 
 image-files: ARCHS = $(shell uname -m)
@@ -180,10 +180,10 @@ image-files: static
 	@/usr/bin/python3 packaging/release.py image
 
 release: static npm playground ## put into build/release-files what a release has: programs, packages for pip and npm, container images, the playground
-	@.ci/deps $(RELEASE_PACKAGES) && /usr/bin/python3 packaging/release.py
+	@scripts/deps $(RELEASE_PACKAGES) && /usr/bin/python3 packaging/release.py
 
 test-release: ## install what `make release` has built and use it, arm64 too; root also runs the pipelines of docs/ci.md with it
-	@.ci/deps $(FIXTURE_PACKAGES) python3-yaml qemu-user-static && /usr/bin/python3 tests/release/test_release.py build/release-files
+	@scripts/deps $(FIXTURE_PACKAGES) python3-yaml qemu-user-static && /usr/bin/python3 tests/release/test_release.py build/release-files
 
 # Run the steps of the Dockerfile without Docker, in a fresh Debian; TARGET=files: those of the release; needs root.
 test-dockerfile:
@@ -194,7 +194,7 @@ test-debian:
 	@tests/debian.sh $(RELEASE)
 
 format: ## lay out all C files as .clang-format says
-	@.ci/deps clang-format && git ls-files -co --exclude-standard '*.[ch]' | xargs clang-format -i
+	@scripts/deps clang-format && git ls-files -co --exclude-standard '*.[ch]' | xargs clang-format -i
 
 clean: ## forget everything that was built
 	@rm -rf build

@@ -1,5 +1,5 @@
 # The toolchain of programs that run on any Linux: Debian's compiler for TESTTUBE_PROCESSOR, and musl, a C library whose licence
-# lets everybody pass on what is linked with it. TESTTUBE_FILES has what .ci/debian-files fetched.
+# lets everybody pass on what is linked with it. TESTTUBE_FILES has what scripts/debian-files fetched.
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES TESTTUBE_PROCESSOR TESTTUBE_FILES)
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR ${TESTTUBE_PROCESSOR})

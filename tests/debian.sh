@@ -29,7 +29,7 @@ run() {
         mount -t proc proc "$1/proc"
         mount --rbind /dev "$1/dev"
         exec chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CC="$3" \
-            sh -c "cd /tree && .ci/deps clang libclang-rt-dev && make $4"
+            sh -c "cd /tree && scripts/deps clang libclang-rt-dev && make $4"
     ' sh "$root" "$folder/$1" "$1" "$2"
 }
 

@@ -2,7 +2,7 @@
 # there, from where this machine's apt gets its packages. Needs root.
 
 install_debian() {
-    .ci/deps debootstrap
+    scripts/deps debootstrap
     # shellcheck disable=SC2016 # apt-get replaces it
     mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | head -n 1)
     [ -n "$mirror" ] || {

@@ -1,7 +1,7 @@
 #!/bin/sh
-# .ci/deps lists the missing packages before it runs sudo, and installs nothing with INSTALL_DEPS=no.
+# scripts/deps lists the missing packages before it runs sudo, and installs nothing with INSTALL_DEPS=no.
 set -eu
-deps=$PWD/.ci/deps
+deps=$PWD/scripts/deps
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cd "$dir"
