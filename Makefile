@@ -10,7 +10,7 @@ FIRST_SEED ?= 1
 OUT ?= build/overhead
 WORKLOAD ?= read_jobs_counting
 SOURCE ?= client/counter.c
-BASELINE ?= tests/bench/figures
+BASELINE ?= tests/bench/baselines
 
 # The Debian packages that are needed besides those of mockd.
 BUILD_PACKAGES = libhiredis-dev libcmocka-dev python3
@@ -73,16 +73,16 @@ npm: wasm
 
 diagrams: deps-build ## draw the runs of scenarios that README.md and docs/ show, in docs/images
 	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
-	@python3 tests/page/pictures.py build/dev/bin/scn $(REPORT)
+	@python3 tests/browser/pictures.py build/dev/bin/scn $(REPORT)
 
 test-packages: test-fixtures test-page test-playground test-npm ## test the fixtures, the pages and the npm package as people use them
 
 # Use a report, and the page of a running cluster, in a real Chromium, as people do.
 test-page: deps-build
 	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn mockd-server
-	@python3 tests/page/test_page.py build/dev/bin/scn
-	@python3 tests/page/test_sweep.py build/dev/bin/scn
-	@python3 tests/page/test_web.py build/dev/bin/mockd
+	@python3 tests/browser/test_page.py build/dev/bin/scn
+	@python3 tests/browser/test_sweep.py build/dev/bin/scn
+	@python3 tests/browser/test_web.py build/dev/bin/mockd
 
 # Test the packages in fixtures/, with the test runners of their languages.
 test-fixtures: deps-build mockd
@@ -99,7 +99,7 @@ test-npm: deps-build mockd npm playground
 
 # Use the playground in a real Chromium, as people do.
 test-playground: deps-build playground
-	@scripts/deps $(BUILD_PACKAGES) chromium && python3 tests/page/test_playground.py build/page/index.html
+	@scripts/deps $(BUILD_PACKAGES) chromium && python3 tests/browser/test_playground.py build/page/index.html
 
 soak: test-determinism torture fuzz guarantees test-why test-mutants ## look for errors for an hour or two; each of these also runs alone: test-determinism torture fuzz guarantees test-why test-mutants
 
@@ -117,7 +117,7 @@ bench: deps-test ## verify the counter, measure the client, and compare the resu
 	@build/release/tests/lockstep-ours 300000 1
 	@build/release/tools/bench --compare "$(BASELINE)"
 
-bench-update: deps-test ## record the baseline for `make bench` in BASELINE=tests/bench/figures
+bench-update: deps-test ## record the baseline for `make bench` in BASELINE=tests/bench/baselines
 	@cmake --preset release >/dev/null && build/release/tools/bench --update "$(BASELINE)"
 
 overhead: deps-test ## report what counting costs, to the instruction; OUT=docs: for the page there
@@ -159,9 +159,9 @@ test-why: deps-build
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
 	@/usr/bin/python3 tests/system/causes.py build/release/bin/scn build/judge $(FIRST_SEED) $(or $(COUNT),10000)
 
-# Have `make explore` find defects that are planted in the nodes, one after the other.
+# Have `make explore` find mutants that are planted in the nodes, one after the other.
 test-mutants: deps-build
-	@cmake --preset release >/dev/null && cmake --build --preset release --target defects
+	@cmake --preset release >/dev/null && cmake --build --preset release --target mutants
 
 ARCHS ?= x86_64 aarch64
 # Build mockd and scn for any Linux on x86-64 and arm64, without libraries: build/static/ARCH/bin has them.

@@ -229,7 +229,7 @@ if(NOT TESTTUBE_COVERAGE) # what is measured is compiled without counts
 endif()
 add_subdirectory(torture)
 add_subdirectory(explore)
-add_subdirectory(defects)
+add_subdirectory(mutants)
 
 # Fall back to the server binary in Debian's redis-tools if redis-server is not installed.
 get_property(tests DIRECTORY PROPERTY TESTS)

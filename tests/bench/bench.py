@@ -56,7 +56,7 @@ def load(path, toolchain):
     for key, value in toolchain.items():
         if saved["toolchain"].get(key) != value:
             raise Failure("%s: not comparable, %s was \"%s\" and is \"%s\"" % (path, key, saved["toolchain"].get(key), value))
-    return saved["figures"]
+    return saved["baselines"]
 
 
 def update(path, figures, toolchain):
@@ -64,7 +64,7 @@ def update(path, figures, toolchain):
     if path.exists() and json.loads(path.read_text())["toolchain"] == toolchain:
         figures = load(path, toolchain) | figures
     lines = ",\n".join("  %s: %s" % (json.dumps(name), json.dumps(row)) for name, row in figures.items())
-    path.write_text('{\n "toolchain": %s,\n "figures": {\n%s\n }\n}\n' % (json.dumps(toolchain), lines))
+    path.write_text('{\n "toolchain": %s,\n "baselines": {\n%s\n }\n}\n' % (json.dumps(toolchain), lines))
     print("bench: recorded in %s" % path, file=sys.stderr)
 
 

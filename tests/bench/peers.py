@@ -97,7 +97,7 @@ def main(argv):
     toolchain = build.toolchain()
     figures = measure_all(build, options.repeat)
     if options.json:
-        print(json.dumps({"toolchain": toolchain, "figures": figures}, indent=1))
+        print(json.dumps({"toolchain": toolchain, "baselines": figures}, indent=1))
         return 0
     print(tables.head(toolchain) + "\n")
     print_table(figures)

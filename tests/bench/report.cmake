@@ -48,7 +48,7 @@ function(add_bench_test name)
 endfunction()
 
 # The figures in the tree are those of the last commit: what rises has to be meant.
-add_bench_test(gate ${bench_command} --compare ${CMAKE_CURRENT_SOURCE_DIR}/figures)
+add_bench_test(gate ${bench_command} --compare ${CMAKE_CURRENT_SOURCE_DIR}/baselines)
 set_tests_properties(bench/gate PROPERTIES SKIP_RETURN_CODE 4)
 add_bench_test(bench ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py ${CMAKE_CURRENT_BINARY_DIR})
 add_bench_test(peers ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_peers.py ${peers_command})

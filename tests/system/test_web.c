@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What `mockd --web` answers. tests/page/test_web.py uses the page in a browser. */
+/* What `mockd --web` answers. tests/browser/test_web.py uses the page in a browser. */
 #include "tests/support/daemon.h"
 
 #include <poll.h>

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Calls whose parts a program makes itself, their events and their functions. See also tests/plays/calls.txt.
+/* Calls whose parts a program makes itself, their events and their functions. See also
+ * tests/client_scripts/calls.txt.
  */
 #include "scenarios/scn/lab/lab.h"
 #include "tests/support/play.h"

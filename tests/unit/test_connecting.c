@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Replies to HELLO. What else happens when the client connects is in tests/plays/connecting.txt. */
+/* Replies to HELLO. What else happens when the client connects is in tests/client_scripts/connecting.txt. */
 #include "tests/support/play.h"
 #include "tests/support/test.h"
 

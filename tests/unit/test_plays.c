@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Plays the files of tests/plays: three scripted nodes, a, b and c, and a client. The indented lines say what
- * the client must do: the result of a call, what each node was asked, the events, the nodes that the client
- * uses from now on, and how long it took. WRITE=1 writes these lines anew; then read the difference.
+/* Plays the files of tests/client_scripts: three scripted nodes, a, b and c, and a client. The indented lines
+ * say what the client must do: the result of a call, what each node was asked, the events, the nodes that the
+ * client uses from now on, and how long it took. WRITE=1 writes these lines anew; then read the difference.
  *
  * What a replies to its next requests, perhaps 3x or after 10ms. b2 is the ID of a job that b created:
  *     a: :1 | -OOM no | job b1 | +b2 | after 10ms :1 | cut -ERR no | reset | silence
@@ -451,7 +451,7 @@ TEST_ALONE(the_client_does_what_the_plays_say)
     glob_t files;
     int wrong = 0;
 
-    assert_int_equal(glob("tests/plays/*.txt", 0, NULL, &files), 0);
+    assert_int_equal(glob("tests/client_scripts/*.txt", 0, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
         FILE *file = fopen(files.gl_pathv[i], "r+"), *diff;
         char *text = play_file(files.gl_pathv[i], file), command[300];

@@ -4,7 +4,7 @@
  * The page holds the runner's program in the element #program, and an element .example for each scenario. Each run has a
  * worker of its own, so that a scenario without an end cannot stop the page: Stop ends the worker. */
 
-/* tests/page/test_playground.py performs each lesson and checks what its text promises. */
+/* tests/browser/test_playground.py performs each lesson and checks what its text promises. */
 const TOUR = [
     ['replication/addjob-replies-after-replication.scn', 'Replication', 'A producer gets its answer once three nodes hold the job. ' +
         'Look for REPLJOB, the copy, and GOTJOB, its receipt. Then change REPLICATE 3 to REPLICATE 1 and press Run: ' +

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Defects to be found by `explore`. The linker replaces a function of the nodes or of the client library
- * by the one here of the same name after __wrap_; __real_ is the original. The environment variable DEFECT
- * names the defect that is planted; all others behave well. */
+ * by the one here of the same name after __wrap_; __real_ is the original. The environment variable MUTANT
+ * names the mutant that is planted; all others behave well. */
 #include "client/conn.h"
 #include "mockd/node/aof.h"
 #include "mockd/node/message.h"
@@ -10,13 +10,13 @@
 
 #include <stdlib.h>
 
-static bool is_planted(const char *defect)
+static bool is_planted(const char *mutant)
 {
     static const char *planted;
 
     if (planted == NULL)
-        planted = getenv("DEFECT") != NULL ? getenv("DEFECT") : "";
-    return strcmp(planted, defect) == 0;
+        planted = getenv("MUTANT") != NULL ? getenv("MUTANT") : "";
+    return strcmp(planted, mutant) == 0;
 }
 
 /* ---- Messages that are not sent ---- */
