@@ -62,7 +62,7 @@ wasm:
 	@emcmake cmake -S . -B build/wasm -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DTESTTUBE_TESTS=OFF \
 		-DHIREDIS_SOURCE="$(CURDIR)/build/wasm/source" >build/wasm/log 2>&1 || { cat build/wasm/log; exit 1; }
 
-# Build the playground, build/page/index.html: write and run scenarios in a browser.
+# Build the playground, build/playground/index.html: write and run scenarios in a browser.
 playground: wasm
 	@scripts/build build/wasm --target playground
 
@@ -99,7 +99,7 @@ test-npm: deps-build mockd npm playground
 
 # Use the playground in a real Chromium, as people do.
 test-playground: deps-build playground
-	@scripts/deps $(BUILD_PACKAGES) chromium && python3 tests/browser/test_playground.py build/page/index.html
+	@scripts/deps $(BUILD_PACKAGES) chromium && python3 tests/browser/test_playground.py build/playground/index.html
 
 soak: test-determinism torture fuzz guarantees test-why test-mutants ## look for errors for an hour or two; each of these also runs alone: test-determinism torture fuzz guarantees test-why test-mutants
 

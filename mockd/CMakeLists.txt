@@ -121,10 +121,10 @@ endif()
 
 # The page of `mockd --web`, as one file in an array.
 set(page ${CMAKE_CURRENT_BINARY_DIR}/page.c)
-file(GLOB page_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/scenarios/scn/page/* ${CMAKE_CURRENT_SOURCE_DIR}/server/web.*)
+file(GLOB page_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/mockd/html/* ${CMAKE_CURRENT_SOURCE_DIR}/server/web.*)
 add_custom_command(OUTPUT ${page}
     COMMAND ${CMAKE_COMMAND} -DOUT=${page} -DHEADER=mockd/server/web.h -DLIVE=ON
-            -P ${PROJECT_SOURCE_DIR}/scenarios/scn/page/page.cmake
+            -P ${PROJECT_SOURCE_DIR}/mockd/html/page.cmake
     DEPENDS ${page_files} ${PROJECT_SOURCE_DIR}/docs/troubleshooting.md
     VERBATIM)
 add_library(web_page STATIC ${page})

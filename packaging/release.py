@@ -189,7 +189,7 @@ def main():
         write_image(processor)
     write_npm_package()
     write_wheels()
-    shutil.copy(BUILD / "page/index.html", OUT / f"mockd-{VERSION}-playground.html")
+    shutil.copy(BUILD / "playground/index.html", OUT / f"mockd-{VERSION}-playground.html")
     (OUT / "LICENSES.txt").write_bytes(licences())
     sums = [f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in sorted(OUT.iterdir())]
     (OUT / "SHA256SUMS").write_text("".join(sums))

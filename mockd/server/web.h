@@ -12,7 +12,7 @@ bool web_start(struct service *service, char error[LISTENERS_ERROR_SIZE]);
 /* Sends an event of the cluster to all pages. NULL: another cluster is about to begin. */
 void web_tell(struct service *service, const char *event);
 
-/* The page: scenarios/scn/page with the files web.* of this folder. Made by page.cmake. */
+/* The page: mockd/html with the files web.* of this folder. Made by page.cmake. */
 extern const unsigned char page_html[];
 extern const size_t page_size;
 

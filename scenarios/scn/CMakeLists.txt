@@ -5,13 +5,13 @@ target_link_libraries(lab PUBLIC mockd disq PRIVATE project_options)
 target_include_directories(lab PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)
 
 # The page that draws event logs, and that of `scn sweep`, each as one file in an array.
-file(GLOB page_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/page/*)
+file(GLOB page_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/mockd/html/*)
 foreach(name page sweep_page)
     set(page ${CMAKE_CURRENT_BINARY_DIR}/${name}.c)
     list(APPEND pages ${page})
     add_custom_command(OUTPUT ${page}
-        COMMAND ${CMAKE_COMMAND} -DOUT=${page} -DHEADER=scenarios/scn/page/page.h -DNAME=${name}
-                -P ${CMAKE_CURRENT_SOURCE_DIR}/page/page.cmake
+        COMMAND ${CMAKE_COMMAND} -DOUT=${page} -DHEADER=scenarios/scn/runner/page.h -DNAME=${name}
+                -P ${PROJECT_SOURCE_DIR}/mockd/html/page.cmake
         DEPENDS ${page_files} ${PROJECT_SOURCE_DIR}/docs/troubleshooting.md
         VERBATIM)
 endforeach()

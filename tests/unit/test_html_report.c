@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/page/page.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/html_report.h"
+#include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/report.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "tests/support/test.h"

@@ -2,7 +2,7 @@
 set(playground_folder ${CMAKE_CURRENT_LIST_DIR})
 set(title "Disque playground")
 set(policy " 'wasm-unsafe-eval' blob:; worker-src blob:; connect-src data:")
-list(APPEND scripts ../playground/playground.js)
+list(APPEND scripts ${playground_folder}/playground.js)
 file(READ ${playground_folder}/playground.css text)
 string(APPEND style "${text}")
 

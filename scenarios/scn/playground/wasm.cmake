@@ -15,7 +15,8 @@ add_link_options(-O1 -sERROR_ON_UNDEFINED_SYMBOLS=0 -sWARN_ON_UNDEFINED_SYMBOLS=
                  -sENVIRONMENT=worker -sEXPORTED_RUNTIME_METHODS=FS,callMain)
 
 add_custom_target(playground
-    COMMAND ${CMAKE_COMMAND} -DOUT=${PROJECT_BINARY_DIR}/../page/index.html -DPROGRAM=$<TARGET_FILE:scn>
-            -P ${PROJECT_SOURCE_DIR}/scenarios/scn/page/page.cmake
+    COMMAND ${CMAKE_COMMAND} -DOUT=${PROJECT_BINARY_DIR}/../playground/index.html -DPROGRAM=$<TARGET_FILE:scn>
+            -DEXTENSION=${CMAKE_CURRENT_LIST_DIR}/playground.cmake
+            -P ${PROJECT_SOURCE_DIR}/mockd/html/page.cmake
     DEPENDS scn
     VERBATIM)

@@ -2,8 +2,8 @@
 #ifndef SCENARIOS_RUNNER_HTML_REPORT_H
 #define SCENARIOS_RUNNER_HTML_REPORT_H
 
-/* The report for browsers: the page of scenarios/scn/page, followed by a JSON object for each run, with all
- * that the clusters did. scenarios/scn/page/page.js lists its members. */
+/* The report for browsers: the page of mockd/html, followed by a JSON object for each run, with all
+ * that the clusters did. mockd/html/page.js lists its members. */
 
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/runner/report.h"

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* scn: parses all scenarios, then runs those without errors, one after the other. */
 #include "mockd/server/output_file.h"
-#include "scenarios/scn/page/page.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/runner/options.h"
+#include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "scenarios/scn/runner/server_change.h"
 

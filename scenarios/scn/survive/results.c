@@ -129,7 +129,7 @@ static void describe_row(struct buffer *out, const struct search *search, int in
     buffer_fini(&name);
 }
 
-/* Appends the table as JSON, for the page: scenarios/scn/page/page.js lists its members. */
+/* Appends the table as JSON, for the page: mockd/html/page.js lists its members. */
 static void describe_table(const struct search *search, struct buffer *out)
 {
     struct row calm = {0};

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/sweep_page.h"
 
-#include "scenarios/scn/page/page.h"
 #include "scenarios/scn/runner/html_report.h"
+#include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/sweep/results.h"
 
 #include <inttypes.h>

@@ -2,8 +2,8 @@
 #ifndef SCENARIOS_SWEEP_SWEEP_PAGE_H
 #define SCENARIOS_SWEEP_SWEEP_PAGE_H
 
-/* The page of `scn sweep --html`, in a file that needs no other: scenarios/scn/page/sweep.html, followed by a
- * JSON object with the results. scenarios/scn/page/sweep.js lists its members. */
+/* The page of `scn sweep --html`, in a file that needs no other: mockd/html/sweep.html, followed by a
+ * JSON object with the results. mockd/html/sweep.js lists its members. */
 
 #include "scenarios/scn/sweep/sweep.h"
 
