@@ -1,9 +1,3 @@
-# Connects libdisq to a simulated cluster in the same process.
-add_library(lab STATIC lab/lab.c)
-set_target_properties(lab PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
-target_link_libraries(lab PUBLIC mockd disq PRIVATE project_options)
-target_include_directories(lab PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)
-
 # The page that draws event logs, and that of `scn sweep`, each as one file in an array.
 file(GLOB page_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/mockd/html/*)
 foreach(name page sweep_page)

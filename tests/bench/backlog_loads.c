@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Workloads with many pending calls or held jobs, and about one wakeup for each of them. If a wakeup visits
  * the whole backlog, the cost per unit grows by orders of magnitude. */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "tests/bench/loads.h"
 
 #include <stdio.h>

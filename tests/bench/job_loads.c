@@ -2,7 +2,7 @@
 /* The case study's loads on a cluster of three nodes, all in this process and in virtual time. */
 #include "client/client.h"
 #include "client/counter.h"
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "tests/bench/loads.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Calls of the C library, many at a time, while its nodes fail. The input is a program: each byte says what
  * to do, and with what. Whatever it is, all calls end in time, and the assertions of the library hold. */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 
 #include <stdio.h>
 #include <stdlib.h>

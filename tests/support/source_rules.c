@@ -30,32 +30,39 @@ static const char *const layers[][2] = {
  * `header`, unless `face` has the start of its name. */
 static const struct {
     const char *in;
-    const char *but;
+    const char *but[2];
     const char *header;
     const char *face[5];
     const char *why;
 } bans[] = {
-    {"mockd/", "mockd/server/", "event2/", {0}, "in mockd only mockd/server/ knows libevent"},
-    {"client/", "client/adapters/", "event2/", {0}, "in the client only an adapter knows libevent"},
-    {"scenarios/", NULL, "event2/", {0}, "scenarios do not know libevent"},
-    {"", "client/", "hiredis/", {0}, "only client/ knows hiredis"},
-    {"client/disq.h", NULL, "hiredis/", {0}, "no hiredis in the client's face"},
-    {"mockd/", NULL, "client/", {0}, "mockd does not know the client"},
-    {"client/", "client/examples/", "mockd/", {0}, "only an example, which is a test, knows mockd"},
-    {"mockd/", NULL, "scenarios/", {0}, "scenarios build on mockd, not the other way round"},
-    {"client/", NULL, "scenarios/", {0}, "scenarios build on the client, not the other way round"},
+    {"mockd/", {"mockd/server/"}, "event2/", {0}, "in mockd only mockd/server/ knows libevent"},
+    {"client/", {"client/adapters/"}, "event2/", {0}, "in the client only an adapter knows libevent"},
+    {"scenarios/", {0}, "event2/", {0}, "scenarios do not know libevent"},
+    {"", {"client/"}, "hiredis/", {0}, "only client/ knows hiredis"},
+    {"client/disq.h", {0}, "hiredis/", {0}, "no hiredis in the client's face"},
+    {"mockd/", {0}, "client/", {0}, "mockd does not know the client"},
+    {"client/", {"client/examples/", "client/lab/"}, "mockd/", {0}, "the client does not depend on mockd"},
+    {"client/lab/", {0}, "mockd/", {"mockd/mockd.h", "mockd/serve.h"}, "lab uses only public headers"},
+    {"client/lab/", {0}, "client/", {"client/disq.h", "client/lab/"}, "lab uses only public headers"},
+    {"client/", {"client/examples/", "client/lab/"}, "client/lab/", {0}, "the client does not depend on lab"},
+    {"mockd/", {0}, "scenarios/", {0}, "scenarios build on mockd, not the other way round"},
+    {"client/", {0}, "scenarios/", {0}, "scenarios build on the client, not the other way round"},
     {"scenarios/",
-     NULL,
+     {0},
      "mockd/",
      {"mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/cli.h", "mockd/server/output_file.h"},
      "mockd is used through mockd/mockd.h"},
-    {"scenarios/", NULL, "client/", {"client/disq.h"}, "the client is used through client/disq.h"},
+    {"scenarios/",
+     {0},
+     "client/",
+     {"client/disq.h", "client/lab/lab.h"},
+     "the client is used through client/disq.h"},
     {"scenarios/scn/real/",
-     NULL,
+     {0},
      "scenarios/",
      {"scenarios/scn/real/", "scenarios/scn/runner/"},
      "the sweep builds on scenarios/scn/real/, not the other way round"},
-    {"", NULL, "tests/", {0}, "nothing but tests includes tests"},
+    {"", {0}, "tests/", {0}, "nothing but tests includes tests"},
 };
 
 #define CLOCK_READERS                                                                                        \
@@ -152,7 +159,7 @@ static void check_include(const struct source *source, const char *header)
     for (size_t i = 0; i < ARRAY_LEN(bans); i++) {
         if (!starts_with(source->path, bans[i].in) || !starts_with(header, bans[i].header))
             continue;
-        if (bans[i].but != NULL && starts_with(source->path, bans[i].but))
+        if (is_one_of(source->path, bans[i].but, ARRAY_LEN(bans[i].but)))
             continue;
         if (!is_one_of(header, bans[i].face, ARRAY_LEN(bans[i].face)))
             complain(source, header, bans[i].why);

@@ -36,7 +36,7 @@ static void an_include_downwards_is_fine(void **state)
     assert_int_equal(complaints("mockd/conn/session.c", "#include \"mockd/node/job.h\"\n"), 0);
     assert_int_equal(complaints("mockd/server/host.c", "#include <event2/event.h>\n"), 0);
     assert_int_equal(complaints("client/reply.c", "#include <hiredis/read.h>\n"), 0);
-    assert_int_equal(complaints("scenarios/scn/lab/lab.c", "#include \"mockd/mockd.h\"\n"), 0);
+    assert_int_equal(complaints("client/lab/lab.c", "#include \"mockd/mockd.h\"\n"), 0);
     assert_int_equal(complaints("scenarios/scn/runner/text.h", "#include \"mockd/base/bytes.h\"\n"), 0);
 }
 
@@ -56,7 +56,7 @@ static void a_foreign_include_is_found(void **state)
     assert_int_equal(complaints("client/disq.h", "#include <hiredis/read.h>\n"), 1);
     assert_int_equal(complaints("client/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
     assert_int_equal(complaints("mockd/cluster/cluster.c", "#include \"client/disq.h\"\n"), 1);
-    assert_int_equal(complaints("scenarios/scn/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
+    assert_int_equal(complaints("client/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
     assert_int_equal(complaints("client/conn.c", "#include \"tests/support/x.h\"\n"), 1);
     assert_int_equal(complaints("client/conn.c", "#include \"pool.h\"\n"), 1);
 }

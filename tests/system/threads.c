@@ -4,7 +4,7 @@
  * one more runs a worker, which another thread stops. Compiled with ThreadSanitizer.
  *
  *     threads NODES */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -2,7 +2,7 @@
 /* Calls whose parts a program makes itself, their events and their functions. See also
  * tests/client_scripts/calls.txt.
  */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "tests/support/play.h"
 #include "tests/support/test.h"
 

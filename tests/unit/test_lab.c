@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "tests/support/test.h"
 
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The libevent adapter. Client and server run in the same loop. */
 #include "client/adapters/libevent.h"
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "tests/support/test.h"
 
 #include <poll.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The worker, first with a cluster in the same process, then with scripted servers that fail. */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "tests/support/play.h"
 #include "tests/support/test.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "scenarios/scn/runner/target.h"
 
 #include <stdio.h>

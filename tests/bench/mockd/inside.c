@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* A cluster in this process, without a socket. Disque's own figures were measured on a machine of two
  * virtual CPUs: a job's life over TCP, and memory by what its process grew. */
-#include "scenarios/scn/lab/lab.h"
+#include "client/lab/lab.h"
 #include "tests/bench/mockd/figures.h"
 
 #include <stdio.h>
