@@ -32,6 +32,7 @@ add_library(scn_runner STATIC
     runner/server_change.c
     runner/steps.c
     runner/target_mock.c
+    $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/subprocess.c>
     $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/target_real.c>
     runner/text.c
     runner/processes.c
@@ -63,22 +64,20 @@ add_library(scn_survive STATIC
 target_link_libraries(scn_survive PUBLIC scn_runner PRIVATE project_options)
 
 # Programs and servers of others, and the proxy between them.
-add_library(scn_real STATIC
-    real/client_process.c
-    real/command_name.c
-    real/control.c
-    real/exchanges.c
-    real/kept_test.c
-    real/program.c
-    real/proxy.c
-    real/proxy_command.c
-    real/proxy_step.c
-    real/real_server.c
-    real/redis_request.c
-    real/resp3.c
-    real/sha1.c
+add_library(scn_proxy STATIC
+    proxy/client_process.c
+    proxy/command_name.c
+    proxy/control.c
+    proxy/exchanges.c
+    proxy/proxy.c
+    proxy/proxy_command.c
+    proxy/proxy_step.c
+    proxy/real_server.c
+    proxy/redis_request.c
+    proxy/resp3.c
+    proxy/sha1.c
 )
-target_link_libraries(scn_real PUBLIC scn_runner PRIVATE project_options)
+target_link_libraries(scn_proxy PUBLIC scn_runner PRIVATE project_options)
 
 # `scn sweep`.
 add_library(scn_sweep STATIC
@@ -86,6 +85,7 @@ add_library(scn_sweep STATIC
     sweep/fault.c
     sweep/known.c
     sweep/plan.c
+    sweep/regression_test.c
     sweep/results.c
     sweep/runs.c
     sweep/server.c
@@ -94,7 +94,7 @@ add_library(scn_sweep STATIC
     sweep/verdict.c
     sweep/slot.c
 )
-target_link_libraries(scn_sweep PUBLIC scn_real PRIVATE project_options page)
+target_link_libraries(scn_sweep PUBLIC scn_proxy PRIVATE project_options page)
 
 # `scn bench`.
 add_library(scn_bench STATIC bench/bench.c bench/measure.c)

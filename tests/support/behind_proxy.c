@@ -2,7 +2,7 @@
 /* Runs a program as a test of `scn sweep --spawn SPAWN`, behind the same proxy, and lets it ask the proxy
  * itself: its control port is in the variable DISQUE_CONTROL. usage: behind_proxy SPAWN PROGRAM ARGUMENT ...
  */
-#include "scenarios/scn/real/program.h"
+#include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/sweep/server.h"
 
 #include <stdio.h>

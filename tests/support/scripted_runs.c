@@ -2,8 +2,8 @@
 #include "tests/support/scripted_runs.h"
 
 #include "mockd/base/reply.h"
-#include "scenarios/scn/real/program.h"
 #include "scenarios/scn/runner/options.h"
+#include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/sweep/server.h"
 
 #include <errno.h>

@@ -57,11 +57,11 @@ static const struct {
      "client/",
      {"client/disq.h", "client/lab/lab.h"},
      "the client is used through client/disq.h"},
-    {"scenarios/scn/real/",
+    {"scenarios/scn/proxy/",
      {0},
      "scenarios/",
-     {"scenarios/scn/real/", "scenarios/scn/runner/"},
-     "the sweep builds on scenarios/scn/real/, not the other way round"},
+     {"scenarios/scn/proxy/", "scenarios/scn/runner/"},
+     "the sweep builds on scenarios/scn/proxy/, not the other way round"},
     {"", {0}, "tests/", {0}, "nothing but tests includes tests"},
 };
 

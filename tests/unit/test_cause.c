@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/resp3.h"
+#include "scenarios/scn/proxy/resp3.h"
 #include "scenarios/scn/sweep/cause.h"
 #include "scenarios/scn/sweep/verdict.h"
 #include "tests/support/test.h"

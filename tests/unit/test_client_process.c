@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Who has connected to a real server, and how a worker is killed. */
-#include "scenarios/scn/real/client_process.h"
+#include "scenarios/scn/proxy/client_process.h"
 #include "tests/support/test.h"
 
 #include <arpa/inet.h>

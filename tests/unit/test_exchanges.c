@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* What is kept of the conversation with a real server, and where its fault strikes. */
 #include "mockd/base/value.h"
-#include "scenarios/scn/real/exchanges.h"
+#include "scenarios/scn/proxy/exchanges.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/program.h"
+#include "scenarios/scn/runner/subprocess.h"
 #include "tests/support/test.h"
 
 #include <errno.h>

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* How the sweep of a real server reads what a test sends, and calls its commands. */
-#include "scenarios/scn/real/command_name.h"
-#include "scenarios/scn/real/proxy_step.h"
-#include "scenarios/scn/real/redis_request.h"
-#include "scenarios/scn/real/sha1.h"
+#include "scenarios/scn/proxy/command_name.h"
+#include "scenarios/scn/proxy/proxy_step.h"
+#include "scenarios/scn/proxy/redis_request.h"
+#include "scenarios/scn/proxy/sha1.h"
 #include "scenarios/scn/sweep/fault.h"
 #include "tests/support/test.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* How `scn sweep` starts and asks the server of --spawn, and mockd or the proxy. This program is each of
  * them: it says what a test wants. */
-#include "scenarios/scn/real/real_server.h"
+#include "scenarios/scn/proxy/real_server.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/sweep/server.h"
 #include "tests/support/test.h"

@@ -53,7 +53,7 @@ bool option_read_junit(const char *value, void *field);     /* bool: junit, or p
 bool option_read_transport(const char *value, void *field); /* bool: libevent, or memory */
 
 /* The commands `scn survive`, `scn sweep`, `scn proxy` and `scn bench`: survive/survive.c, sweep/sweep.c,
- * real/proxy_command.c, bench/bench.c. argv[0] is their name, and `run` does what `scn run` does. Return the
+ * proxy/proxy_command.c, bench/bench.c. argv[0] is their name, and `run` does what `scn run` does. Return the
  * exit status of scn. */
 int survive(char **argv, int (*run)(const struct options *options));
 int sweep(char **argv);

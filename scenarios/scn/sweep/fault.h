@@ -4,7 +4,7 @@
 
 /* The faults that a sweep tries: their names, what each does, and the step that causes it. mockd takes
  * the steps of faults for clusters, and the proxy those for real servers: see
- * scenarios/scn/real/proxy_step.h. */
+ * scenarios/scn/proxy/proxy_step.h. */
 
 #include "mockd/base/bytes.h"
 

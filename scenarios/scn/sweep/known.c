@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/known.h"
 
-#include "scenarios/scn/real/command_name.h"
+#include "scenarios/scn/proxy/command_name.h"
 
 #define EXAMPLE "added-twice reply-lost at ADDJOB"
 

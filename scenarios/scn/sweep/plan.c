@@ -2,7 +2,7 @@
 #include "scenarios/scn/sweep/plan.h"
 
 #include "mockd/base/map.h"
-#include "scenarios/scn/real/command_name.h"
+#include "scenarios/scn/proxy/command_name.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

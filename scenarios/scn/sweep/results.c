@@ -2,9 +2,9 @@
 #include "scenarios/scn/sweep/results.h"
 
 #include "mockd/base/duration.h"
-#include "scenarios/scn/real/command_name.h"
-#include "scenarios/scn/real/kept_test.h"
+#include "scenarios/scn/proxy/command_name.h"
 #include "scenarios/scn/sweep/known.h"
+#include "scenarios/scn/sweep/regression_test.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
 #include "scenarios/scn/sweep/server.h"
 
 #include "mockd/base/reply.h"
-#include "scenarios/scn/real/program.h"
-#include "scenarios/scn/real/proxy.h"
+#include "scenarios/scn/proxy/proxy.h"
+#include "scenarios/scn/runner/subprocess.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 /* A slot runs the test for one trial after the other, each time on a new cluster or server. A sweep has
  * several slots, which run at the same time. */
 
-#include "scenarios/scn/real/program.h"
+#include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/sweep/server.h"
 #include "scenarios/scn/sweep/sweep.h"
 

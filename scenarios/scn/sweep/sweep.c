@@ -3,11 +3,11 @@
 #include "scenarios/scn/sweep/sweep.h"
 
 #include "mockd/server/output_file.h"
-#include "scenarios/scn/real/program.h"
-#include "scenarios/scn/real/proxy_step.h"
+#include "scenarios/scn/proxy/proxy_step.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/processes.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/runner/target.h"
 #include "scenarios/scn/sweep/known.h"
 #include "scenarios/scn/sweep/results.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/proxy.h"
+#include "scenarios/scn/proxy/proxy.h"
 
 #include "mockd/base/reply.h"
 #include "scenarios/scn/runner/run.h"

@@ -7,7 +7,7 @@
 
 #include "client/disq.h"
 #include "mockd/base/value.h"
-#include "scenarios/scn/real/program.h"
+#include "scenarios/scn/runner/subprocess.h"
 
 struct real_server {
     const char *spawn; /* the command; {port} in it stands for the port */

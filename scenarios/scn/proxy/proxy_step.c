@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/proxy_step.h"
+#include "scenarios/scn/proxy/proxy_step.h"
 
 #include "mockd/base/duration.h"
-#include "scenarios/scn/real/proxy.h"
+#include "scenarios/scn/proxy/proxy.h"
 #include "scenarios/scn/runner/run.h"
 
 /* ---- When the request has come ---- */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The command `scn proxy`: a real server for the tests of a fixture, which chooses the faults. */
-#include "scenarios/scn/real/proxy.h"
+#include "scenarios/scn/proxy/proxy.h"
 #include "scenarios/scn/runner/options.h"
 
 #include <stdio.h>

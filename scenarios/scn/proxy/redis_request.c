@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/redis_request.h"
+#include "scenarios/scn/proxy/redis_request.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/client_process.h"
+#include "scenarios/scn/proxy/client_process.h"
 
 #include <arpa/inet.h>
 #include <dirent.h>

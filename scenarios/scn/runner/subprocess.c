@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Each program has a supervisor, a process that adopts what the program leaves behind and kills it. The
  * supervisor gets SIGTERM when scn ends, for whatever reason. */
-#include "scenarios/scn/real/program.h"
+#include "scenarios/scn/runner/subprocess.h"
 
 #include "scenarios/scn/runner/processes.h"
 

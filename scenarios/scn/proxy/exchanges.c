@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/exchanges.h"
+#include "scenarios/scn/proxy/exchanges.h"
 
 #include "mockd/base/passwords.h"
 #include "mockd/base/reply.h"

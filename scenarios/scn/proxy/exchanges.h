@@ -6,8 +6,8 @@
 
 #include "mockd/base/arena.h"
 #include "mockd/base/vars.h"
-#include "scenarios/scn/real/command_name.h"
-#include "scenarios/scn/real/proxy_step.h"
+#include "scenarios/scn/proxy/command_name.h"
+#include "scenarios/scn/proxy/proxy_step.h"
 
 /* Who sends a request. */
 struct sender {

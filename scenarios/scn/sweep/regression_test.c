@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/kept_test.h"
+#include "scenarios/scn/sweep/regression_test.h"
 
 #include <ctype.h>
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/control.h"
+#include "scenarios/scn/proxy/control.h"
 
 #include "mockd/base/duration.h"
 #include "mockd/base/reply.h"
-#include "scenarios/scn/real/proxy.h"
+#include "scenarios/scn/proxy/proxy.h"
 #include "scenarios/scn/runner/run.h"
 
 #include <inttypes.h>

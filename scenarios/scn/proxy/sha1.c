@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/sha1.h"
+#include "scenarios/scn/proxy/sha1.h"
 
 #include <stdio.h>
 

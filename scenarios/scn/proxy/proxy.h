@@ -7,12 +7,12 @@
  * asks mockd too, so the rest of the sweep need not know which of the two it uses. */
 
 #include "mockd/base/list.h"
-#include "scenarios/scn/real/client_process.h"
-#include "scenarios/scn/real/control.h"
-#include "scenarios/scn/real/exchanges.h"
-#include "scenarios/scn/real/real_server.h"
-#include "scenarios/scn/real/redis_request.h"
-#include "scenarios/scn/real/resp3.h"
+#include "scenarios/scn/proxy/client_process.h"
+#include "scenarios/scn/proxy/control.h"
+#include "scenarios/scn/proxy/exchanges.h"
+#include "scenarios/scn/proxy/real_server.h"
+#include "scenarios/scn/proxy/redis_request.h"
+#include "scenarios/scn/proxy/resp3.h"
 #include "scenarios/scn/runner/conn.h"
 
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/command_name.h"
+#include "scenarios/scn/proxy/command_name.h"
 
-#include "scenarios/scn/real/sha1.h"
+#include "scenarios/scn/proxy/sha1.h"
 
 #include <ctype.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/real/real_server.h"
+#include "scenarios/scn/proxy/real_server.h"
 
 #include "mockd/base/reply.h"
 #include "scenarios/scn/runner/run.h"
