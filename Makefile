@@ -9,7 +9,7 @@ DURATION ?= 10m
 FIRST_SEED ?= 1
 OUT ?= build/overhead
 WORKLOAD ?= read_jobs_counting
-SOURCE ?= client/counter.c
+SOURCE ?= client/base/counter.c
 BASELINE ?= tests/bench/baselines
 
 # The Debian packages that are needed besides those of mockd.
@@ -123,7 +123,7 @@ bench-update: deps-test ## record the baseline for `make bench` in BASELINE=test
 overhead: deps-test ## report what counting costs, to the instruction; OUT=docs: for the page there
 	@cmake --preset release >/dev/null && build/release/tools/overhead --output-dir $(OUT)
 
-profile: deps-test ## list the hottest functions of WORKLOAD=read_jobs_counting and the hottest lines in SOURCE=client/counter.c
+profile: deps-test ## list the hottest functions of WORKLOAD=read_jobs_counting and the hottest lines in SOURCE=client/base/counter.c
 	@cmake --preset release >/dev/null && build/release/tools/hotspots --source "$(SOURCE)" $(WORKLOAD)
 
 # What a job costs a client over TCP: hiredis alone, disq, its worker.

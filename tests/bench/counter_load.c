@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The counter alone: as the case study used it, and with a full window, where each microsecond a job is
  * counted and the node with the most jobs is asked for. */
-#include "client/counter.h"
+#include "client/base/counter.h"
 #include "tests/bench/loads.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The case study's loads on a cluster of three nodes, all in this process and in virtual time. */
-#include "client/client.h"
-#include "client/counter.h"
+#include "client/base/counter.h"
 #include "client/lab/lab.h"
+#include "client/state/client.h"
 #include "tests/bench/loads.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 /* Defects to be found by `explore`. The linker replaces a function of the nodes or of the client library
  * by the one here of the same name after __wrap_; __real_ is the original. The environment variable MUTANT
  * names the mutant that is planted; all others behave well. */
-#include "client/conn.h"
+#include "client/base/conn.h"
 #include "mockd/node/aof.h"
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"

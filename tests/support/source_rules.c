@@ -67,7 +67,7 @@ static const struct {
 
 #define CLOCK_READERS                                                                                        \
     {                                                                                                        \
-        "mockd/server/host_time.c", "client/env.c", "tests/bench/", "mockd/clock.c",                         \
+        "mockd/server/host_time.c", "client/base/env.c", "tests/bench/", "mockd/clock.c",                    \
             "tests/unit/test_set_clock.c"                                                                    \
     }
 
@@ -94,12 +94,12 @@ static const struct {
     {"srandom(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"drand48(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"getrandom(",
-     {"client/env.c", "mockd/server/service.c", "mockd/clock.c", "tests/unit/test_set_clock.c"},
+     {"client/base/env.c", "mockd/server/service.c", "mockd/clock.c", "tests/unit/test_set_clock.c"},
      "chance comes from mockd/sim/rng.c or a disq_env"},
     {"getentropy(",
-     {"client/env.c", "mockd/clock.c", "tests/unit/test_set_clock.c"},
+     {"client/base/env.c", "mockd/clock.c", "tests/unit/test_set_clock.c"},
      "chance comes from mockd/sim/rng.c or a disq_env"},
-    {"arc4random(", {"client/env.c"}, "chance comes from mockd/sim/rng.c or a disq_env"},
+    {"arc4random(", {"client/base/env.c"}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"sleep(", {0}, "nothing sleeps"},
     {"usleep(", {0}, "nothing sleeps"},
     {"nanosleep(", {0}, "nothing sleeps"},

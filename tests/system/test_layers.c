@@ -35,7 +35,7 @@ static void an_include_downwards_is_fine(void **state)
     assert_int_equal(complaints("mockd/server/daemon.c", "#include \"mockd/cluster/cluster.h\"\n"), 0);
     assert_int_equal(complaints("mockd/conn/session.c", "#include \"mockd/node/job.h\"\n"), 0);
     assert_int_equal(complaints("mockd/server/host.c", "#include <event2/event.h>\n"), 0);
-    assert_int_equal(complaints("client/reply.c", "#include <hiredis/read.h>\n"), 0);
+    assert_int_equal(complaints("client/base/reply.c", "#include <hiredis/read.h>\n"), 0);
     assert_int_equal(complaints("client/lab/lab.c", "#include \"mockd/mockd.h\"\n"), 0);
     assert_int_equal(complaints("scenarios/scn/runner/text.h", "#include \"mockd/base/bytes.h\"\n"), 0);
 }
@@ -54,23 +54,23 @@ static void a_foreign_include_is_found(void **state)
     assert_int_equal(complaints("mockd/sim/clock.c", "#include <event2/event.h>\n"), 1);
     assert_int_equal(complaints("mockd/base/resp.c", "#include <hiredis/read.h>\n"), 1);
     assert_int_equal(complaints("client/disq.h", "#include <hiredis/read.h>\n"), 1);
-    assert_int_equal(complaints("client/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
+    assert_int_equal(complaints("client/base/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
     assert_int_equal(complaints("mockd/cluster/cluster.c", "#include \"client/disq.h\"\n"), 1);
     assert_int_equal(complaints("client/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
-    assert_int_equal(complaints("client/conn.c", "#include \"tests/support/x.h\"\n"), 1);
-    assert_int_equal(complaints("client/conn.c", "#include \"pool.h\"\n"), 1);
+    assert_int_equal(complaints("client/base/conn.c", "#include \"tests/support/x.h\"\n"), 1);
+    assert_int_equal(complaints("client/base/conn.c", "#include \"pool.h\"\n"), 1);
 }
 
 static void time_and_chance_from_elsewhere_are_found(void **state)
 {
     assert_int_equal(complaints("mockd/node/node.c", "long now = time(NULL);\n"), 1);
-    assert_int_equal(complaints("client/call.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 2);
+    assert_int_equal(complaints("client/state/call.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 2);
     assert_int_equal(complaints("mockd/sim/rng.c", "return rand();\n"), 1);
     assert_int_equal(complaints("tests/unit/test_x.c", "usleep (10);\n"), 1);
 
-    assert_int_equal(complaints("client/env.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 0);
-    assert_int_equal(complaints("client/pool.c", "env->random(env->ctx);\n"), 0);
-    assert_int_equal(complaints("client/pool.c", "uint64_t (*random)(void *ctx);\n"), 0);
+    assert_int_equal(complaints("client/base/env.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 0);
+    assert_int_equal(complaints("client/state/pool.c", "env->random(env->ctx);\n"), 0);
+    assert_int_equal(complaints("client/state/pool.c", "uint64_t (*random)(void *ctx);\n"), 0);
     assert_int_equal(complaints("mockd/node/job.c", "job_time(job); int time = 3;\n"), 0);
 }
 
@@ -152,10 +152,11 @@ static int place_of(const char *object, const char *client_h)
     snprintf(name, sizeof(name), "mockd/%s", file);
     if (strstr(object, "/disq.dir/") == NULL)
         return source_layer(name);
+    file = strrchr(object, '/') + 1;
     snprintf(name, sizeof(name), " %.*s", (int)strlen(file) - 2, file); /* without .o */
     place = strstr(client_h, name);
     if (place == NULL)
-        fail_msg("the list in client/client.h lacks%s", name);
+        fail_msg("the list in client/state/client.h lacks%s", name);
     return (int)(place - client_h);
 }
 
@@ -184,7 +185,7 @@ static bool next_symbol(char **lines, char **file, char **symbol)
 
 static void no_symbol_of_a_higher_layer_is_used(void **state)
 {
-    char *client_h = read_text("client/client.h");
+    char *client_h = read_text("client/state/client.h");
     char *defined = run(NM " -g --defined-only"), *used = run(NM " --undefined-only");
     char *definitions = defined, *uses = used, *file, *symbol;
     int count = 0, wrong = 0;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "client/counter.h"
+#include "client/base/counter.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

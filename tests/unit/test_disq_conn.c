@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The output buffer of a connection, which calls do not show. */
-#include "client/conn.h"
+#include "client/base/conn.h"
 #include "tests/support/test.h"
 
 #include <string.h>

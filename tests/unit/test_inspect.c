@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* SHOW, QSTAT, scans, INFO, AUTH and administration. */
-#include "client/call.h"
 #include "client/lab/lab.h"
+#include "client/state/call.h"
 #include "tests/support/play.h"
 #include "tests/support/test.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Invalid arguments: each is an error, nothing is sent, and the client still works. */
-#include "client/client.h"
+#include "client/state/client.h"
 #include "tests/support/play.h"
 #include "tests/support/test.h"
 

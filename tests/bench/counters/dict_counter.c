@@ -105,7 +105,8 @@ struct dict_key *dict_next(const struct disq_counter *counter, const struct dict
     return NULL;
 }
 
-/* ---- The interface of client/counter.h, but for what each of these counters does in its own way ---- */
+/* ---- The interface of client/base/counter.h, but for what each of these counters does in its own way ----
+ */
 
 struct disq_counter *disq_counter_new(int64_t window_us)
 {

@@ -5,7 +5,7 @@
 /* What the counters that ours is compared with have in common: a Python dict, in C. It finds its keys by a
  * hash and lists them in the order of their creation. */
 
-#include "client/counter.h"
+#include "client/base/counter.h"
 
 struct dict_key {
     uint64_t name;

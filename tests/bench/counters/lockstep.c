@@ -2,7 +2,7 @@
 /* Takes random steps with the counter that it is linked with and with a plain list of jobs, and compares the
  * answers of both: lockstep STEPS SEED [exact | no_expiry]. An exact counter has no slots: each job leaves
  * the window by itself. */
-#include "client/counter.h"
+#include "client/base/counter.h"
 
 #include <inttypes.h>
 #include <stdio.h>

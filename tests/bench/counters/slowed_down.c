@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Our counter, made slower: it looks up each node once more than it needs to. A test checks that the
  * comparison with the recorded figures notices. */
-#include "client/counter.h"
+#include "client/base/counter.h"
 
 static int quick_counter_add(struct disq_counter *counter, const char *prefix, int64_t now_us);
 
 #define disq_counter_add quick_counter_add
-#include "client/counter.c"
+#include "client/base/counter.c"
 #undef disq_counter_add
 
 int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t now_us)

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: MIT */
+/* Why we do not use hiredis' connections: their timeout is for each read and not for the whole reply, writing
+ * to a closed one raises SIGPIPE, and before hiredis 1.0 they only work on real sockets. */
+#include "client/base/conn.h"
+#include "client/base/options.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    RECEIVE_SIZE = 16384,
+    KEPT_MAX = 65536, /* larger output buffers are freed once they are empty */
+};
+
+int disq_conn_open(const struct disq_env *env, const char *address, const char *host,
+                   const struct disq_options *options, struct disq_conn **conn)
+{
+    struct disq_conn *made = calloc(1, sizeof(*made));
+    int handle = made != NULL ? env->connect(env->ctx, host) : DISQ_NO_MEMORY;
+
+    if (handle < 0) {
+        free(made);
+        return handle;
+    }
+    made->handle = handle;
+    made->reader.reply_max = (uint64_t)options->reply_max_bytes;
+    made->reader.elements_max = (uint64_t)options->elements_max;
+    strcpy(made->address, address);
+    *conn = made;
+    return 0;
+}
+
+/* Moves unsent bytes to the front of the buffer only if at least as many bytes were sent before them:
+ * otherwise moving could cost more than a larger buffer. */
+static bool make_output_room(struct disq_conn *conn, size_t size)
+{
+    size_t pending = conn->out_end - conn->out_begin;
+    char *out;
+
+    if (pending == 0)
+        conn->out_begin = conn->out_end = 0;
+    if (size <= conn->out_capacity - conn->out_end)
+        return true;
+    if (pending > 0 && conn->out_begin >= pending) {
+        memmove(conn->out, conn->out + conn->out_begin, pending);
+        conn->out_begin = 0;
+        conn->out_end = pending;
+    }
+    out = disq_grow(conn->out, &conn->out_capacity, conn->out_end + size);
+    if (out != NULL)
+        conn->out = out;
+    return out != NULL;
+}
+
+int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size)
+{
+    assert(size > 0);
+    if (!make_output_room(conn, size))
+        return DISQ_NO_MEMORY;
+    expected->next = NULL;
+    expected->begins_at = conn->sent + (conn->out_end - conn->out_begin);
+    if (conn->expected == NULL)
+        conn->expected = expected;
+    else
+        conn->expected_last->next = expected;
+    conn->expected_last = expected;
+    if (conn->due == NULL && expected->deadline_us != DISQ_NEVER)
+        conn->due = expected;
+    if (expected->request == NULL)
+        conn->setup_replies++;
+    memcpy(conn->out + conn->out_end, bytes, size);
+    conn->out_end += size;
+    return 0;
+}
+
+/* The result of a failed send or recv. */
+static int loss(ssize_t rc)
+{
+    return rc == DISQ_REFUSED ? DISQ_REFUSED : DISQ_CLOSED;
+}
+
+int disq_conn_write(struct disq_conn *conn, const struct disq_env *env)
+{
+    while (conn->out_begin < conn->out_end) {
+        ssize_t n =
+            env->send(env->ctx, conn->handle, conn->out + conn->out_begin, conn->out_end - conn->out_begin);
+
+        if (n == DISQ_AGAIN)
+            return 0;
+        if (n <= 0)
+            return loss(n);
+        assert((size_t)n <= conn->out_end - conn->out_begin);
+        conn->out_begin += (size_t)n;
+        conn->sent += (uint64_t)n;
+    }
+    if (conn->out_capacity > KEPT_MAX) {
+        free(conn->out);
+        conn->out = NULL;
+        conn->out_begin = conn->out_end = conn->out_capacity = 0;
+    }
+    return 0;
+}
+
+/* Handles the result of recv. 0: there may be more to receive; DISQ_AGAIN: there is not. */
+static int on_received(struct disq_conn *conn, const char *bytes, ssize_t n)
+{
+    if (n <= 0)
+        return n == DISQ_AGAIN ? DISQ_AGAIN : loss(n);
+    assert(n <= RECEIVE_SIZE);
+    if (disq_reader_feed(&conn->reader, bytes, (size_t)n) != 0)
+        return DISQ_NO_MEMORY;
+    return n == RECEIVE_SIZE ? 0 : DISQ_AGAIN;
+}
+
+int disq_conn_read(struct disq_conn *conn, const struct disq_env *env)
+{
+    char bytes[RECEIVE_SIZE];
+    int rc = conn->receive_result;
+
+    conn->receive_result = 0;
+    return rc != 0 ? rc : on_received(conn, bytes, env->recv(env->ctx, conn->handle, bytes, sizeof(bytes)));
+}
+
+int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t deadline_us)
+{
+    char bytes[RECEIVE_SIZE];
+    ssize_t n = env->recv_until(env->ctx, conn->handle, bytes, sizeof(bytes), deadline_us);
+
+    assert(conn->receive_result == 0 && !disq_conn_has_output(conn));
+    if (n < 0 && n != DISQ_AGAIN && n != DISQ_REFUSED && n != DISQ_RESET)
+        return (int)n;
+    conn->receive_result = on_received(conn, bytes, n);
+    return 0;
+}
+
+int disq_conn_reply(struct disq_conn *conn, struct disq_expected **expected, const struct disq_reply **reply)
+{
+    int rc;
+
+    if (conn->expected == NULL)
+        return DISQ_AGAIN;
+    rc = disq_reader_next(&conn->reader, reply);
+    if (rc != 0 && rc != DISQ_PROTOCOL)
+        return rc;
+    *expected = conn->expected;
+    conn->expected = (*expected)->next;
+    if ((*expected)->request == NULL)
+        conn->setup_replies--;
+    if (conn->due == *expected) {
+        do
+            conn->due = conn->due->next;
+        while (conn->due != NULL && conn->due->deadline_us == DISQ_NEVER);
+    }
+    return rc;
+}
+
+void disq_conn_close(struct disq_conn *conn, const struct disq_env *env)
+{
+    env->close(env->ctx, conn->handle);
+    disq_reader_fini(&conn->reader);
+    free(conn->out);
+    free(conn);
+}

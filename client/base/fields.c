@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: MIT */
+/* Finds values by name: in the replies to SHOW and QSTAT, which are [name, value, name, value, ...], and in
+ * the text of INFO. Unknown names are ignored, and missing ones leave their field 0, so that other versions
+ * of Disque work too. */
+#include "client/base/reply.h"
+
+#include <string.h>
+
+const struct disq_reply *disq_reply_field(const struct disq_reply *reply, const char *name)
+{
+    const struct disq_reply *field = reply != NULL ? reply->first : NULL;
+
+    for (; field != NULL && field->next != NULL; field = field->next->next)
+        if (disq_reply_is_word(field, name))
+            return field->next;
+    return NULL;
+}
+
+struct disq_bytes disq_info_field(const struct disq_reply *text, const char *name)
+{
+    const char *line = text != NULL && text->text != NULL ? text->text : "";
+    size_t size = strlen(name);
+
+    for (; *line != '\0'; line += strcspn(line, "\n"), line += *line == '\n')
+        if (strncmp(line, name, size) == 0 && line[size] == ':')
+            return (struct disq_bytes){.data = line + size + 1, .size = strcspn(line + size + 1, "\r\n")};
+    return (struct disq_bytes){0};
+}
+
+/* ---- SHOW and QSTAT ---- */
+
+/* The type of a field in struct disq_show or disq_qstat. */
+enum field_type {
+    NUMBER, /* int64_t */
+    BYTES,  /* struct disq_bytes */
+    WORD,   /* const char * */
+    ARRAY,  /* const struct disq_reply * */
+};
+
+struct field {
+    const char *name;
+    enum field_type type;
+    size_t offset;
+};
+
+#define SHOW(field)  offsetof(struct disq_show, field)
+#define QSTAT(field) offsetof(struct disq_qstat, field)
+
+/* clang-format off */
+static const struct field show_fields[] = {
+    {"id",                    WORD,   SHOW(id)},
+    {"queue",                 BYTES,  SHOW(queue)},
+    {"state",                 WORD,   SHOW(state)},
+    {"repl",                  NUMBER, SHOW(replicate)},
+    {"ttl",                   NUMBER, SHOW(ttl_s)},
+    {"ctime",                 NUMBER, SHOW(created_at_ns)},
+    {"delay",                 NUMBER, SHOW(delay_s)},
+    {"retry",                 NUMBER, SHOW(retry_s)},
+    {"nacks",                 NUMBER, SHOW(nacks)},
+    {"additional-deliveries", NUMBER, SHOW(additional_deliveries)},
+    {"nodes-delivered",       ARRAY,  SHOW(nodes_delivered)},
+    {"nodes-confirmed",       ARRAY,  SHOW(nodes_confirmed)},
+    {"next-requeue-within",   NUMBER, SHOW(next_requeue_ms)},
+    {"next-awake-within",     NUMBER, SHOW(next_awake_ms)},
+    {"body",                  BYTES,  SHOW(body)},
+};
+
+static const struct field qstat_fields[] = {
+    {"name",        BYTES,  QSTAT(name)},
+    {"len",         NUMBER, QSTAT(length)},
+    {"age",         NUMBER, QSTAT(age_s)},
+    {"idle",        NUMBER, QSTAT(idle_s)},
+    {"blocked",     NUMBER, QSTAT(blocked)},
+    {"import-from", ARRAY,  QSTAT(import_from)},
+    {"import-rate", NUMBER, QSTAT(import_rate)},
+    {"jobs-in",     NUMBER, QSTAT(jobs_in)},
+    {"jobs-out",    NUMBER, QSTAT(jobs_out)},
+    {"pause",       WORD,   QSTAT(pause)},
+};
+/* clang-format on */
+
+/* A nil leaves numbers and bytes unchanged. */
+static int parse_value(enum field_type type, const struct disq_reply *value, void *to)
+{
+    switch (type) {
+    case NUMBER:
+        return value->type == DISQ_REPLY_NIL ? 0 : disq_reply_number(value, to);
+    case BYTES:
+        if (value->type == DISQ_REPLY_STRING)
+            *(struct disq_bytes *)to = (struct disq_bytes){.data = value->text, .size = value->size};
+        return value->type == DISQ_REPLY_STRING || value->type == DISQ_REPLY_NIL ? 0 : DISQ_PROTOCOL;
+    case WORD:
+        *(const char **)to = value->text;
+        return value->type == DISQ_REPLY_STRING ? 0 : DISQ_PROTOCOL;
+    case ARRAY:
+        *(const struct disq_reply **)to = value;
+        return value->type == DISQ_REPLY_ARRAY ? 0 : DISQ_PROTOCOL;
+    }
+    return DISQ_PROTOCOL;
+}
+
+static int parse_fields(const struct field *fields, size_t count, const struct disq_reply *reply, void *to)
+{
+    int rc = 0;
+
+    if (reply->type != DISQ_REPLY_ARRAY)
+        return DISQ_PROTOCOL;
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        const struct disq_reply *value = disq_reply_field(reply, fields[i].name);
+
+        if (value != NULL)
+            rc = parse_value(fields[i].type, value, (char *)to + fields[i].offset);
+    }
+    return rc;
+}
+
+int disq_show_parse(const struct disq_reply *reply, struct disq_show *show)
+{
+    int rc;
+
+    *show = (struct disq_show){.next_requeue_ms = -1};
+    if (reply == NULL)
+        return DISQ_INVALID;
+    if (reply->type == DISQ_REPLY_NIL)
+        return DISQ_NOJOB;
+    rc = parse_fields(show_fields, DISQ_ARRAY_LEN(show_fields), reply, show);
+    return rc == 0 && (show->id == NULL || show->state == NULL) ? DISQ_PROTOCOL : rc;
+}
+
+int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat *qstat)
+{
+    *qstat = (struct disq_qstat){0};
+    if (reply == NULL)
+        return DISQ_INVALID;
+    if (reply->type == DISQ_REPLY_NIL_ARRAY)
+        return 0;
+    return parse_fields(qstat_fields, DISQ_ARRAY_LEN(qstat_fields), reply, qstat);
+}

@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/base/options.h"
+#include "client/base/env.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The type of an option's field. NO_YES is a bool that is true if the option is "no". From NUMBER on, they
+ * are int64_t. */
+enum kind { TEXT, YES_NO, NO_YES, NUMBER, DURATION };
+
+struct option {
+    const char *name;
+    enum kind kind;
+    struct disq_number field; /* only the offset for a TEXT or a bool */
+};
+
+#define AT(field) #field, offsetof(struct disq_options, field)
+
+/* clang-format off */
+static const struct option table[] = {
+    {"nodes",            TEXT,     {AT(nodes), 0, 0, 0}},
+    {"password",         TEXT,     {AT(password), 0, 0, 0}},
+    {"name",             TEXT,     {AT(name), 0, 0, 0}},
+    {"call_timeout",     DURATION, {AT(call_timeout_ms), 0, DISQ_TIMEOUT_MAX_MS, 5000}},
+    {"connect_timeout",  DURATION, {AT(connect_timeout_ms), 0, DISQ_TIMEOUT_MAX_MS, 5000}},
+    {"backoff_initial",  DURATION, {AT(backoff_initial_ms), 0, DISQ_TIMEOUT_MAX_MS, 100}},
+    {"backoff_max",      DURATION, {AT(backoff_max_ms), 0, DISQ_TIMEOUT_MAX_MS, 10000}},
+    {"connect_attempts", NUMBER,   {AT(connect_attempts), 0, INT32_MAX, 0}},
+    {"max_pending",      NUMBER,   {AT(max_pending), 0, INT64_MAX, 100000}},
+    {"hello_interval",   DURATION, {AT(hello_interval_ms), 0, DISQ_TIMEOUT_MAX_MS, 30000}},
+    {"reply_max",        NUMBER,   {AT(reply_max_bytes), 0, INT64_MAX, 1 << 30}},
+    {"elements_max",     NUMBER,   {AT(elements_max), 0, INT64_MAX, 1 << 22}},
+    {"count_origins",    YES_NO,   {AT(count_origins), 0, 0, 0}},
+    {"origin_window",    DURATION, {AT(origin_window_ms), 0, INT32_MAX, 5000}},
+    {"move_margin",      NUMBER,   {AT(move_margin_percent), -1, INT16_MAX, 20}},
+    {"move_min_jobs",    NUMBER,   {AT(move_min_jobs), 0, INT32_MAX, 5}},
+    {"move_dwell",       DURATION, {AT(move_dwell_ms), -1, DISQ_TIMEOUT_MAX_MS, 1000}},
+    {"ack_origin",       NO_YES,   {AT(no_ack_origin), 0, 0, 0}},
+};
+/* clang-format on */
+
+#define OPTION_COUNT (sizeof(table) / sizeof(table[0]))
+
+bool disq_number_complete(const struct disq_number *number, void *options, char *why)
+{
+    int64_t *value = (int64_t *)(void *)((char *)options + number->offset);
+
+    if (!disq_check_number(why, number->name, *value, number->min, number->max))
+        return false;
+    if (*value == 0)
+        *value = number->by_default;
+    else if (*value < 0)
+        *value = 0;
+    return true;
+}
+
+/* The unit in milliseconds, or 0 if it is unknown. */
+static int64_t unit_ms(const char *unit)
+{
+    static const struct {
+        const char *name;
+        int64_t ms;
+    } units[] = {{"", 1}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
+
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+        if (strcmp(units[i].name, unit) == 0)
+            return units[i].ms;
+    return 0;
+}
+
+static int parse_number(const struct option *option, const char *value, int64_t *number)
+{
+    const char *digits = value[0] == '-' ? value + 1 : value;
+    int64_t parsed, unit;
+    char *end;
+
+    if (!isdigit((unsigned char)digits[0])) /* strtoll also accepts blanks and a plus */
+        return DISQ_INVALID;
+    errno = 0;
+    parsed = strtoll(value, &end, 10);
+    unit = option->kind == DURATION ? unit_ms(end) : *end == '\0';
+    if (errno != 0 || unit == 0 || !disq_is_within(parsed, INT64_MIN / unit, INT64_MAX / unit) ||
+        !disq_is_within(parsed * unit, option->field.min, option->field.max))
+        return DISQ_INVALID;
+    *number = parsed * unit;
+    return 0;
+}
+
+static int set_field(struct disq_options *options, const struct option *option, const char *value)
+{
+    void *field = (char *)options + option->field.offset;
+    bool is_yes = strcmp(value, "yes") == 0 || strcmp(value, "1") == 0;
+
+    if (option->kind >= NUMBER)
+        return parse_number(option, value, field);
+    if (option->kind == TEXT) {
+        *(const char **)field = value;
+        return 0;
+    }
+    if (!is_yes && strcmp(value, "no") != 0 && strcmp(value, "0") != 0)
+        return DISQ_INVALID;
+    *(bool *)field = is_yes == (option->kind == YES_NO);
+    return 0;
+}
+
+int disq_options_set(struct disq_options *options, const char *name, const char *value)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++)
+        if (strcmp(table[i].name, name) == 0)
+            return value != NULL ? set_field(options, &table[i], value) : DISQ_INVALID;
+    return DISQ_UNKNOWN;
+}
+
+/* Replaces 0 with the default. False if a number is out of range. */
+static bool complete_numbers(struct disq_options *options, char *why)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++)
+        if (table[i].kind >= NUMBER && !disq_number_complete(&table[i].field, options, why))
+            return false;
+    return true;
+}
+
+/* ---- URLs and lists of addresses ---- */
+
+static const char url_scheme[] = "disque://";
+
+const char *disq_address_next(const char *list, char *address)
+{
+    size_t size = strcspn(list, ",");
+
+    address[0] = '\0';
+    if (list[0] == '\0')
+        return NULL;
+    if (size < DISQ_ADDRESS_SIZE) {
+        memcpy(address, list, size);
+        address[size] = '\0';
+    }
+    return list + size + (list[size] == ',');
+}
+
+/* Another environment may accept other addresses, so they are only checked for the default one. */
+static int check_addresses(const char *list, bool is_default_env, char *why)
+{
+    char address[DISQ_ADDRESS_SIZE];
+    const char *next;
+
+    if (list[0] == '\0' || list[strlen(list) - 1] == ',')
+        return disq_explain(why, DISQ_INVALID, "nodes: an address is missing at the end of \"%s\"", list);
+    for (; (next = disq_address_next(list, address)) != NULL; list = next)
+        if (address[0] == '\0' || (is_default_env && !disq_env_is_address(address)))
+            return disq_explain(why, DISQ_INVALID,
+                                "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"%.*s\"",
+                                (int)strcspn(list, ","), list);
+    return 0;
+}
+
+/* Decodes %XX in place. */
+static int decode_percent(char *text)
+{
+    char *to = text;
+
+    for (; *text != '\0'; text++) {
+        char c = *text;
+
+        if (c == '%') {
+            if (!isxdigit((unsigned char)text[1]) || !isxdigit((unsigned char)text[2]))
+                return DISQ_INVALID;
+            c = (char)strtol((const char[]){text[1], text[2], '\0'}, NULL, 16);
+            text += 2;
+        }
+        if (c == '\0')
+            return DISQ_INVALID;
+        *to++ = c;
+    }
+    *to = '\0';
+    return 0;
+}
+
+/* Parses option=value&option=value, in place. Nodes and password are not accepted here: they come before the
+ * "?" of the URL. */
+static int parse_query(struct disq_options *options, char *query, char *why)
+{
+    while (query != NULL && *query != '\0') {
+        char *name = strsep(&query, "&");
+        char *value = strchr(name, '=');
+
+        if (value == NULL || strncmp(name, "nodes=", 6) == 0 || strncmp(name, "password=", 9) == 0)
+            return DISQ_INVALID;
+        *value++ = '\0';
+        if (decode_percent(value) != 0 || disq_options_set(options, name, value) != 0)
+            return disq_explain(why, DISQ_INVALID,
+                                "nodes: the URL has an unknown option or a wrong value: %s=%s", name, value);
+    }
+    return 0;
+}
+
+/* Parses :password@host:port,host:port/?option=value, in place. */
+static int parse_url(struct disq_options *options, char *url, char *why)
+{
+    char *query = url;
+    char *addresses = strsep(&query, "?");
+    char *path = strchr(addresses, '/');
+    char *at = strrchr(addresses, '@');
+
+    if (path != NULL && path[1] != '\0')
+        return DISQ_INVALID;
+    if (path != NULL)
+        *path = '\0';
+    if (at != NULL) {
+        if (addresses[0] != ':')
+            return DISQ_INVALID;
+        *at = '\0';
+        options->password = addresses + 1;
+        if (decode_percent(addresses + 1) != 0)
+            return DISQ_INVALID;
+        addresses = at + 1;
+    }
+    options->nodes = addresses;
+    return parse_query(options, query, why);
+}
+
+/* Only resolve and recv_until may be missing. */
+static bool is_complete(const struct disq_env *env)
+{
+    return env->now_us != NULL && env->random != NULL && env->connect != NULL && env->send != NULL &&
+           env->recv != NULL && env->close != NULL && env->wait != NULL;
+}
+
+static int parse_options(struct disq_settings *settings, char *why)
+{
+    struct disq_options *options = &settings->options;
+
+    if (strncmp(settings->text, url_scheme, sizeof(url_scheme) - 1) == 0) {
+        disq_explain(why, DISQ_INVALID,
+                     "nodes: a URL must be like disque://:password@host:port,host:port/?option=value");
+        if (parse_url(options, settings->text + sizeof(url_scheme) - 1, why) != 0)
+            return DISQ_INVALID;
+    }
+    if (!DISQ_CHECK_RESERVED(why, options) || !DISQ_CHECK_RESERVED(why, &settings->env) ||
+        !complete_numbers(options, why) || check_addresses(options->nodes, options->env == NULL, why) != 0)
+        return DISQ_INVALID;
+    for (const char *c = options->name; c != NULL && *c != '\0'; c++)
+        if (*c < '!' || *c > '~')
+            return disq_explain(why, DISQ_INVALID,
+                                "name: expected printable ASCII without spaces, got \"%.60s\"",
+                                options->name);
+    if (!is_complete(&settings->env))
+        return disq_explain(why, DISQ_INVALID, "env: only resolve and recv_until may be NULL");
+    return 0;
+}
+
+int disq_settings_init(struct disq_settings *settings, const struct disq_options *given, char *why)
+{
+    struct disq_options *options = &settings->options;
+    struct disq_env *env = &settings->env;
+    struct disq_env standard;
+    const char *nodes = given != NULL && given->nodes != NULL ? given->nodes : "127.0.0.1:7711";
+    size_t size = strlen(nodes) + 1;
+
+    *settings = (struct disq_settings){.text = malloc(size)};
+    if (settings->text == NULL)
+        return disq_explain(why, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+    if (given != NULL)
+        *options = *given;
+    disq_env_default(&standard);
+    *env = options->env != NULL ? *options->env : standard;
+    options->nodes = memcpy(settings->text, nodes, size);
+    if (parse_options(settings, why) != 0) {
+        disq_settings_fini(settings);
+        return DISQ_INVALID;
+    }
+    options->env = NULL;
+    /* The default recv_until would bypass a user's own recv or wait. */
+    if (env->recv_until == standard.recv_until && (env->recv != standard.recv || env->wait != standard.wait))
+        env->recv_until = NULL;
+    return 0;
+}
+
+int disq_options_check(const struct disq_options *options, char *why, size_t size)
+{
+    struct disq_settings settings;
+    char text[DISQ_ERROR_TEXT_SIZE] = "";
+    int rc = disq_settings_init(&settings, options, text);
+
+    disq_settings_fini(&settings);
+    if (size > 0)
+        snprintf(why, size, "%s", rc != 0 ? text : "");
+    return rc;
+}
+
+void disq_settings_fini(struct disq_settings *settings)
+{
+    free(settings->text);
+    *settings = (struct disq_settings){0};
+}
+
+int64_t disq_doubled(int64_t number, int64_t times, int64_t max)
+{
+    for (int64_t i = 0; i < times && number < max; i++)
+        number *= 2;
+    return disq_min(number, max);
+}
+
+int64_t disq_settings_backoff_us(const struct disq_settings *settings, unsigned failures)
+{
+    const struct disq_options *options = &settings->options;
+    const struct disq_env *env = &settings->env;
+    int64_t pause_us =
+        disq_doubled(options->backoff_initial_ms * 1000, failures - 1, options->backoff_max_ms * 1000);
+
+    assert(failures > 0 && pause_us > 0);
+    return pause_us - (int64_t)(env->random(env->ctx) % (uint64_t)(pause_us / 2 + 1));
+}

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/commands/command.h"
+
+#include <assert.h>
+
+int disq_call_begin_one(struct disq *client, const struct disq_command *command, struct disq_call **call,
+                        struct disq_writer **writer)
+{
+    struct disq_request *request;
+    int rc = disq_call_begin(client, command, call);
+
+    *writer = NULL;
+    if (rc != 0)
+        return rc;
+    request = disq_call_add(*call, NULL);
+    if (request == NULL)
+        return disq_call_send(*call, DISQ_NO_MEMORY);
+    *writer = &request->writer;
+    return 0;
+}
+
+int disq_call_start(struct disq *client, const struct disq_command *command, const struct disq_bytes *args,
+                    size_t count)
+{
+    struct disq_writer *writer;
+    struct disq_call *call;
+    int rc;
+
+    for (size_t i = 0; i < count; i++)
+        if (args[i].data == NULL && args[i].size > 0)
+            return disq_explain(disq_refusal(client), DISQ_INVALID, "argument %zu of %s is NULL", i + 1,
+                                command->name[0] != '\0' ? command->name : "the command");
+    if ((rc = disq_call_begin_one(client, command, &call, &writer)) != 0)
+        return rc;
+    for (size_t i = 0; i < count; i++)
+        disq_writer_add(writer, args[i].data, args[i].size);
+    return disq_call_send(call, 0);
+}
+
+/* For NULL, returns bytes that disq_call_start refuses. */
+struct disq_bytes disq_queue_arg(const char *queue, size_t size)
+{
+    if (queue == NULL)
+        return (struct disq_bytes){.data = NULL, .size = 1};
+    return (struct disq_bytes){.data = queue, .size = size > 0 ? size : strlen(queue)};
+}
+
+struct disq_bytes disq_text_arg(const char *text)
+{
+    return disq_queue_arg(text, 0);
+}
+
+/* ---- Replies ---- */
+
+int disq_on_ok(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    return disq_reply_is_word(reply, "OK") ? 0 : DISQ_PROTOCOL;
+}
+
+int disq_on_number(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    if (reply->type != DISQ_REPLY_INTEGER)
+        return DISQ_PROTOCOL;
+    request->number = reply->integer;
+    return 0;
+}
+
+int disq_on_string(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    return reply->type == DISQ_REPLY_STRING ? disq_on_any(request, conn, reply) : DISQ_PROTOCOL;
+}
+
+int disq_on_any(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    assert(request->call->reply == NULL);
+    request->call->reply = reply;
+    disq_reader_keep(&conn->reader, &request->call->arena);
+    return 0;
+}

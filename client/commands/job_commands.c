@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: MIT */
+/* Commands that take job IDs. */
+#include "client/commands/job_commands.h"
+#include "client/commands/command.h"
+#include "client/dispatch/routes.h"
+#include "client/state/job.h"
+
+static int start_with_ids(struct disq *client, const struct disq_command *command, const char *const *ids,
+                          size_t count)
+{
+    struct disq_call *call;
+    int rc = disq_call_begin(client, command, &call);
+
+    if (rc != 0)
+        return rc;
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        if (ids == NULL || ids[i] == NULL)
+            rc = disq_explain(client->refusal, DISQ_INVALID, "job ID %zu is NULL", i + 1);
+        else if (!disq_is_job_id(ids[i], strnlen(ids[i], DISQ_ID_SIZE + 1)))
+            rc = disq_explain(client->refusal, DISQ_BADID, "this is not a job ID: \"%.60s\"", ids[i]);
+        else
+            rc = disq_routes_add(call, ids[i]);
+    }
+    return disq_call_send(call, rc);
+}
+
+/* ---- The commands ---- */
+
+/* A node cannot have changed more jobs than it was sent. */
+static int on_count(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    int64_t sent = (int64_t)request->writer.arg_count - 1; /* without the command's name */
+
+    return disq_is_within(reply->integer, 0, sent) ? disq_on_number(request, conn, reply) : DISQ_PROTOCOL;
+}
+
+/* clang-format off */
+/* Defines disq_NAME_start for a command that takes job IDs and replies with a number. */
+#define START_IDS(name, word, flags)                                                                          \
+    int disq_##name##_start(struct disq *client, const char *const *ids, size_t count)                        \
+    {                                                                                                         \
+        static const struct disq_command command = {word, flags, DISQ_RESULT_NUMBER, on_count};               \
+                                                                                                              \
+        return start_with_ids(client, &command, ids, count);                                                  \
+    }
+
+START_IDS(ackjob, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS)
+START_IDS(ackjob_again, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS | DISQ_ACKS_AGAIN)
+START_IDS(fastack, "FASTACK", DISQ_IDEMPOTENT | DISQ_ACKS)
+START_IDS(deljob, "DELJOB", DISQ_IDEMPOTENT)
+/* Not idempotent: the job may have been delivered or moved since the first time. */
+START_IDS(nack, "NACK", 0)
+START_IDS(enqueue, "ENQUEUE", 0)
+START_IDS(dequeue, "DEQUEUE", 0)
+/* clang-format on */
+
+static const struct disq_command working = {"WORKING", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, disq_on_number};
+
+int disq_working_start(struct disq *client, const char *id)
+{
+    return start_with_ids(client, &working, &id, 1);
+}
+
+static int on_show(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    return disq_show_parse(reply, &(struct disq_show){0}) != DISQ_PROTOCOL ? disq_on_any(request, conn, reply)
+                                                                           : DISQ_PROTOCOL;
+}
+
+static const struct disq_command show = {"SHOW", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_show};
+
+int disq_show_start(struct disq *client, const char *id)
+{
+    return start_with_ids(client, &show, &id, 1);
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: MIT */
+/* Commands to the home node that are not about a job or a queue. */
+#include "client/commands/command.h"
+#include "client/dispatch/conn_manager.h"
+#include "client/state/pool.h"
+
+/* ---- PING, TIME, INFO, HELLO, and any command ---- */
+
+static int on_ping(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    return disq_reply_is_word(reply, "PONG") ? 0 : DISQ_PROTOCOL;
+}
+
+/* [seconds, microseconds] */
+static int on_time(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    int64_t seconds, micros;
+
+    if (reply->type != DISQ_REPLY_ARRAY || reply->count != 2 ||
+        disq_reply_count(reply->first, INT64_MAX / 1000000 - 1, &seconds) != 0 ||
+        disq_reply_count(reply->first->next, 999999, &micros) != 0)
+        return DISQ_PROTOCOL;
+    request->number = seconds * 1000000 + micros;
+    return 0;
+}
+
+static int on_hello(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    struct disq_call *call = request->call;
+    int rc =
+        disq_hello_parse(reply, conn->address, &call->client->settings.options, &call->arena, &call->hello);
+
+    return rc != 0 ? rc : disq_pool_update(call->client, &call->hello);
+}
+
+static const struct disq_command ping = {"PING", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, on_ping};
+static const struct disq_command node_time = {"TIME", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_time};
+static const struct disq_command info = {"INFO", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, disq_on_string};
+static const struct disq_command hello = {"HELLO", DISQ_IDEMPOTENT, DISQ_RESULT_HELLO, on_hello};
+static const struct disq_command any = {"", DISQ_RETURNS_ERRORS, DISQ_RESULT_REPLY, disq_on_any};
+
+int disq_ping_start(struct disq *client)
+{
+    return disq_call_start(client, &ping, NULL, 0);
+}
+
+int disq_time_start(struct disq *client)
+{
+    return disq_call_start(client, &node_time, NULL, 0);
+}
+
+int disq_info_start(struct disq *client, const char *section)
+{
+    return disq_call_start(client, &info, (struct disq_bytes[]){disq_text_arg(section)}, section != NULL);
+}
+
+int disq_hello_start(struct disq *client)
+{
+    return disq_call_start(client, &hello, NULL, 0);
+}
+
+int disq_command_start(struct disq *client, const struct disq_bytes *args, size_t count)
+{
+    if (args == NULL || count == 0)
+        return disq_explain(disq_refusal(client), DISQ_INVALID, "a command needs at least its name");
+    return disq_call_start(client, &any, args, count);
+}
+
+/* ---- AUTH ---- */
+
+static const struct disq_command auth = {"AUTH", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, disq_on_ok};
+
+/* Only the home node gets the AUTH command. Other idle connections are closed; new ones send the new
+ * password. */
+int disq_auth_start(struct disq *client, const char *password)
+{
+    struct disq_conn *next;
+    int rc;
+
+    if (client == NULL || password == NULL)
+        return disq_explain(disq_refusal(client), DISQ_INVALID, "the password is NULL");
+    if ((rc = disq_set_password(client, password)) != 0)
+        return rc;
+    for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
+        next = conn->next;
+        if (conn->expected == NULL && conn->node != client->home)
+            disq_conns_drop(client, conn, DISQ_CANCELLED);
+    }
+    return disq_call_start(client, &auth, (struct disq_bytes[]){disq_text_arg(password)}, 1);
+}

@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: MIT */
+/* Commands that take the name of a queue: ADDJOB, GETJOB, QPEEK, QLEN, QSTAT and PAUSE. */
+#include "client/commands/queue_commands.h"
+#include "client/commands/command.h"
+#include "client/state/job.h"
+#include "client/state/origins.h"
+#include "client/state/pool.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* ---- ADDJOB ---- */
+
+static int on_addjob(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    if (reply->type != DISQ_REPLY_STATUS || !disq_is_job_id(reply->text, reply->size))
+        return DISQ_PROTOCOL;
+    memcpy(request->call->id, reply->text, DISQ_ID_SIZE + 1);
+    return 0;
+}
+
+static const struct disq_command addjob = {"ADDJOB", DISQ_CREATES, DISQ_RESULT_ID, on_addjob};
+
+/* The server silently truncates longer times to 32 bits (S-04). */
+bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *why)
+{
+    if (options->at_most_once && options->retry_s > 0)
+        return disq_explain(why, DISQ_INVALID, "at_most_once is RETRY 0, so retry_s must be 0") == 0;
+    if (options->at_most_once && options->replicate > 1)
+        return disq_explain(why, DISQ_INVALID, "with at_most_once, replicate must be 1, got %" PRId64,
+                            options->replicate) == 0;
+    return DISQ_CHECK_RESERVED(why, options) &&
+           disq_check_number(why, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT, DISQ_TIMEOUT_MAX_MS) &&
+           disq_check_number(why, "replicate", options->replicate, 0, UINT16_MAX) &&
+           disq_check_number(why, "ttl_s", options->ttl_s, 0, UINT32_MAX) &&
+           disq_check_number(why, "retry_s", options->retry_s, 0, UINT32_MAX) &&
+           disq_check_number(why, "delay_s", options->delay_s, 0, UINT32_MAX) &&
+           disq_check_number(why, "maxlen", options->maxlen, 0, INT64_MAX);
+}
+
+int disq_addjob_start(struct disq *client, const char *queue, const void *body, size_t body_size,
+                      const struct disq_addjob_options *options)
+{
+    struct disq_writer *writer;
+    struct disq_call *call;
+    int64_t timeout_ms;
+    int rc;
+
+    options = options != NULL ? options : &(struct disq_addjob_options){0};
+    if (queue == NULL || (body == NULL && body_size > 0))
+        return disq_explain(disq_refusal(client), DISQ_INVALID, "%s is NULL",
+                            queue == NULL ? "queue" : "body");
+    if (!disq_addjob_is_valid(options, disq_refusal(client)))
+        return DISQ_INVALID;
+    if ((rc = disq_call_begin_one(client, &addjob, &call, &writer)) != 0)
+        return rc;
+    timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : call->timeout_ms;
+    call->timeout_ms = timeout_ms < 0 ? DISQ_NO_TIMEOUT : timeout_ms + DISQ_GRACE_US / 1000;
+    call->allow_resend = options->allow_resend;
+    disq_writer_add_queue(writer, queue, options->queue_size);
+    disq_writer_add(writer, body, body_size);
+    disq_writer_add_number(writer, timeout_ms < 0 ? 0 : timeout_ms);
+    disq_writer_add_option(writer, "REPLICATE", options->replicate);
+    disq_writer_add_option(writer, "DELAY", options->delay_s);
+    disq_writer_add_option(writer, "RETRY", options->retry_s);
+    if (options->at_most_once) {
+        disq_writer_add_word(writer, "RETRY");
+        disq_writer_add_number(writer, 0);
+    }
+    disq_writer_add_option(writer, "TTL", options->ttl_s);
+    disq_writer_add_option(writer, "MAXLEN", options->maxlen);
+    disq_writer_add_flag(writer, "ASYNC", options->async);
+    return disq_call_send(call, 0);
+}
+
+/* ---- GETJOB ---- */
+
+/* A node that is cut off gets no new jobs. But most nodes without a job are just idle: the others are asked
+ * no more often than the home node. */
+static void on_no_job(struct disq *client, struct disq_node *node)
+{
+    int64_t *job_at_us = &client->suspicion.job_at_us;
+
+    if (*job_at_us == 0)
+        *job_at_us = client->now_us;
+    else if (client->now_us - *job_at_us >= client->settings.options.hello_interval_ms * 1000)
+        disq_pool_suspect(client, node);
+}
+
+static int on_getjob(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    struct disq_call *call = request->call;
+    int rc = disq_jobs_parse(call->client, reply, &call->jobs);
+
+    if (rc != 0)
+        return rc;
+    if (call->jobs == NULL) {
+        on_no_job(call->client, conn->node);
+        return 0;
+    }
+    call->client->suspicion.job_at_us = call->client->now_us;
+    disq_origins_received(call->client, conn->node, call->jobs);
+    return 0;
+}
+
+static const struct disq_command getjob = {"GETJOB", DISQ_READS, DISQ_RESULT_JOBS, on_getjob};
+
+bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *options, char *why)
+{
+    if (queue == NULL && options->queue_count == 0)
+        return disq_explain(why, DISQ_INVALID, "there is no queue") == 0;
+    for (size_t i = 0; i < options->queue_count; i++)
+        if (options->queues == NULL || (options->queues[i].data == NULL && options->queues[i].size > 0))
+            return disq_explain(why, DISQ_INVALID, "queue %zu of .queues is NULL", i + 1) == 0;
+    return DISQ_CHECK_RESERVED(why, options) &&
+           disq_check_number(why, "timeout_ms", options->timeout_ms, 0, DISQ_TIMEOUT_MAX_MS) &&
+           disq_check_number(why, "count", options->count, 0, INT32_MAX);
+}
+
+int disq_getjob_start(struct disq *client, const char *queue, const struct disq_getjob_options *options)
+{
+    struct disq_writer *writer;
+    struct disq_call *call;
+    int rc;
+
+    options = options != NULL ? options : &(struct disq_getjob_options){0};
+    if (!disq_getjob_is_valid(queue, options, disq_refusal(client)))
+        return DISQ_INVALID;
+    if ((rc = disq_call_begin_one(client, &getjob, &call, &writer)) != 0)
+        return rc;
+    if (client->origins.counter != NULL)
+        disq_origins_choose(client);
+    if (options->timeout_ms > 0) {
+        disq_writer_add_word(writer, "TIMEOUT");
+        call->server_timeout_at = writer->end;
+        disq_writer_add_number(writer, options->timeout_ms);
+        call->timeout_ms = options->timeout_ms + DISQ_GRACE_US / 1000;
+    } else if (!options->nohang) {
+        call->timeout_ms = DISQ_NO_TIMEOUT;
+    }
+    disq_writer_add_flag(writer, "NOHANG", options->nohang);
+    disq_writer_add_option(writer, "COUNT", options->count);
+    disq_writer_add_flag(writer, "WITHCOUNTERS", options->withcounters);
+    disq_writer_add_word(writer, "FROM");
+    if (queue != NULL)
+        disq_writer_add_queue(writer, queue, options->queue_size);
+    for (size_t i = 0; i < options->queue_count; i++)
+        disq_writer_add(writer, options->queues[i].data, options->queues[i].size);
+    return disq_call_send(call, 0);
+}
+
+/* ---- QPEEK, QLEN, QSTAT ---- */
+
+static int on_qpeek(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    return disq_jobs_parse(request->call->client, reply, &request->call->jobs);
+}
+
+static int on_qstat(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    return disq_qstat_parse(reply, &(struct disq_qstat){0}) == 0 ? disq_on_any(request, conn, reply)
+                                                                 : DISQ_PROTOCOL;
+}
+
+static const struct disq_command qpeek = {"QPEEK", DISQ_IDEMPOTENT, DISQ_RESULT_JOBS, on_qpeek};
+static const struct disq_command qlen = {"QLEN", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, disq_on_number};
+static const struct disq_command qstat = {"QSTAT", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_qstat};
+
+int disq_qpeek_start(struct disq *client, const char *queue, size_t queue_size, int64_t count)
+{
+    char digits[DISQ_NUMBER_SIZE];
+
+    snprintf(digits, sizeof(digits), "%" PRId64, count);
+    return disq_call_start(
+        client, &qpeek, (struct disq_bytes[]){disq_queue_arg(queue, queue_size), disq_text_arg(digits)}, 2);
+}
+
+int disq_qlen_start(struct disq *client, const char *queue, size_t queue_size)
+{
+    return disq_call_start(client, &qlen, (struct disq_bytes[]){disq_queue_arg(queue, queue_size)}, 1);
+}
+
+int disq_qstat_start(struct disq *client, const char *queue, size_t queue_size)
+{
+    return disq_call_start(client, &qstat, (struct disq_bytes[]){disq_queue_arg(queue, queue_size)}, 1);
+}
+
+/* ---- PAUSE ---- */
+
+static const char *const pause_words[] = {
+    [DISQ_PAUSE_NONE] = "none", [DISQ_PAUSE_IN] = "in",     [DISQ_PAUSE_OUT] = "out",
+    [DISQ_PAUSE_ALL] = "all",   [DISQ_PAUSE_ASK] = "state",
+};
+
+static int on_pause(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    for (unsigned state = DISQ_PAUSE_NONE; state <= DISQ_PAUSE_ALL; state++) {
+        if (disq_reply_is_word(reply, pause_words[state])) {
+            request->number = state;
+            return 0;
+        }
+    }
+    return DISQ_PROTOCOL;
+}
+
+/* A request that changes one node must not be sent again: it could reach another node. */
+static const struct disq_command pause_here = {"PAUSE", 0, DISQ_RESULT_NUMBER, on_pause};
+static const struct disq_command pause_everywhere = {"PAUSE", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_pause};
+
+int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, unsigned state,
+                     bool broadcast)
+{
+    bool is_idempotent = broadcast || state == DISQ_PAUSE_ASK;
+
+    if (!disq_check_number(disq_refusal(client), "state", state, 0, DISQ_PAUSE_ASK))
+        return DISQ_INVALID;
+    return disq_call_start(client, is_idempotent ? &pause_everywhere : &pause_here,
+                           (struct disq_bytes[]){disq_queue_arg(queue, queue_size),
+                                                 disq_text_arg(pause_words[state]), disq_text_arg("bcast")},
+                           broadcast ? 3 : 2);
+}

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/commands/results.h"
+#include "client/dispatch/scheduler.h"
+
+#include <assert.h>
+
+/* Where a call has its result. */
+static const struct {
+    size_t offset;
+    size_t size;
+} places[] = {
+    [DISQ_RESULT_NUMBER] = {offsetof(struct disq_call, number), sizeof(int64_t)},
+    [DISQ_RESULT_ID] = {offsetof(struct disq_call, id), DISQ_ID_SIZE + 1},
+    [DISQ_RESULT_JOBS] = {offsetof(struct disq_call, jobs), sizeof(struct disq_job *)},
+    [DISQ_RESULT_REPLY] = {offsetof(struct disq_call, reply), sizeof(const struct disq_reply *)},
+    [DISQ_RESULT_HELLO] = {offsetof(struct disq_call, hello), sizeof(struct disq_hello)},
+};
+
+static int finish_call(struct disq *client, struct disq_call *call, enum disq_result result, void *to)
+{
+    int rc;
+
+    if (call == NULL)
+        return disq_explain(disq_refusal(client), DISQ_INVALID, "no call was started that could be finished");
+    if (result != DISQ_RESULT_NONE && call->command->result != result)
+        return disq_explain(client->refusal, DISQ_INVALID,
+                            "%s needs another disq_finish function for its result", call->command->name);
+    if (!call->is_done)
+        return DISQ_AGAIN;
+    rc = disq_call_finish(call);
+    if (rc != 0 || to == NULL)
+        return rc;
+    assert(result != DISQ_RESULT_NONE);
+    memcpy(to, (const char *)call + places[result].offset, places[result].size);
+    if (result == DISQ_RESULT_JOBS) /* the user owns them now */
+        call->jobs = NULL;
+    return 0;
+}
+
+static int finish_oldest(struct disq *client, enum disq_result result, void *to)
+{
+    return finish_call(client, client != NULL ? client->calls : NULL, result, to);
+}
+
+int disq_finish(struct disq *client)
+{
+    return finish_oldest(client, DISQ_RESULT_NONE, NULL);
+}
+
+int disq_finish_jobs(struct disq *client, struct disq_job **jobs)
+{
+    if (jobs != NULL)
+        *jobs = NULL;
+    return finish_oldest(client, DISQ_RESULT_JOBS, jobs);
+}
+
+/* clang-format off */
+/* Defines disq_finish_NAME for the other types of results. */
+#define FINISH(name, type, result)                                                                            \
+    int disq_finish_##name(struct disq *client, type to)                                                      \
+    {                                                                                                         \
+        return finish_oldest(client, DISQ_RESULT_##result, to);                                               \
+    }
+
+FINISH(number, int64_t *, NUMBER)
+FINISH(id, char *, ID)
+FINISH(reply, const struct disq_reply **, REPLY)
+FINISH(hello, struct disq_hello *, HELLO)
+/* clang-format on */
+
+int disq_finished_error(struct disq *client, int rc)
+{
+    if (rc != 0)
+        disq_call_set_text(client->finished, disq_strerror(rc));
+    return rc;
+}
+
+/* ---- Calls that block ---- */
+
+int disq_call_wait(struct disq *client, int rc, enum disq_result result, void *to)
+{
+    if (result == DISQ_RESULT_JOBS && to != NULL)
+        *(struct disq_job **)to = NULL; /* in case the call fails */
+    if (rc != 0)
+        return rc;
+    assert(client->calls_last != NULL);
+    disq_calls_wait(client, client->calls_last);
+    return finish_call(client, client->calls_last, result, to);
+}
+
+/* clang-format off */
+
+/* Defines disq_NAME: starts the call with disq_NAME_start, waits, and writes the result to `to`. */
+#define BLOCKING(name, parameters, start_arguments, result, to)                                              \
+    int disq_##name parameters                                                                               \
+    {                                                                                                        \
+        return disq_call_wait(client, disq_##name##_start start_arguments, DISQ_RESULT_##result, to);        \
+    }
+
+/* The same for commands that take job IDs. */
+#define BLOCKING_IDS(name)                                                                                   \
+    BLOCKING(name, (struct disq *client, const char *const *ids, size_t count, int64_t *changed),           \
+             (client, ids, count), NUMBER, changed)
+
+BLOCKING_IDS(ackjob)
+BLOCKING_IDS(fastack)
+BLOCKING_IDS(nack)
+BLOCKING_IDS(enqueue)
+BLOCKING_IDS(dequeue)
+BLOCKING_IDS(deljob)
+BLOCKING(working, (struct disq *client, const char *id, int64_t *retry_s), (client, id), NUMBER, retry_s)
+BLOCKING(addjob, (struct disq *client, const char *queue, const void *body, size_t body_size,
+                  const struct disq_addjob_options *options, char *id_out),
+         (client, queue, body, body_size, options), ID, id_out)
+BLOCKING(getjob, (struct disq *client, const char *queue, const struct disq_getjob_options *options,
+                  struct disq_job **jobs),
+         (client, queue, options), JOBS, jobs)
+BLOCKING(qpeek, (struct disq *client, const char *queue, size_t queue_size, int64_t count,
+                 struct disq_job **jobs),
+         (client, queue, queue_size, count), JOBS, jobs)
+BLOCKING(qlen, (struct disq *client, const char *queue, size_t queue_size, int64_t *length),
+         (client, queue, queue_size), NUMBER, length)
+BLOCKING(pause, (struct disq *client, const char *queue, size_t queue_size, unsigned state, bool broadcast,
+                 int64_t *now),
+         (client, queue, queue_size, state, broadcast), NUMBER, now)
+BLOCKING(ping, (struct disq *client), (client), NONE, NULL)
+BLOCKING(time, (struct disq *client, int64_t *unix_us), (client), NUMBER, unix_us)
+BLOCKING(hello, (struct disq *client, struct disq_hello *hello), (client), HELLO, hello)
+BLOCKING(command, (struct disq *client, const struct disq_bytes *args, size_t count,
+                   const struct disq_reply **reply),
+         (client, args, count), REPLY, reply)
+BLOCKING(info, (struct disq *client, const char *section, const struct disq_reply **text),
+         (client, section), REPLY, text)
+BLOCKING(auth, (struct disq *client, const char *password), (client, password), NONE, NULL)
+/* clang-format on */
+
+/* The results of these two need a conversion. */
+
+int disq_show(struct disq *client, const char *id, struct disq_show *show)
+{
+    const struct disq_reply *reply = NULL;
+    int rc = disq_call_wait(client, disq_show_start(client, id), DISQ_RESULT_REPLY, &reply);
+
+    if (rc != 0)
+        return rc;
+    return disq_finished_error(client, disq_show_parse(reply, show != NULL ? show : &(struct disq_show){0}));
+}
+
+int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat *qstat)
+{
+    const struct disq_reply *reply = NULL;
+    int rc = disq_call_wait(client, disq_qstat_start(client, queue, queue_size), DISQ_RESULT_REPLY, &reply);
+
+    return rc == 0 ? disq_qstat_parse(reply, qstat != NULL ? qstat : &(struct disq_qstat){0}) : rc;
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/dispatch/routes.h"
+#include "client/dispatch/request.h"
+#include "client/state/job.h"
+#include "client/state/origins.h"
+#include "client/state/pool.h"
+
+#include <assert.h>
+
+/* An ID as an argument: "$40\r\n", the ID, and "\r\n". */
+enum { ID_ARG_HEAD = 5, ID_ARG_SIZE = ID_ARG_HEAD + DISQ_ID_SIZE + 2 };
+
+/* Keeps the pool from freeing the node, which may be NULL, before the call is finished. */
+static void retain_node(struct disq_node *node, const struct disq_call *call)
+{
+    if (node != NULL && node->last_call < call->serial)
+        node->last_call = call->serial;
+}
+
+/* Finds the call's request for `node` and `other`, or adds it. `other` gets a copy of an acknowledgement; for
+ * other commands, it is the node to try if `node` cannot be reached. NULL: out of memory. */
+static struct disq_request *request_for(struct disq_call *call, struct disq_node *node,
+                                        struct disq_node *other)
+{
+    struct disq_request *request = call->requests;
+
+    while (request != NULL && (request->is_copy || request->node != node || request->other != other))
+        request = request->next;
+    if (request != NULL || (request = disq_call_add(call, node)) == NULL)
+        return request;
+    request->other = other;
+    retain_node(node, call);
+    retain_node(other, call);
+    if (other == NULL || !(call->command->flags & DISQ_ACKS))
+        return request;
+    request->twin = disq_call_add(call, other);
+    if (request->twin == NULL)
+        return NULL;
+    request->twin->twin = request;
+    request->twin->is_copy = true;
+    return request;
+}
+
+/* A healthy node other than these two, or `creator` if there is none. */
+static struct disq_node *third_node(const struct disq *client, const struct disq_node *deliverer,
+                                    struct disq_node *creator)
+{
+    struct disq_node *node = client->nodes;
+
+    while (node != NULL && (!node->is_listed || node->priority >= DISQ_PRIORITY_UNHEALTHY ||
+                            node == deliverer || node == creator))
+        node = node->next;
+    return node != NULL ? node : creator;
+}
+
+/* If we do not remember who delivered the job, we guess: for acknowledgements the reading node, since the
+ * creator gets a copy anyway; for other commands the creator. */
+static struct disq_request *route(struct disq_call *call, const char *id)
+{
+    const struct disq *client = call->client;
+    bool is_ack = (call->command->flags & DISQ_ACKS) != 0;
+    struct disq_node *node = disq_origins_deliverer(client, id);
+    struct disq_node *creator = disq_pool_find(client, id + DISQ_ID_PREFIX_AT, DISQ_PREFIX_SIZE);
+
+    if (creator != NULL && !creator->is_listed)
+        creator = NULL;
+    if (node == NULL && !is_ack)
+        node = creator;
+    if (node == NULL)
+        node = client->reading_node != NULL ? client->reading_node : client->home;
+    if (call->command->flags & DISQ_ACKS_AGAIN)
+        return request_for(call, node, third_node(client, node, creator != node ? creator : NULL));
+    if (node == creator || (is_ack && client->settings.options.no_ack_origin))
+        creator = NULL;
+    return request_for(call, node, creator);
+}
+
+int disq_routes_add(struct disq_call *call, const char *id)
+{
+    bool is_undecided = !call->client->knows_nodes;
+    struct disq_request *request = call->requests;
+
+    assert(disq_is_job_id(id, DISQ_ID_SIZE));
+    if (!is_undecided)
+        request = route(call, id);
+    else if (request == NULL)
+        request = disq_call_add(call, NULL);
+    if (request == NULL)
+        return DISQ_NO_MEMORY;
+    request->is_undecided = is_undecided;
+    disq_writer_add(&request->writer, id, DISQ_ID_SIZE);
+    if (request->twin != NULL)
+        disq_writer_add(&request->twin->writer, id, DISQ_ID_SIZE);
+    return 0;
+}
+
+void disq_routes_decide(struct disq_request *undecided)
+{
+    const struct disq_writer *writer = &undecided->writer;
+    size_t count = writer->arg_count - 1; /* without the command's name */
+    const char *id = writer->buffer + writer->end - count * ID_ARG_SIZE + ID_ARG_HEAD;
+    struct disq_request *request;
+    int rc = 0;
+
+    assert(undecided->is_undecided && undecided->call->client->knows_nodes);
+    for (; count > 0 && rc == 0; count--, id += ID_ARG_SIZE)
+        rc = disq_routes_add(undecided->call, id);
+    for (request = undecided->next; request != NULL && rc == 0; request = request->next)
+        rc = disq_writer_end(&request->writer);
+    for (request = undecided->next; request != NULL; request = request->next) {
+        if (rc == 0)
+            disq_request_schedule(request);
+        else
+            request->state = DISQ_REQUEST_DONE;
+    }
+    disq_request_done(undecided, rc);
+}

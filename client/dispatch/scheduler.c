@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/dispatch/scheduler.h"
+#include "client/dispatch/conn_manager.h"
+#include "client/dispatch/discovery.h"
+#include "client/dispatch/isolation.h"
+#include "client/dispatch/request.h"
+#include "client/dispatch/send.h"
+#include "client/state/invariants.h"
+
+#include <assert.h>
+
+bool disq_is_done(const struct disq *client)
+{
+    return client == NULL || client->calls == NULL || client->calls->is_done;
+}
+
+size_t disq_pending(const struct disq *client)
+{
+    return client != NULL ? client->call_count : 0;
+}
+
+int64_t disq_now_us(const struct disq *client)
+{
+    return client != NULL ? disq_env_of(client)->now_us(disq_env_of(client)->ctx) : 0;
+}
+
+/* True if all calls are done. Like all functions that the user calls, accepts NULL: a client that disq_new
+ * could not create has no calls. */
+static bool is_idle(const struct disq *client)
+{
+    return client == NULL || client->oldest_active == NULL;
+}
+
+/* ---- Making progress ---- */
+
+/* If a connection is lost during the flush, its requests may be waiting again: then repeat everything. */
+void disq_calls_step(struct disq *client)
+{
+    do {
+        if (client->runnable != NULL || client->has_blocked)
+            disq_send_requests(client);
+    } while (!disq_conns_flush(client));
+    if (is_idle(client))
+        client->search.is_on = false;
+    disq_check(client);
+    assert(is_idle(client) || disq_poll_handles(client, NULL, 0) > 0 ||
+           disq_next_deadline(client) != DISQ_NEVER);
+}
+
+int disq_process(struct disq *client)
+{
+    struct disq_conn *next;
+
+    if (is_idle(client))
+        return 0;
+    disq_read_clock(client);
+    for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
+        next = conn->next;
+        disq_conns_serve(client, conn);
+    }
+    disq_calls_step(client);
+    return disq_is_done(client) ? 0 : DISQ_AGAIN;
+}
+
+/* ---- Cancelling ---- */
+
+/* The error of a call that ends early: says whether the command may have been executed. */
+static int failure_of_call(const struct disq_call *call, int why)
+{
+    int rc = why;
+
+    for (const struct disq_request *request = call->requests; request != NULL && rc == why;
+         request = request->next)
+        if (request->state != DISQ_REQUEST_DONE)
+            rc = disq_request_failure(request, why);
+    return rc;
+}
+
+/* Ends all calls with this error, and closes the connections on which their replies are expected. */
+static void fail_calls(struct disq *client, int rc)
+{
+    struct disq_call *call;
+    struct disq_conn *next;
+
+    while ((call = client->oldest_active) != NULL) {
+        for (struct disq_request *request = call->requests; request != NULL; request = request->next)
+            disq_heap_remove(&request->unsent);
+        disq_call_done(call, rc == DISQ_CANCELLED ? rc : failure_of_call(call, rc));
+    }
+    client->search.is_on = false;
+    for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
+        next = conn->next;
+        if (conn->expected != NULL && conn->is_ready)
+            disq_conns_drop(client, conn, DISQ_CANCELLED);
+    }
+    disq_check(client);
+}
+
+void disq_cancel(struct disq *client)
+{
+    if (!is_idle(client))
+        fail_calls(client, DISQ_CANCELLED);
+}
+
+/* ---- Waiting ---- */
+
+size_t disq_poll_handles(const struct disq *client, struct disq_ready *ready, size_t size)
+{
+    size_t count = 0;
+
+    if (is_idle(client))
+        return 0;
+    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next) {
+        if (conn->expected == NULL)
+            continue;
+        if (count < size) {
+            ready[count] = (struct disq_ready){
+                .handle = conn->handle,
+                .events = disq_conn_has_output(conn) ? DISQ_READABLE | DISQ_WRITABLE : DISQ_READABLE,
+            };
+        }
+        count++;
+    }
+    return count;
+}
+
+int disq_use_event_loop(struct disq *client)
+{
+    struct disq_env standard;
+    const struct disq_env *env;
+
+    if (client == NULL || client->is_invalid)
+        return client == NULL ? DISQ_INVALID : disq_call_refuse(client);
+    env = disq_env_of(client);
+    disq_env_default(&standard);
+    client->is_in_loop = env->resolve == standard.resolve;
+    return env->no_loop != NULL ? disq_explain(client->refusal, DISQ_INVALID, "%s", env->no_loop) : 0;
+}
+
+int64_t disq_next_deadline(const struct disq *client)
+{
+    int64_t deadline_us;
+
+    if (is_idle(client))
+        return DISQ_NEVER;
+    if (client->runnable != NULL)
+        return client->now_us;
+    deadline_us = disq_min(disq_search_deadline(client), disq_suspect_deadline(client));
+    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next)
+        if (conn->due != NULL)
+            deadline_us = disq_min(deadline_us, conn->due->deadline_us);
+    return deadline_us;
+}
+
+/* Waits for a single connection and receives from it in the same system call, if there is nothing to send. */
+int disq_calls_poll(struct disq *client, int64_t deadline_us)
+{
+    const struct disq_env *env = disq_env_of(client);
+    struct disq_conn *waiting = NULL;
+    size_t count = 0;
+
+    for (struct disq_conn *conn = client->conns; conn != NULL && env->recv_until != NULL; conn = conn->next) {
+        if (conn->expected != NULL) {
+            waiting = conn;
+            count++;
+        }
+    }
+    if (count == 1 && !disq_conn_has_output(waiting))
+        return disq_conn_wait(waiting, env, deadline_us);
+    return env->wait(env->ctx, client->ready, disq_poll_handles(client, client->ready, client->conn_count),
+                     deadline_us);
+}
+
+void disq_calls_wait(struct disq *client, const struct disq_call *call)
+{
+    if (client->runnable != NULL)
+        disq_calls_step(client);
+    while (!call->is_done) {
+        int rc = disq_calls_poll(client, disq_next_deadline(client));
+
+        if (rc >= 0)
+            disq_process(client);
+        else
+            fail_calls(client, rc);
+    }
+}
+
+void disq_wait(struct disq *client)
+{
+    if (client != NULL && client->calls != NULL)
+        disq_calls_wait(client, client->calls);
+}
+
+int disq_flush(struct disq *client, int64_t timeout_ms)
+{
+    int64_t deadline_us;
+
+    if (client == NULL ||
+        !disq_check_number(client->refusal, "timeout_ms", timeout_ms, DISQ_NO_TIMEOUT, DISQ_TIMEOUT_MAX_MS))
+        return DISQ_INVALID;
+    disq_read_clock(client);
+    deadline_us = disq_after_ms(client, timeout_ms);
+    for (;;) {
+        int rc;
+
+        disq_process(client);
+        if (!disq_calls_dispatch(client))
+            return DISQ_CANCELLED;
+        if (is_idle(client))
+            return 0;
+        if (client->now_us >= deadline_us)
+            return disq_explain(client->refusal, DISQ_TIMEOUT,
+                                "%zu calls are still pending after %" PRId64 " ms", client->call_count,
+                                timeout_ms);
+        rc = disq_calls_poll(client, disq_min(deadline_us, disq_next_deadline(client)));
+        if (rc < 0)
+            fail_calls(client, rc);
+    }
+}

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/dispatch/send.h"
+#include "client/dispatch/conn_manager.h"
+#include "client/dispatch/discovery.h"
+#include "client/dispatch/isolation.h"
+#include "client/dispatch/request.h"
+#include "client/dispatch/routes.h"
+#include "client/state/origins.h"
+#include "client/state/pool.h"
+
+#include <assert.h>
+
+/* Tries the other node, then any. An acknowledgement is left to its twin, or goes to any node if that has
+ * failed. */
+static void try_elsewhere(struct disq_request *request)
+{
+    struct disq_request *twin = request->twin;
+
+    if (twin != NULL && twin->rc == 0) {
+        request->is_copy = true;
+        twin->is_copy = false;
+        disq_request_done(request, DISQ_CANNOT_CONNECT);
+        return;
+    }
+    request->node = twin == NULL ? request->other : NULL;
+    request->other = NULL;
+}
+
+/* When a GETJOB is sent again, its TIMEOUT is reduced to the time that is left. */
+static int update_timeout(struct disq_request *request)
+{
+    struct disq_call *call = request->call;
+    int64_t left_ms;
+
+    if (call->server_timeout_at == 0 || request->reply.deadline_us == 0) /* it was not sent before */
+        return 0;
+    left_ms = (request->reply.deadline_us - DISQ_GRACE_US - call->client->now_us) / 1000;
+    left_ms = left_ms > 0 ? left_ms : 1;
+    call->timeout_ms = left_ms + DISQ_GRACE_US / 1000;
+    return disq_writer_set_number(&request->writer, call->server_timeout_at, left_ms);
+}
+
+/* Adds the request to the connection's buffer. disq_conns_flush sends all that is in there with one write. */
+static void send_request(struct disq_request *request, struct disq_conn *conn)
+{
+    struct disq *client = request->call->client;
+    const struct disq_writer *writer = &request->writer;
+    int rc = update_timeout(request);
+
+    assert(conn->is_ready && !request->is_undecided);
+    disq_conns_refresh(client, conn);
+    disq_request_begin(request);
+    if (rc == 0)
+        rc = disq_conn_push(conn, &request->reply, writer->buffer + writer->begin,
+                            writer->end - writer->begin);
+    if (rc != 0) {
+        disq_request_done(request, disq_request_failure(request, rc));
+        return;
+    }
+    request->state = DISQ_REQUEST_SENT;
+    if (request->resends > 0 || request->refusal != 0)
+        disq_tell(client, DISQ_EVENT_RESENT, NULL, conn->address,
+                  request->refusal != 0 ? request->refusal : DISQ_CLOSED);
+}
+
+static bool goes_to_reading_node(const struct disq_request *request)
+{
+    return request->node == NULL && (request->call->command->flags & DISQ_READS);
+}
+
+/* The node to send the request to. NULL: the client has to search for a home node first. */
+static struct disq_node *node_of(const struct disq_request *request)
+{
+    const struct disq *client = request->call->client;
+
+    if (goes_to_reading_node(request))
+        return disq_origins_reading_node(client);
+    return request->node != NULL ? request->node : client->home;
+}
+
+/* If a search fails, it fails for all calls that were started before its end. Later calls start a new one. */
+static void search_home(struct disq_request *request)
+{
+    struct disq *client = request->call->client;
+    bool has_failed = request->call->serial <= client->search.failed_in;
+    int rc = has_failed ? client->search.failure : disq_search_step(client);
+
+    if (rc == DISQ_CANNOT_CONNECT && request->refusal != 0)
+        rc = request->refusal;
+    if (rc != 0 && rc != DISQ_AGAIN)
+        disq_request_done(request, disq_request_failure(request, rc));
+}
+
+/* Does the next step for a waiting request. Returns false if it has to wait. */
+static bool send_step(struct disq_request *request)
+{
+    struct disq *client = request->call->client;
+    struct disq_node *node = node_of(request);
+    int64_t limit_us;
+
+    assert(request->state == DISQ_REQUEST_WAITING && !request->call->is_done);
+    if (node == NULL) {
+        search_home(request);
+        return client->home != NULL && request->state == DISQ_REQUEST_WAITING;
+    }
+    if (request->is_undecided) {
+        disq_routes_decide(request);
+        return true;
+    }
+    if (node == client->suspicion.node && request->node == NULL && disq_suspect_ask(client))
+        return false;
+    if (disq_conns_check_ready(client, node)) {
+        if (node == client->origins.target && goes_to_reading_node(request))
+            disq_origins_move(client);
+        send_request(request, node->conn);
+        return true;
+    }
+    if (node->conn != NULL)
+        return false;
+    if (node_of(request) != node) /* disq_conns_check_ready closed a dead connection and left the node */
+        return true;
+    limit_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
+    if (node->retry_at_us <= client->now_us && /* else it could not be reached a short while ago */
+        disq_conns_dial(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
+        return true;
+    if (goes_to_reading_node(request))
+        client->origins.target = NULL;
+    else
+        try_elsewhere(request);
+    return true;
+}
+
+static struct disq_heap **blocked_heap_of(const struct disq_request *request)
+{
+    struct disq *client = request->call->client;
+
+    if (request->node != NULL)
+        return &request->node->blocked;
+    return goes_to_reading_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
+}
+
+static void unblock_oldest(struct disq *client, struct disq_heap *blocked)
+{
+    if (blocked != NULL)
+        disq_heap_move(&client->runnable, blocked, blocked->key);
+}
+
+void disq_send_requests(struct disq *client)
+{
+    if (client->has_blocked) {
+        client->has_blocked = false;
+        unblock_oldest(client, client->blocked_on_home);
+        unblock_oldest(client, client->blocked_on_reading_node);
+        for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
+            unblock_oldest(client, node->blocked);
+    }
+    while (client->runnable != NULL) {
+        struct disq_request *request = DISQ_HEAP_ENTRY(client->runnable, struct disq_request, unsent);
+        struct disq_heap **blocked = blocked_heap_of(request);
+
+        disq_heap_remove(&request->unsent);
+        while (send_step(request) && request->state == DISQ_REQUEST_WAITING)
+            continue;
+        if (request->state != DISQ_REQUEST_WAITING || blocked_heap_of(request) != blocked)
+            unblock_oldest(client, *blocked);
+        if (request->state == DISQ_REQUEST_WAITING) {
+            disq_heap_insert(blocked_heap_of(request), &request->unsent, request->unsent.key);
+            client->has_blocked = true;
+        }
+    }
+}

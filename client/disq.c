@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT */
+/* The public functions of the handle. */
+#include "client/base/counter.h"
+#include "client/dispatch/conn_manager.h"
+#include "client/state/call.h"
+#include "client/state/origins.h"
+#include "client/state/pool.h"
+
+#include <stdlib.h>
+
+static int set_name(struct disq *client, const char *name)
+{
+    disq_writer_begin(&client->setname);
+    disq_writer_add_word(&client->setname, "CLIENT");
+    disq_writer_add_word(&client->setname, "SETNAME");
+    disq_writer_add_word(&client->setname, name);
+    return disq_writer_end(&client->setname);
+}
+
+static int init(struct disq *client, const struct disq_options *given)
+{
+    const struct disq_options *options = &client->settings.options;
+    char address[DISQ_ADDRESS_SIZE];
+    int rc;
+
+    if ((rc = disq_settings_init(&client->settings, given, client->connect_error)) != 0 ||
+        (options->password != NULL && (rc = disq_set_password(client, options->password)) != 0) ||
+        (options->name != NULL && (rc = set_name(client, options->name)) != 0))
+        return rc;
+    client->connect_error[0] = '\0';
+    client->origins.may_move_at_us = INT64_MIN;
+    if (options->count_origins &&
+        (client->origins.counter = disq_counter_new(options->origin_window_ms * 1000)) == NULL)
+        return DISQ_NO_MEMORY;
+    for (const char *list = options->nodes; (list = disq_address_next(list, address)) != NULL;)
+        if (disq_pool_add(client, address) != 0)
+            return DISQ_NO_MEMORY;
+    return 0;
+}
+
+struct disq *disq_new(const struct disq_options *options)
+{
+    struct disq *client = calloc(1, sizeof(*client));
+    int rc = client != NULL ? init(client, options) : DISQ_NO_MEMORY;
+
+    if (rc == DISQ_NO_MEMORY) {
+        disq_free(client);
+        return NULL;
+    }
+    if (rc != 0) {
+        client->is_invalid = true;
+        disq_call_refuse(client);
+        disq_env_default(&client->settings.env); /* for the clock */
+    }
+    return client;
+}
+
+void disq_free(struct disq *client)
+{
+    if (client == NULL || client->is_closing)
+        return;
+    client->is_closing = true;
+    while (client->conns != NULL) {
+        struct disq_conn *conn = client->conns;
+
+        client->conns = conn->next;
+        conn->node->conn = NULL;
+        disq_conn_close(conn, disq_env_of(client));
+    }
+    client->conn_count = 0;
+    client->home = client->reading_node = NULL;
+    disq_calls_fini(client); /* its functions may still use the client */
+    disq_list_free(client->spare_jobs);
+    disq_counter_free(client->origins.counter);
+    for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
+        disq_env_end_lookup(node->lookup);
+    disq_list_free(client->nodes);
+    disq_writer_fini(&client->auth);
+    disq_writer_fini(&client->setname);
+    disq_settings_fini(&client->settings);
+    free(client->ready);
+    if (client->is_freed != NULL)
+        *client->is_freed = true;
+    free(client);
+}
+
+const char *disq_error_text(const struct disq *client)
+{
+    if (client == NULL)
+        return "there is no client";
+    if (client->refusal[0] != '\0')
+        return client->refusal;
+    return client->finished != NULL ? client->finished->error_text : "";
+}
+
+const char *disq_node(const struct disq *client)
+{
+    const struct disq_node *node = client != NULL ? disq_origins_reading_node(client) : NULL;
+
+    return node != NULL ? node->id : "";
+}
+
+const char *disq_home(const struct disq *client)
+{
+    return client != NULL && client->home != NULL ? client->home->id : "";
+}
+
+int disq_set_timeout(struct disq *client, int64_t call_timeout_ms)
+{
+    if (client == NULL ||
+        !disq_check_number(client->refusal, "call_timeout_ms", call_timeout_ms, 1, DISQ_TIMEOUT_MAX_MS))
+        return DISQ_INVALID;
+    client->settings.options.call_timeout_ms = call_timeout_ms;
+    return 0;
+}

@@ -1,0 +1,247 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/state/call.h"
+#include "client/state/job.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+int disq_call_refuse(struct disq *client)
+{
+    return disq_explain(client->refusal, DISQ_INVALID, "%s", client->connect_error);
+}
+
+int disq_call_begin(struct disq *client, const struct disq_command *command, struct disq_call **call)
+{
+    struct disq_call *begun;
+
+    if (client == NULL)
+        return DISQ_INVALID;
+    if (client->is_invalid)
+        return disq_call_refuse(client);
+    if (client->is_closing)
+        return disq_explain(client->refusal, DISQ_CANCELLED, "the client is being freed");
+    if (client->call_count >= (uint64_t)client->settings.options.max_pending)
+        return disq_explain(client->refusal, DISQ_BACKLOG_FULL,
+                            "%zu calls are pending, which is the max_pending limit; finish some and retry",
+                            client->call_count);
+    begun = client->spare_calls;
+    if (begun != NULL)
+        client->spare_calls = begun->next;
+    else if ((begun = calloc(1, sizeof(*begun))) == NULL)
+        return disq_explain(client->refusal, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+    disq_read_clock(client);
+    memset(begun, 0, offsetof(struct disq_call, arena));
+    begun->client = client;
+    begun->command = command;
+    begun->serial = ++client->call_serial;
+    begun->begun_at_us = client->now_us;
+    begun->timeout_ms = client->settings.options.call_timeout_ms;
+    begun->error_text[0] = '\0';
+    client->refusal[0] = '\0';
+    disq_arena_reset(&begun->arena);
+    *call = begun;
+    return 0;
+}
+
+struct disq_request *disq_call_add(struct disq_call *call, struct disq_node *node)
+{
+    struct disq_request *request = call->client->spare_requests;
+    struct disq_request **end = &call->requests;
+
+    assert(!call->is_done);
+    if (request != NULL)
+        call->client->spare_requests = request->next;
+    else if ((request = calloc(1, sizeof(*request))) == NULL)
+        return NULL;
+    memset(request, 0, offsetof(struct disq_request, writer));
+    request->reply.request = request;
+    request->call = call;
+    request->node = node;
+    disq_writer_begin(&request->writer);
+    if (call->command->name[0] != '\0')
+        disq_writer_add_word(&request->writer, call->command->name);
+    request->unsent.key = (int64_t)(call->serial << 16); /* by call, then by position within the call */
+    for (; *end != NULL; end = &(*end)->next)
+        request->unsent.key++;
+    *end = request;
+    return request;
+}
+
+static void drop_requests(struct disq_call *call)
+{
+    while (call->requests != NULL) {
+        struct disq_request *request = call->requests;
+
+        call->requests = request->next;
+        disq_writer_trim(&request->writer);
+        request->next = call->client->spare_requests;
+        call->client->spare_requests = request;
+    }
+}
+
+static void drop_call(struct disq_call *call)
+{
+    drop_requests(call);
+    disq_jobs_free(call->client, call->jobs);
+    call->next = call->client->spare_calls;
+    call->client->spare_calls = call;
+}
+
+int disq_call_send(struct disq_call *call, int rc)
+{
+    struct disq *client = call->client;
+
+    assert(call->next == NULL && call != client->calls_last);
+    for (struct disq_request *request = call->requests; request != NULL && rc == 0; request = request->next)
+        rc = disq_writer_end(&request->writer);
+    if (rc != 0) {
+        if (client->refusal[0] == '\0')
+            disq_explain(client->refusal, rc, "%s", disq_strerror(rc));
+        drop_call(call);
+        return rc;
+    }
+    if (client->calls == NULL)
+        client->calls = call;
+    else
+        client->calls_last->next = call;
+    call->previous = client->calls_last;
+    client->calls_last = call;
+    client->call_count++;
+    if (client->oldest_active == NULL)
+        client->oldest_active = call;
+    for (struct disq_request *request = call->requests; request != NULL; request = request->next)
+        disq_request_schedule(request);
+    if (call->requests == NULL) /* an empty list of job IDs */
+        disq_call_done(call, 0);
+    return 0;
+}
+
+void disq_call_done(struct disq_call *call, int rc)
+{
+    struct disq *client = call->client;
+    const struct disq_options *options = &client->settings.options;
+
+    assert(!call->is_done && rc != DISQ_AGAIN);
+    call->rc = rc;
+    call->is_done = true;
+    while (client->oldest_active != NULL && client->oldest_active->is_done)
+        client->oldest_active = client->oldest_active->next;
+    if (options->on_event != NULL)
+        options->on_event(options->event_ctx,
+                          &(struct disq_event){.kind = DISQ_EVENT_DONE,
+                                               .command = call->command->name,
+                                               .error = rc,
+                                               .took_us = client->now_us - call->begun_at_us,
+                                               .now_us = client->now_us});
+}
+
+void disq_call_set_text(struct disq_call *call, const char *text)
+{
+    if (call->error_text[0] == '\0')
+        snprintf(call->error_text, sizeof(call->error_text), "%s", text);
+}
+
+/* ---- Finished calls ---- */
+
+int disq_call_finish(struct disq_call *call)
+{
+    struct disq *client = call->client;
+
+    assert(call->is_done);
+    *(call->previous != NULL ? &call->previous->next : &client->calls) = call->next;
+    *(call->next != NULL ? &call->next->previous : &client->calls_last) = call->previous;
+    client->call_count--;
+    drop_requests(call);
+    if (client->finished != NULL)
+        drop_call(client->finished);
+    client->finished = call;
+    client->refusal[0] = '\0';
+    if (call->rc == 0)
+        call->error_text[0] = '\0'; /* the text of an attempt that failed before */
+    else if ((call->rc == DISQ_CANNOT_CONNECT || call->rc == DISQ_NOAUTH) && client->connect_error[0] != '\0')
+        disq_call_set_text(call, client->connect_error);
+    else
+        disq_call_set_text(call, disq_strerror(call->rc));
+    return call->rc;
+}
+
+/* ---- Functions of calls ---- */
+
+int disq_on_done(struct disq *client, int rc, disq_done *done, void *ctx)
+{
+    if (rc == 0 && (client == NULL || client->calls == NULL))
+        rc = DISQ_INVALID; /* there is no call */
+    if (rc != 0)
+        return rc;
+    assert(client->calls_last->serial == client->call_serial);
+    client->calls_last->done = done;
+    client->calls_last->done_ctx = ctx;
+    return 0;
+}
+
+/* Calls the function of the oldest call, which is done, and finishes the call if the function has not. False
+ * if the function has freed the client. */
+static bool call_back(struct disq *client)
+{
+    struct disq_call *call = client->calls;
+    disq_done *done = call->done;
+    uint64_t serial = call->serial;
+    bool is_freed = false, *outer = client->is_freed;
+
+    assert(call->is_done);
+    client->is_freed = &is_freed;
+    call->done = NULL;
+    done(call->done_ctx, client);
+    if (is_freed) {
+        if (outer != NULL)
+            *outer = true;
+        return false;
+    }
+    client->is_freed = outer;
+    if (client->calls != NULL && client->calls->serial == serial)
+        disq_call_finish(client->calls);
+    return true;
+}
+
+bool disq_calls_dispatch(struct disq *client)
+{
+    while (client->calls != NULL && client->calls->is_done && client->calls->done != NULL)
+        if (!call_back(client))
+            return false;
+    return true;
+}
+
+bool disq_dispatch(struct disq *client)
+{
+    return client != NULL && disq_calls_dispatch(client) && client->calls != NULL && client->calls->is_done;
+}
+
+void disq_calls_fini(struct disq *client)
+{
+    for (struct disq_call *call = client->calls; call != NULL; call = call->next) {
+        call->rc = call->is_done ? call->rc : DISQ_CANCELLED;
+        call->is_done = true;
+    }
+    client->oldest_active = NULL;
+    client->runnable = NULL;
+    client->has_blocked = false;
+    while (disq_dispatch(client))
+        disq_call_finish(client->calls);
+    if (client->finished != NULL)
+        drop_call(client->finished);
+    while (client->spare_calls != NULL) {
+        struct disq_call *next = client->spare_calls->next;
+
+        disq_arena_fini(&client->spare_calls->arena);
+        free(client->spare_calls);
+        client->spare_calls = next;
+    }
+    while (client->spare_requests != NULL) {
+        struct disq_request *next = client->spare_requests->next;
+
+        disq_writer_fini(&client->spare_requests->writer);
+        free(client->spare_requests);
+        client->spare_requests = next;
+    }
+}

@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: MIT */
+/* A job and its strings are one block of memory. Freed jobs are kept and reused, so that receiving jobs does
+ * not allocate in the long run. */
+#include "client/state/job.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum { KEPT_MAX = 65536 }; /* larger blocks are freed and not kept */
+
+struct block {
+    struct disq_job job; /* must be first: pointers to it are cast */
+    size_t capacity;     /* how many bytes the whole block has */
+    char texts[];
+};
+
+static_assert(offsetof(struct block, job) == 0, "a job must be the first member of its block");
+
+bool disq_is_job_id(const char *text, size_t size)
+{
+    return size == DISQ_ID_SIZE && text[0] == 'D' && text[DISQ_ID_PREFIX_AT - 1] == '-' &&
+           text[DISQ_ID_RANDOM_AT - 1] == '-' && text[DISQ_ID_TTL_AT - 1] == '-';
+}
+
+uint64_t disq_job_id_hash(const char *id)
+{
+    uint64_t words[3];
+
+    assert(disq_is_job_id(id, DISQ_ID_SIZE));
+    memcpy(words, id + DISQ_ID_RANDOM_AT, sizeof(words));
+    return (words[0] ^ words[1] << 1 ^ words[2] << 2) * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+/* Takes the newest spare block, and enlarges it if it is too small. NULL: out of memory. */
+static struct block *take_block(struct disq *client, size_t size)
+{
+    struct block *spare = (struct block *)client->spare_jobs;
+    size_t capacity = spare != NULL ? spare->capacity : 0;
+    struct block *block = disq_grow(spare, &capacity, sizeof(*block) + size);
+
+    if (block == NULL)
+        return NULL;
+    if (spare != NULL)
+        client->spare_jobs = block->job.next;
+    block->capacity = capacity;
+    return block;
+}
+
+static const char *copy_text(char **to, const struct disq_reply *text)
+{
+    char *copy = *to;
+
+    memcpy(copy, text->text, text->size + 1);
+    *to += text->size + 1;
+    return copy;
+}
+
+/* Finds a counter among the names and values after the body. Nodes count with 32 bits. A larger number could
+ * overflow when a worker adds up the deliveries. */
+static int parse_counter(const struct disq_reply *body, const char *name, int64_t *number)
+{
+    const struct disq_reply *value = disq_reply_field(&(struct disq_reply){.first = body->next}, name);
+
+    return value != NULL ? disq_reply_count(value, UINT32_MAX, number) : 0;
+}
+
+static bool is_job(const struct disq_reply *row)
+{
+    const struct disq_reply *text = row->first;
+
+    if (row->type != DISQ_REPLY_ARRAY || row->count < 3)
+        return false;
+    for (int i = 0; i < 3; i++, text = text->next)
+        if (text->type != DISQ_REPLY_STRING || text->size > SIZE_MAX / 8)
+            return false;
+    return disq_is_job_id(row->first->next->text, row->first->next->size);
+}
+
+static int parse_job(struct disq *client, const struct disq_reply *row, struct disq_job **job)
+{
+    const struct disq_reply *queue = row->first;
+    const struct disq_reply *id, *body;
+    struct block *block;
+    char *texts;
+    int rc = 0;
+
+    if (!is_job(row))
+        return DISQ_PROTOCOL;
+    id = queue->next;
+    body = id->next;
+    block = take_block(client, queue->size + id->size + body->size + 3);
+    if (block == NULL)
+        return DISQ_NO_MEMORY;
+    texts = block->texts;
+    block->job = (struct disq_job){.queue_size = queue->size, .body_size = body->size};
+    block->job.id = copy_text(&texts, id);
+    block->job.queue = copy_text(&texts, queue);
+    block->job.body = copy_text(&texts, body);
+    *job = &block->job;
+    if (body->next == NULL || (rc = parse_counter(body, "nacks", &block->job.nacks)) != 0)
+        return rc;
+    return parse_counter(body, "additional-deliveries", &block->job.additional_deliveries);
+}
+
+int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct disq_job **list)
+{
+    int rc = reply->type == DISQ_REPLY_ARRAY || reply->type == DISQ_REPLY_NIL_ARRAY ? 0 : DISQ_PROTOCOL;
+
+    assert(*list == NULL);
+    for (const struct disq_reply *row = reply->first; row != NULL && rc == 0; row = row->next) {
+        rc = parse_job(client, row, list);
+        if (*list != NULL)
+            list = &(*list)->next;
+    }
+    return rc;
+}
+
+void disq_job_free(struct disq *client, struct disq_job *job)
+{
+    if (job == NULL || client == NULL || ((struct block *)job)->capacity > KEPT_MAX) {
+        free(job);
+        return;
+    }
+    assert(job != client->spare_jobs); /* freed twice */
+    job->next = client->spare_jobs;
+    client->spare_jobs = job;
+}
+
+void disq_jobs_free(struct disq *client, struct disq_job *jobs)
+{
+    while (jobs != NULL) {
+        struct disq_job *next = jobs->next;
+
+        disq_job_free(client, jobs);
+        jobs = next;
+    }
+}

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/state/origins.h"
+#include "client/base/conn.h"
+#include "client/base/counter.h"
+#include "client/state/job.h"
+#include "client/state/pool.h"
+
+#include <assert.h>
+
+size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t size)
+{
+    if (client == NULL || client->origins.counter == NULL)
+        return 0;
+    disq_read_clock(client);
+    return disq_counter_keys(client->origins.counter, client->now_us, origins, size);
+}
+
+/* ---- Who delivered which job ---- */
+
+static size_t delivery_index(uint64_t key)
+{
+    return (size_t)(key >> 32) % DISQ_DELIVERIES;
+}
+
+struct disq_node *disq_origins_deliverer(const struct disq *client, const char *id)
+{
+    uint64_t key = disq_job_id_hash(id);
+    const struct disq_delivery *delivery = &client->origins.deliveries[delivery_index(key)];
+
+    return delivery->by != NULL && delivery->key == key ? delivery->by : NULL;
+}
+
+void disq_origins_received(struct disq *client, struct disq_node *by, const struct disq_job *jobs)
+{
+    struct disq_counter *counter = client->origins.counter;
+
+    for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
+        uint64_t key = disq_job_id_hash(job->id);
+
+        client->origins.deliveries[delivery_index(key)] = (struct disq_delivery){.key = key, .by = by};
+        if (counter != NULL) /* if memory runs out, the job is not counted: the client may move later */
+            disq_counter_add(counter, job->id + DISQ_ID_PREFIX_AT, client->now_us);
+    }
+}
+
+/* ---- Choosing the reading node ---- */
+
+struct disq_node *disq_origins_reading_node(const struct disq *client)
+{
+    if (client->origins.target != NULL)
+        return client->origins.target;
+    return client->reading_node != NULL ? client->reading_node : client->home;
+}
+
+/* True if the node is healthy, as far as we know, and connected or worth dialling. */
+static bool is_usable(const struct disq *client, const struct disq_node *node)
+{
+    return node != NULL && node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY &&
+           (node->conn != NULL || node->retry_at_us <= client->now_us);
+}
+
+/* True if the best node created enough jobs, and enough more than the reading node. */
+static bool is_worth_a_move(const struct disq_options *options, int64_t best, int64_t current)
+{
+    return best >= options->move_min_jobs && best > current &&
+           best * 100 >= current * (100 + options->move_margin_percent);
+}
+
+/* Not inline, so that clients that do not count do not save registers for it. */
+__attribute__((noinline)) void disq_origins_choose(struct disq *client)
+{
+    const struct disq_node *current = disq_origins_reading_node(client);
+    struct disq_counter *counter = client->origins.counter;
+    struct disq_origin best;
+    struct disq_node *node;
+
+    if (current == NULL || client->now_us < client->origins.may_move_at_us ||
+        !disq_counter_max(counter, client->now_us, &best) ||
+        memcmp(best.prefix, current->id, DISQ_PREFIX_SIZE) == 0 ||
+        !is_worth_a_move(&client->settings.options, best.jobs,
+                         disq_counter_count(counter, current->id, client->now_us)))
+        return;
+    node = disq_pool_find(client, best.prefix, DISQ_PREFIX_SIZE);
+    if (is_usable(client, node))
+        client->origins.target = node;
+}
+
+void disq_origins_move(struct disq *client)
+{
+    struct disq_node *target = client->origins.target;
+    const struct disq_node *from;
+
+    assert(target != NULL && target->conn != NULL && target->conn->is_ready);
+    client->origins.target = NULL;
+    from = disq_origins_reading_node(client);
+    if (from == target)
+        return;
+    client->reading_node = target;
+    client->origins.may_move_at_us = disq_after_ms(client, client->settings.options.move_dwell_ms);
+    disq_tell(client, DISQ_EVENT_MOVED, from != NULL ? disq_node_address(from, false) : NULL,
+              target->conn->address, DISQ_OK);
+}

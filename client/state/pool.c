@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: MIT */
+/* Nodes are identified by their ID, since one node can have several addresses: the one in the options may be
+ * a host name, a forwarded port or a Unix socket, which HELLO does not report. */
+#include "client/state/pool.h"
+#include "client/state/call.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { NODES_MAX = 4096 }; /* a server could report new nodes for ever */
+
+/* ---- The reply to HELLO: [version, own ID, [ID, IP, port, priority], ...] ---- */
+
+static int parse_id(const struct disq_reply *reply, char *id)
+{
+    if (reply->type != DISQ_REPLY_STRING || reply->size != DISQ_ID_SIZE || strlen(reply->text) != reply->size)
+        return DISQ_PROTOCOL;
+    memcpy(id, reply->text, DISQ_ID_SIZE + 1);
+    return 0;
+}
+
+/* A node learns its own IP when another node contacts it. Until then it is empty in the row, and for the node
+ * that replied we use the address that we dialled. */
+static int parse_node(const struct disq_reply *row, const char *own_id, const char *dialled,
+                      const struct disq_options *options, struct disq_hello_node *node)
+{
+    char mapped[DISQ_ADDRESS_SIZE] = "";
+    const struct disq_reply *ip;
+    int64_t port, priority;
+
+    if (row->type != DISQ_REPLY_ARRAY || row->count < 4 || parse_id(row->first, node->id) != 0)
+        return DISQ_PROTOCOL;
+    ip = row->first->next;
+    if (ip->type != DISQ_REPLY_STRING || strlen(ip->text) != ip->size ||
+        disq_reply_count(ip->next, 65535, &port) != 0 ||
+        disq_reply_count(ip->next->next, INT16_MAX, &priority) != 0)
+        return DISQ_PROTOCOL;
+    node->priority = (int)priority;
+    if (ip->size == 0) {
+        strcpy(node->address, strcmp(node->id, own_id) == 0 ? dialled : "");
+        return 0;
+    }
+    if (snprintf(node->address, sizeof(node->address), strchr(ip->text, ':') != NULL ? "[%s]:%d" : "%s:%d",
+                 ip->text, (int)port) >= DISQ_ADDRESS_SIZE)
+        return DISQ_PROTOCOL;
+    if (options->map_address != NULL && options->map_address(options->map_ctx, node->address, mapped)) {
+        mapped[sizeof(mapped) - 1] = '\0';
+        strcpy(node->address, mapped);
+    }
+    return 0;
+}
+
+int disq_hello_parse(const struct disq_reply *reply, const char *dialled, const struct disq_options *options,
+                     struct disq_arena *arena, struct disq_hello *hello)
+{
+    struct disq_hello_node *node;
+    int rc = 0;
+
+    if (reply->type != DISQ_REPLY_ARRAY || reply->count < 2 ||
+        disq_reply_count(reply->first, INT64_MAX, &hello->version) != 0 ||
+        parse_id(reply->first->next, hello->id) != 0)
+        return DISQ_PROTOCOL;
+    hello->node_count = reply->count - 2;
+    hello->nodes = node = disq_arena_take(arena, hello->node_count * sizeof(*node));
+    if (node == NULL)
+        return DISQ_NO_MEMORY;
+    for (const struct disq_reply *row = reply->first->next->next; row != NULL && rc == 0; row = row->next)
+        rc = parse_node(row, hello->id, dialled, options, node++);
+    return rc;
+}
+
+/* ---- Nodes ---- */
+
+static struct disq_node *append_node(struct disq *client)
+{
+    struct disq_node **end = &client->nodes;
+
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = calloc(1, sizeof(**end));
+    if (*end != NULL) {
+        (*end)->priority = 1;
+        (*end)->lookup = -1;
+    }
+    return *end;
+}
+
+int disq_pool_add(struct disq *client, const char *address)
+{
+    struct disq_node *node;
+
+    for (node = client->nodes; node != NULL; node = node->next)
+        if (strcmp(node->given_address, address) == 0)
+            return 0;
+    node = append_node(client);
+    if (node == NULL)
+        return DISQ_NO_MEMORY;
+    strcpy(node->given_address, address);
+    return 0;
+}
+
+struct disq_node *disq_pool_find(const struct disq *client, const char *id, size_t size)
+{
+    for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
+        if (memcmp(node->id, id, size) == 0)
+            return node;
+    return NULL;
+}
+
+/* Finds the node with this ID or, if its ID is not known yet, with this address in the options. Adds it if it
+ * is new. NULL: out of memory. */
+static struct disq_node *know_node(struct disq *client, const char *id, const char *address)
+{
+    struct disq_node *node = disq_pool_find(client, id, DISQ_ID_SIZE);
+
+    if (node != NULL)
+        return node;
+    for (node = client->nodes; node != NULL; node = node->next)
+        if (node->id[0] == '\0' && address[0] != '\0' && strcmp(node->given_address, address) == 0)
+            break;
+    if (node == NULL)
+        node = append_node(client);
+    if (node != NULL)
+        memcpy(node->id, id, sizeof(node->id));
+    return node;
+}
+
+struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node, const char *id,
+                                     const char *address)
+{
+    struct disq_node *known = know_node(client, id, address);
+
+    if (known == NULL)
+        return NULL;
+    if (known != node && node->id[0] != '\0') { /* another node has this address now */
+        strcpy(known->listed_address, address);
+        if (strcmp(address, node->given_address) == 0)
+            node->prefers_given = false;
+    } else if (known != node) {
+        /* Two entries turned out to be the same node: `known` takes over the address in the options, and
+         * `node` is forgotten. */
+        if (known->given_address[0] == '\0')
+            strcpy(known->given_address, node->given_address);
+        node->given_address[0] = '\0';
+    }
+    known->prefers_given = strcmp(address, known->given_address) == 0;
+    return known;
+}
+
+/* True if the node is in the options, listed or connected, or if the client still has a pointer to it. */
+static bool is_used(const struct disq *client, const struct disq_node *node)
+{
+    if (node->given_address[0] != '\0' || node->is_listed || node->conn != NULL || node->lookup >= 0 ||
+        node == client->home || node == client->reading_node || node == client->search.node ||
+        node == client->search.from || node == client->suspicion.node || node == client->origins.target)
+        return true;
+    for (size_t i = 0; i < DISQ_DELIVERIES; i++)
+        if (client->origins.deliveries[i].by == node)
+            return true;
+    return client->calls != NULL && client->calls->serial <= node->last_call;
+}
+
+static void forget_nodes(struct disq *client)
+{
+    struct disq_node **at = &client->nodes;
+
+    while (*at != NULL) {
+        struct disq_node *node = *at;
+
+        if (is_used(client, node)) {
+            at = &node->next;
+        } else {
+            *at = node->next;
+            free(node);
+        }
+    }
+}
+
+void disq_pool_suspect(struct disq *client, struct disq_node *node)
+{
+    if (client->suspicion.node != node)
+        client->suspicion = (struct disq_suspicion){.node = node, .job_at_us = client->now_us};
+}
+
+/* Another node than the suspected one has replied to HELLO. */
+static void clear_suspicion(struct disq *client)
+{
+    const struct disq_node *node = client->suspicion.node;
+
+    client->suspicion.node = NULL;
+    if (node->is_listed && node->priority >= DISQ_PRIORITY_LEAVING)
+        disq_pool_leave(client, node, DISQ_NODE_FAILED);
+}
+
+int disq_pool_update(struct disq *client, const struct disq_hello *hello)
+{
+    const struct disq_node *suspect = client->suspicion.node;
+    int rc = 0;
+
+    for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
+        node->is_listed = false;
+    for (size_t i = 0; i < hello->node_count && i < NODES_MAX; i++) {
+        const struct disq_hello_node *row = &hello->nodes[i];
+        struct disq_node *node = know_node(client, row->id, row->address);
+
+        if (node == NULL) {
+            rc = DISQ_NO_MEMORY;
+            continue;
+        }
+        node->is_listed = true;
+        node->priority = row->priority;
+        if (row->address[0] != '\0')
+            strcpy(node->listed_address, row->address);
+    }
+    if (suspect != NULL && strcmp(suspect->id, hello->id) != 0)
+        clear_suspicion(client);
+    forget_nodes(client);
+    client->knows_nodes = true;
+    return rc;
+}
+
+const char *disq_node_address(const struct disq_node *node, bool is_other)
+{
+    bool prefers_given = node->prefers_given || node->listed_address[0] == '\0';
+    const char *address = prefers_given != is_other ? node->given_address : node->listed_address;
+
+    if (is_other && strcmp(node->given_address, node->listed_address) == 0)
+        return NULL;
+    return address[0] != '\0' ? address : NULL;
+}
+
+void disq_pool_leave(struct disq *client, const struct disq_node *node, int why)
+{
+    assert(why != 0);
+    if (client->home == node) {
+        client->home = NULL;
+        client->search.from = node;
+        client->search.why = why;
+    }
+    if (client->reading_node == node) {
+        client->reading_node = NULL;
+        if (client->home != NULL)
+            disq_tell(client, DISQ_EVENT_MOVED, disq_node_address(node, false),
+                      disq_node_address(client->home, false), why);
+    }
+    if (client->origins.target == node)
+        client->origins.target = NULL;
+}

@@ -1,0 +1,402 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/worker/worker_calls.h"
+#include "client/commands/job_commands.h"
+#include "client/commands/queue_commands.h"
+#include "client/dispatch/scheduler.h"
+#include "client/state/call.h"
+#include "client/state/job.h"
+#include "client/state/pool.h"
+
+#include <assert.h>
+#include <string.h>
+
+/* A GETJOB that returns at once is not repeated sooner. */
+#define FETCH_PAUSE_US INT64_C(100000)
+
+/* When the first WORKING is sent for a job: after half of the shortest retry time. The retry time counts from
+ * when the job was queued, and how long ago that was is not known. The reply contains the retry time. */
+#define FIRST_BEAT_US INT64_C(500000)
+
+/* The slot at the top of a heap of `by_state` nodes, or NULL. */
+static struct held *first_held(struct disq_heap *heap)
+{
+    return heap != NULL ? DISQ_HEAP_ENTRY(heap, struct held, by_state) : NULL;
+}
+
+void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state)
+{
+    int64_t due_us = held->beat == 0 ? held->beat_at_us : DISQ_NEVER;
+
+    held->state = state;
+    if (held->call != 0) {
+        disq_heap_move(&worker->sent, &held->by_state, (int64_t)held->call);
+    } else if (state == HELD_PENDING && held->nack_at_us > 0) {
+        disq_heap_move(&worker->retrying, &held->by_state, held->has_retry ? -held->nack_at_us : 0);
+        due_us = disq_min(due_us, held->nack_at_us);
+    } else {
+        disq_heap_move(&worker->in_state[state], &held->by_state, 0);
+    }
+    disq_heap_remove(&held->by_time);
+    if (state == HELD_FETCHED || state == HELD_PENDING)
+        disq_heap_insert(due_us != DISQ_NEVER ? &worker->timers : &worker->untimed, &held->by_time, due_us);
+}
+
+struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *job)
+{
+    uint64_t hash = (uintptr_t)job * UINT64_C(0x9e3779b97f4a7c15) >> 32;
+    struct held **at = &worker->buckets[hash % worker->held_size];
+
+    while (*at != NULL && (*at)->job != job)
+        at = &(*at)->next_in_bucket;
+    return at;
+}
+
+bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job *job)
+{
+    return worker->options.deliveries_max > 0 &&
+           1 + job->nacks + job->additional_deliveries > worker->options.deliveries_max;
+}
+
+static char *finished_place(const struct disq_worker *worker, const char *id)
+{
+    return worker->finished[(disq_job_id_hash(id) >> 32) % DISQ_FINISHED_IDS];
+}
+
+void disq_worker_finish_job(struct disq_worker *worker, struct held *held)
+{
+    memcpy(finished_place(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
+    disq_held_set_state(worker, held, HELD_TO_ACK);
+}
+
+bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq_job *job)
+{
+    return memcmp(finished_place(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
+}
+
+/* ---- Finishing calls ---- */
+
+void disq_held_free(struct disq_worker *worker, struct held *held)
+{
+    assert(held->state != HELD_FREE && worker->held_count > 0);
+    *disq_held_find(worker, held->job) = held->next_in_bucket;
+    disq_job_free(worker->client, held->job);
+    held->call = held->beat = 0;
+    disq_held_set_state(worker, held, HELD_FREE);
+    worker->held_count--;
+}
+
+/* After a failure the worker makes no calls for a while. */
+static void on_result(struct disq_worker *worker, int rc)
+{
+    if (rc == 0) {
+        worker->failures = 0;
+        worker->pause_until_us = 0;
+        return;
+    }
+    if (rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_ERR || rc == DISQ_BADID)
+        worker->rc = rc; /* a retry cannot help */
+    worker->failures++;
+    worker->pause_until_us =
+        worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, worker->failures);
+}
+
+static void hold(struct disq_worker *worker, struct disq_job *job)
+{
+    const struct disq_worker_options *options = &worker->options;
+    struct held *held = first_held(worker->in_state[HELD_FREE]);
+
+    assert(worker->held_count < worker->held_size);
+    if (held == NULL)
+        held = &worker->held[worker->held_end++];
+    disq_heap_remove(&held->by_state);
+    *held = (struct held){
+        .job = job,
+        .beat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_BEAT_US,
+    };
+    worker->held_count++;
+    *disq_held_find(worker, job) = held;
+    disq_held_set_state(worker, held, HELD_FETCHED);
+}
+
+static void finish_fetch(struct disq_worker *worker)
+{
+    struct disq_job *jobs = NULL;
+    int rc = disq_finish_jobs(worker->client, &jobs);
+
+    worker->fetch = 0;
+    on_result(worker, rc);
+    if (rc != 0 || jobs != NULL)
+        worker->fetch_at_us = 0;
+    while (jobs != NULL) {
+        struct disq_job *job = jobs;
+
+        jobs = job->next;
+        job->next = NULL;
+        if (worker->held_count < worker->held_size)
+            hold(worker, job);
+        else /* the server sent more jobs than we asked for */
+            disq_job_free(worker->client, job);
+    }
+}
+
+/* A stopping worker gives up the outcomes that it cannot send, and leaves these jobs to their retry time:
+ * once no node can be reached, or after a few other failures. */
+static bool gives_up(const struct disq_worker *worker, int rc)
+{
+    enum { STOPPING_TRIES = 3 };
+
+    return worker->is_stopping && (rc == DISQ_CANNOT_CONNECT || worker->failures > STOPPING_TRIES);
+}
+
+/* The call that adds, acknowledges or puts back this job is done. Only a failed acknowledgement is repeated:
+ * otherwise Disque delivers the job again after its retry time. */
+static void finish_job(struct disq_worker *worker, struct held *held, int rc)
+{
+    assert(held->state >= HELD_TO_ADD && worker->sent_count > 0);
+    held->call = 0;
+    worker->sent_count--;
+    if (held->state == HELD_TO_ACK && rc != 0 && !gives_up(worker, rc)) {
+        disq_held_set_state(worker, held, HELD_TO_ACK);
+        return;
+    }
+    /* The old job is acknowledged only if the new one was certainly added: it may be handled twice, but it is
+     * not lost. */
+    if (held->state == HELD_TO_ADD && rc == 0) {
+        worker->counts.dead++;
+        disq_worker_finish_job(worker, held);
+        return;
+    }
+    worker->counts.unacked += rc != 0 && held->state != HELD_TO_ACK;
+    disq_held_free(worker, held);
+}
+
+/* The reply to WORKING is the job's retry time. 0, -TOOLATE and -NOJOB mean that there is nothing left to
+ * postpone. */
+static void finish_beat(struct disq_worker *worker, struct held *held, int rc, int64_t retry_s)
+{
+    assert(held->state != HELD_FREE);
+    held->beat = 0;
+    if (rc == 0 && retry_s > 0 && retry_s <= INT32_MAX) {
+        held->has_retry = true;
+        held->beat_at_us = worker->client->now_us + retry_s * 1000000 / 2;
+    } else if (rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_CANNOT_CONNECT || rc == DISQ_NO_MEMORY)
+        held->beat_at_us = worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, 1);
+    else
+        held->beat_at_us = DISQ_NEVER;
+    disq_held_set_state(worker, held, held->state);
+}
+
+void disq_worker_finish_calls(struct disq_worker *worker)
+{
+    struct disq *client = worker->client;
+
+    for (; worker->call_count > 0 && disq_is_done(client); worker->call_count--) {
+        const struct disq_call *call = client->calls; /* valid until another one is finished */
+        struct held *held = call->done_ctx;           /* set for WORKING; the slot may have been reused */
+        int rc;
+
+        if (call->serial == worker->fetch) {
+            finish_fetch(worker);
+            continue;
+        }
+        rc = disq_finish(client);
+        if (call->command->flags & DISQ_ACKS)
+            on_result(worker, rc);
+        if (held != NULL && held->beat == call->serial)
+            finish_beat(worker, held, rc, call->number);
+        while ((held = first_held(worker->sent)) != NULL && held->call == call->serial)
+            finish_job(worker, held, rc);
+    }
+}
+
+/* ---- Starting calls ---- */
+
+struct held *disq_worker_next(struct disq_worker *worker)
+{
+    return first_held(worker->in_state[HELD_FETCHED]);
+}
+
+bool disq_worker_has_unsent(const struct disq_worker *worker)
+{
+    return worker->in_state[HELD_TO_ADD] != NULL || worker->in_state[HELD_TO_ACK] != NULL ||
+           worker->in_state[HELD_TO_NACK] != NULL;
+}
+
+static void end_retry_pause(struct disq_worker *worker, struct held *held)
+{
+    worker->counts.failed++;
+    disq_held_set_state(worker, held, HELD_TO_NACK);
+}
+
+void disq_worker_start_beats(struct disq_worker *worker)
+{
+    struct disq *client = worker->client;
+
+    while (worker->retrying != NULL && worker->is_stopping)
+        end_retry_pause(worker, first_held(worker->retrying));
+    while (worker->timers != NULL && worker->timers->key <= client->now_us) {
+        struct held *held = DISQ_HEAP_ENTRY(worker->timers, struct held, by_time);
+        int rc;
+
+        if (held->nack_at_us > 0 && held->nack_at_us <= client->now_us) {
+            end_retry_pause(worker, held);
+            continue;
+        }
+        if ((rc = disq_working_start(client, held->job->id)) != 0) {
+            finish_beat(worker, held, rc, 0);
+            continue;
+        }
+        held->beat = client->call_serial;
+        client->calls_last->done_ctx = held;
+        disq_held_set_state(worker, held, held->state);
+        worker->call_count++;
+        worker->counts.heartbeats++;
+    }
+}
+
+/* Returns true if rc, the result of starting a call other than WORKING, is 0. Otherwise the call is started
+ * again later, since a job with RETRY 0 would be lost without it. */
+static bool has_started(struct disq_worker *worker, int rc)
+{
+    if (rc == 0)
+        worker->call_count++;
+    else
+        on_result(worker, rc);
+    return rc == 0;
+}
+
+typedef int start_ids(struct disq *client, const char *const *ids, size_t count);
+
+/* Starts one call for all jobs in this state. */
+static void start_batch(struct disq_worker *worker, enum held_state state, start_ids *start)
+{
+    struct disq_heap *batch = NULL;
+    struct held *held;
+    size_t count = 0;
+    bool started;
+
+    while ((held = first_held(worker->in_state[state])) != NULL) {
+        worker->ids[count++] = held->job->id;
+        disq_heap_move(&batch, &held->by_state, 0);
+    }
+    started = count > 0 && has_started(worker, start(worker->client, worker->ids, count));
+    while ((held = first_held(batch)) != NULL) {
+        held->call = started ? worker->client->call_serial : 0;
+        worker->sent_count += started;
+        disq_held_set_state(worker, held, state);
+    }
+}
+
+/* Moves jobs to dead_queue. By default Disque wants a copy on each of three nodes, and adds nothing while one
+ * is down. */
+static void start_adds(struct disq_worker *worker)
+{
+    struct disq_addjob_options options = worker->options.add;
+    int64_t nodes = 0;
+
+    for (const struct disq_node *node = worker->client->nodes; node != NULL; node = node->next)
+        nodes += node->is_listed;
+    if (options.replicate == 0)
+        options.replicate = options.at_most_once ? 1 : disq_min(nodes, 2);
+    options.queue_size = worker->dead_queue->size;
+    options.delay_s = 0;
+    for (struct held *held; (held = first_held(worker->in_state[HELD_TO_ADD])) != NULL;) {
+        if (!has_started(worker, disq_addjob_start(worker->client, worker->dead_queue->data, held->job->body,
+                                                   held->job->body_size, &options)))
+            return;
+        held->call = worker->client->call_serial;
+        worker->sent_count++;
+        disq_held_set_state(worker, held, HELD_TO_ADD);
+    }
+}
+
+/* Jobs whose acknowledgement is under way are not in hand any more, but still take a slot. */
+static int64_t count_in_hand(const struct disq_worker *worker)
+{
+    return (int64_t)(worker->held_count - worker->sent_count);
+}
+
+/* How many jobs the worker can take now. */
+static int64_t count_wanted(const struct disq_worker *worker)
+{
+    int64_t free_slots = (int64_t)(worker->held_size - worker->held_count);
+
+    return disq_min(worker->options.batch,
+                    disq_min(worker->options.in_flight - count_in_hand(worker), free_slots));
+}
+
+bool disq_worker_can_fetch(const struct disq_worker *worker)
+{
+    return worker->fetch == 0 && !worker->is_stopping && worker->fetch_at_us <= worker->client->now_us &&
+           count_wanted(worker) > 0;
+}
+
+/* How long GETJOB may wait. The node reads ACKJOB and WORKING only after it, so it ends when the next WORKING
+ * is due: each outcome that the user reports meanwhile arrives before the job is delivered again. */
+static int64_t fetch_ms(const struct disq_worker *worker)
+{
+    int64_t now_us = worker->client->now_us, until_us = now_us + worker->options.poll_ms * 1000;
+
+    if (worker->timers != NULL)
+        until_us = disq_min(until_us, worker->timers->key);
+    if (worker->untimed != NULL)
+        until_us = disq_min(until_us, now_us + FIRST_BEAT_US);
+    return (until_us - now_us + 999) / 1000;
+}
+
+/* If all places are taken by jobs that wait for another try, leaves the one that has to wait longest.
+ * Otherwise no other job would ever be handled: those that are put back are delivered first. */
+static void make_place(struct disq_worker *worker)
+{
+    struct held *last = first_held(worker->retrying);
+
+    if (worker->is_stopping || count_in_hand(worker) < worker->options.in_flight ||
+        worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent(worker))
+        return;
+    if (last != NULL && last->has_retry) {
+        worker->counts.unacked++;
+        disq_held_free(worker, last);
+    }
+}
+
+static void start_fetch(struct disq_worker *worker)
+{
+    const struct disq_worker_options *options = &worker->options;
+    struct disq_getjob_options getjob = {
+        .queues = worker->queues,
+        .queue_count = worker->queue_count,
+        .count = count_wanted(worker),
+        .timeout_ms = fetch_ms(worker),
+        .withcounters = options->deliveries_max > 0,
+    };
+
+    if (!disq_worker_can_fetch(worker) ||
+        !has_started(worker, disq_getjob_start(worker->client, NULL, &getjob)))
+        return;
+    worker->fetch = worker->client->call_serial;
+    worker->fetch_at_us = worker->client->now_us + disq_min(1000 * getjob.timeout_ms, FETCH_PAUSE_US);
+}
+
+/* While there are jobs to handle only WORKING is sent: the rest follows when the batch is handled. */
+void disq_worker_start_calls(struct disq_worker *worker)
+{
+    start_ids *ack = worker->acks_again         ? disq_ackjob_again_start
+                     : worker->options.fast_ack ? disq_fastack_start
+                                                : disq_ackjob_start;
+
+    disq_worker_start_beats(worker);
+    if (disq_worker_next(worker) != NULL || worker->pause_until_us > worker->client->now_us)
+        return;
+    start_batch(worker, HELD_TO_ACK, ack);
+    worker->acks_again = false;
+    start_batch(worker, HELD_TO_NACK, disq_nack_start);
+    start_adds(worker);
+    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && gives_up(worker, 0); state++) {
+        while (worker->in_state[state] != NULL) { /* the call could not be started */
+            worker->counts.unacked += state != HELD_TO_ACK;
+            disq_held_free(worker, first_held(worker->in_state[state]));
+        }
+    }
+    make_place(worker);
+    start_fetch(worker);
+}
