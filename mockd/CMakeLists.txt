@@ -13,7 +13,7 @@ set(core
     base/value.c
     base/vars.c
     base/words.c
-    sim/active.c
+    sim/activity.c
     sim/bus.c
     sim/clock.c
     sim/inbox.c
@@ -35,7 +35,7 @@ set(core
     node/memory.c
     node/message.c
     node/node.c
-    node/node_check.c
+    node/node_invariants.c
     node/node_set.c
     node/nodes_conf.c
     node/peer.c
@@ -62,15 +62,15 @@ set(core
     cluster/auto_clock.c
     cluster/cluster.c
     cluster/delivery_check.c
-    cluster/missing_copies.c
+    cluster/missing_replicas.c
     cluster/process.c
     cluster/recording.c
     why/job_events.c
-    why/life.c
+    why/history.c
     why/why.c
     why/why_clients.c
-    why/why_left.c
-    why/why_twice.c
+    why/why_undelivered.c
+    why/why_duplicate.c
     steps/args.c
     steps/background.c
     steps/chaos.c
@@ -80,10 +80,10 @@ set(core
     steps/expect.c
     steps/fault.c
     steps/jobs.c
-    steps/later_steps.c
+    steps/deferred_steps.c
     steps/links.c
     steps/nodes.c
-    steps/questions.c
+    steps/queries.c
     steps/save.c
     steps/settle.c
     steps/step.c
@@ -93,15 +93,15 @@ add_library(mockd-core STATIC EXCLUDE_FROM_ALL ${core})
 target_link_libraries(mockd-core PRIVATE base_options)
 
 # The same, and what serves it on sockets and threads, which a browser lacks.
-set(server server/cli.c server/machine_files.c server/output_file.c)
+set(server server/cli.c server/host_files.c server/output_file.c)
 if(NOT EMSCRIPTEN)
     list(APPEND server
-        server/foreign_links.c
+        server/remote_links.c
         server/host.c
         server/host_time.c
         server/listener.c
         server/listener_hosts.c
-        server/listeners.c
+        server/node_ports.c
         server/save_file.c
         server/server_thread.c
         server/socket.c
@@ -114,7 +114,7 @@ target_compile_options(mockd PRIVATE ${whole_program})
 
 # What tests link in addition, to share one virtual clock with a cluster.
 if(NOT EMSCRIPTEN)
-    add_library(clock STATIC clock.c)
+    add_library(clock STATIC clock_interpose.c)
     set_target_properties(clock PROPERTIES POSITION_INDEPENDENT_CODE ON)
     target_link_libraries(clock PRIVATE base_options) # a sanitizer reads the clock before it is ready
 endif()
@@ -144,7 +144,7 @@ if(EMSCRIPTEN)
         server/host_time.c
         server/js_host.c
         server/listener_hosts.c
-        server/listeners.c
+        server/node_ports.c
         server/save_file.c
     )
     set_target_properties(mockd-js PROPERTIES OUTPUT_NAME core)

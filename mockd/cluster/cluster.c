@@ -9,7 +9,7 @@
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/loop.h"
 #include "mockd/node/membership.h"
-#include "mockd/node/node_check.h"
+#include "mockd/node/node_invariants.h"
 #include "mockd/sim/link_fault.h"
 
 #include <assert.h>

@@ -3,7 +3,7 @@
 #define MOCKD_CLUSTER_CLUSTER_H
 
 #include "mockd/cluster/process.h"
-#include "mockd/sim/active.h"
+#include "mockd/sim/activity.h"
 #include "mockd/sim/log.h"
 
 struct auto_clock;

@@ -10,7 +10,7 @@
 /* The step `check delivery`: finds jobs that were lost, and jobs that were delivered too often. All nodes of
  * the cluster report what happens to each job. A job is tracked as long as a copy of it could be delivered.
  *
- * This is not read from the event log, as life.h is: a cluster without a log is checked too, and the log
+ * This is not read from the event log, as history.h is: a cluster without a log is checked too, and the log
  * drops its oldest events, while a job can be lost that was added long ago. */
 
 /* What it can find: the word of the step, and how often it is accepted by default. The first four break a

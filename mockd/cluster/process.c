@@ -3,7 +3,7 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/delivery_check.h"
-#include "mockd/cluster/missing_copies.h"
+#include "mockd/cluster/missing_replicas.h"
 #include "mockd/command/command.h"
 #include "mockd/conn/loop.h"
 #include "mockd/conn/memory_conn.h"

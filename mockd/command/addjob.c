@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* ADDJOB (§5.1). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/membership.h"
 #include "mockd/node/message.h"
 #include "mockd/node/replication.h"

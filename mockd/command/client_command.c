@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* CLIENT (§2.3). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 
 #include <inttypes.h>
 

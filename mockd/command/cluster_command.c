@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* CLUSTER (§5.11), and HELLO (§5.10): what a client learns of the cluster when it connects. */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/handshake.h"
 #include "mockd/node/membership.h"
 #include "mockd/node/nodes_conf.h"

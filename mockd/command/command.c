@@ -3,7 +3,7 @@
 #include "mockd/command/command.h"
 
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/ack.h"
 
 #include <assert.h>

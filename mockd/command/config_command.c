@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* CONFIG (§3.1). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/heartbeat.h"
 
 #include <fnmatch.h>

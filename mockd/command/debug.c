@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* DEBUG (§2.4). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* GETJOB (§5.2). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/queue.h"
 
 #include <assert.h>

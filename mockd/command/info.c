@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* INFO (§3.2). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 
 #include <inttypes.h>
 

@@ -2,7 +2,7 @@
 /* Commands that take job IDs: DELJOB (§5.4), ENQUEUE, NACK, DEQUEUE, WORKING (§5.5, §5.6) and SHOW (§5.7);
  * for ACKJOB and FASTACK see node/ack.c. And jobs in replies. */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/replication.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* QLEN, QPEEK, QSTAT, PAUSE (§5.8, §5.9). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/message.h"
 #include "mockd/node/queue.h"
 

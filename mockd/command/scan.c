@@ -2,7 +2,7 @@
 /* QSCAN and JSCAN (§5.8). Disque scans hash buckets. Here entries are in the order of their creation, the
  * cursor is the number of the next one, and each entry counts as a bucket. */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 #include "mockd/node/queue.h"
 
 #include <ctype.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* PING, AUTH, TIME, SHUTDOWN, BGREWRITEAOF, MONITOR (§2.2). */
 #include "mockd/base/reply.h"
-#include "mockd/command/commands.h"
+#include "mockd/command/handlers.h"
 
 void cmd_ping(struct client *client, const struct bytes *argv, size_t argc)
 {

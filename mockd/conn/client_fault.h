@@ -3,7 +3,7 @@
 #define MOCKD_CONN_CLIENT_FAULT_H
 
 #include "mockd/base/bytes.h"
-#include "mockd/sim/active.h"
+#include "mockd/sim/activity.h"
 #include "mockd/sim/clock.h"
 
 struct command;

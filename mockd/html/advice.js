@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Advice for a diagnosis. ADVICE is the text of docs/troubleshooting.md, in which a comment "advice: TOPIC" on the first line of a paragraph assigns
- * that paragraph to a topic. The event log names the topic of each diagnosis; see life_advise in mockd/why/life.h. */
+ * that paragraph to a topic. The event log names the topic of each diagnosis; see life_advise in mockd/why/history.h. */
 
 const plainText = (markdown) => markdown.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').replace(/[`*]/g, '').replace(/\n/g, ' ').trim();
 

@@ -13,7 +13,7 @@ enum disk_file {
     DISK_FILE_COUNT,
 };
 
-/* Where a file is on this machine: see server/machine_files.h. Functions return 0 or an errno. */
+/* Where a file is on this machine: see server/host_files.h. Functions return 0 or an errno. */
 struct disk_place {
     char *path;
     size_t size; /* how many bytes were written there so far */

@@ -4,7 +4,7 @@
 #include "mockd/conn/loop.h"
 #include "mockd/server/disque_server.h"
 #include "mockd/server/host.h"
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 #include "mockd/server/output_file.h"
 #include "mockd/server/service.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/disque_server.h"
 
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 #include "mockd/server/settings.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 #include "mockd/server/output_file.h"
 
 #include "mockd/base/bytes.h"
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 
 #include <errno.h>
 #include <string.h>

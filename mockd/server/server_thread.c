@@ -4,7 +4,7 @@
 #include "mockd/serve.h"
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
-#include "mockd/server/listeners.h"
+#include "mockd/server/node_ports.h"
 #include "mockd/steps/step.h"
 
 #include <assert.h>

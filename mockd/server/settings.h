@@ -3,7 +3,7 @@
 #define MOCKD_SERVER_SETTINGS_H
 
 #include "mockd/cluster/cluster.h"
-#include "mockd/server/listeners.h"
+#include "mockd/server/node_ports.h"
 
 struct disque_server;
 

@@ -2,7 +2,7 @@
 #ifndef MOCKD_SIM_LINK_FAULT_H
 #define MOCKD_SIM_LINK_FAULT_H
 
-#include "mockd/sim/active.h"
+#include "mockd/sim/activity.h"
 #include "mockd/sim/bus.h"
 
 /* Faults of the links between nodes: loss, delay, partitions. They decide what the bus does with

@@ -4,7 +4,7 @@
 #include "mockd/base/pattern.h"
 #include "mockd/base/reply.h"
 #include "mockd/command/command.h"
-#include "mockd/steps/later_steps.h"
+#include "mockd/steps/deferred_steps.h"
 #include "mockd/steps/step.h"
 
 #include <ctype.h>

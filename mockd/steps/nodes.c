@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Steps on nodes, such as `crash A`. */
 #include "mockd/node/nodes_conf.h"
-#include "mockd/steps/later_steps.h"
+#include "mockd/steps/deferred_steps.h"
 #include "mockd/steps/step.h"
 
 #include <ctype.h>
@@ -27,8 +27,8 @@ static void refuse(struct process *process, bool is_ignoring)
     process_set_refusing(process, true);
 }
 
-/* A new fault also ends in heal_all of settle.c, and had_no_fault in cluster.c and say_unread in why/life.c
- * know of it: else `why` blames something else. */
+/* A new fault also ends in heal_all of settle.c, and had_no_fault in cluster.c and say_unread in
+ * why/history.c know of it: else `why` blames something else. */
 static const struct node_action {
     const char *name;
     void (*act)(struct process *process, bool argument);

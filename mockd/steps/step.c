@@ -7,7 +7,7 @@
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/loop.h"
 #include "mockd/steps/background.h"
-#include "mockd/steps/later_steps.h"
+#include "mockd/steps/deferred_steps.h"
 
 #include <assert.h>
 #include <inttypes.h>

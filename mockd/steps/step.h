@@ -126,7 +126,7 @@ step_run_fn step_chaos_run;
 step_read_fn step_wait_read;
 step_run_fn step_wait_run, step_settle_run, step_converged_run;
 
-/* later_steps.c */
+/* deferred_steps.c */
 step_read_fn step_after_read;
 step_run_fn step_after_run;
 
@@ -141,10 +141,10 @@ step_run_fn step_check_run;
 /* Answers a question of the control port. Returns false if its words are wrong; see args.h. */
 typedef bool question_fn(struct mockd *cluster, struct buffer *out, struct args *args);
 
-/* questions.c. The first three take no words. */
+/* queries.c. The first three take no words. */
 question_fn ask_nodes, ask_faults, ask_requests, ask_log, ask_why, ask_transcript;
 
-/* questions.c. Appends what a failed test should show: see mockd_server_report. */
+/* queries.c. Appends what a failed test should show: see mockd_server_report. */
 void report_write(struct mockd *cluster, struct buffer *out);
 
 /* jobs.c */

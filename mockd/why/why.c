@@ -3,8 +3,8 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/why/why_clients.h"
-#include "mockd/why/why_left.h"
-#include "mockd/why/why_twice.h"
+#include "mockd/why/why_duplicate.h"
+#include "mockd/why/why_undelivered.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -12,9 +12,9 @@ struct log;
  * 1. job_events.c sorts the events of the log by job: its states on each node, and the requests and messages
  *    about it.
  * 2. why.c takes the events of one job, and what happened to nodes meanwhile, and asks one of two questions.
- * 3. why_twice.c: why did the node that delivered the job again not know that it was acknowledged?
- *    why_left.c: what kept the job from the clients that asked for one?
- * 4. life.c answers for a single message or request: which fault stopped it, and would it have arrived
+ * 3. why_duplicate.c: why did the node that delivered the job again not know that it was acknowledged?
+ *    why_undelivered.c: what kept the job from the clients that asked for one?
+ * 4. history.c answers for a single message or request: which fault stopped it, and would it have arrived
  *    otherwise? Only a fault without which the result would be another one is named.
  *
  * why_clients.c tells why clients still wait, what their errors mean, and which jobs they added twice. */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/why/why_clients.h"
 
-#include "mockd/cluster/missing_copies.h"
+#include "mockd/cluster/missing_replicas.h"
 #include "mockd/conn/session.h"
-#include "mockd/why/life.h"
+#include "mockd/why/history.h"
 
 /* ---- Clients that wait ---- */
 

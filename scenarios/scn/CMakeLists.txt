@@ -35,7 +35,7 @@ add_library(scn_runner STATIC
     $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/subprocess.c>
     $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/target_real.c>
     runner/text.c
-    runner/processes.c
+    runner/process_pool.c
 )
 target_link_libraries(scn_runner PUBLIC disq PRIVATE project_options lab)
 if(TESTTUBE_SANITIZE OR TESTTUBE_COVERAGE)
@@ -57,8 +57,8 @@ endif()
 add_library(scn_survive STATIC
     survive/attempt.c
     survive/results.c
-    survive/strike.c
-    survive/subject.c
+    survive/injection.c
+    survive/test_scenario.c
     survive/survive.c
 )
 target_link_libraries(scn_survive PUBLIC scn_runner PRIVATE project_options)
@@ -83,11 +83,11 @@ target_link_libraries(scn_proxy PUBLIC scn_runner PRIVATE project_options)
 add_library(scn_sweep STATIC
     sweep/cause.c
     sweep/fault.c
-    sweep/known.c
+    sweep/allow_list.c
     sweep/plan.c
     sweep/regression_test.c
     sweep/results.c
-    sweep/runs.c
+    sweep/scheduler.c
     sweep/server.c
     sweep/sweep.c
     sweep/sweep_page.c

@@ -5,7 +5,7 @@
  * System calls are counted where the linker sends them (--wrap), as no seam sees those of hiredis. For disq
  * time goes on by TICK_US whenever its clock is read: what it does must not depend on how fast the server is.
  */
-#include "tests/bench/loads.h"
+#include "tests/bench/workloads.h"
 
 #include <hiredis/hiredis.h>
 #include <poll.h>

@@ -45,7 +45,7 @@ class Bench(unittest.TestCase):
         self.assertEqual(len(list(self.folder.glob("new/baseline/*.json"))), 1)
 
     def test_profile_lists_hottest_line_first(self):
-        done = run("hotspots", "count_incoming", "--source", "tests/bench/counter_load.c")
+        done = run("hotspots", "count_incoming", "--source", "tests/bench/counter_workloads.c")
         self.assertRegex(done.stdout, r"including calls\n.*counter_load\.c:\d+ +disq_counter_add\(", done.stderr)
 
     def test_profile_does_not_charge_callers(self):

@@ -1,5 +1,5 @@
 # Runs random scenarios; trial.h says what must hold in them.
-add_library(drafts STATIC choices.c draft.c job_steps.c storm.c trial.c)
+add_library(drafts STATIC choices.c generator.c job_steps.c fault_phase.c trial.c)
 target_link_libraries(drafts PUBLIC scn_runner PRIVATE project_options)
 
 add_executable(explore explore.c)

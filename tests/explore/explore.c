@@ -4,8 +4,8 @@
 #include "mockd/mockd.h"
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/runner/options.h"
-#include "scenarios/scn/runner/processes.h"
-#include "tests/explore/draft.h"
+#include "scenarios/scn/runner/process_pool.h"
+#include "tests/explore/generator.h"
 #include "tests/explore/trial.h"
 
 #include <inttypes.h>

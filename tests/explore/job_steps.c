@@ -2,7 +2,7 @@
 /* Commands about jobs in a cluster without faults. A model of the life of a job (docs/disque.md §6) knows
  * what each node must reply. While it cannot know, because a random time has to pass first, nothing is asked.
  */
-#include "tests/explore/draft.h"
+#include "tests/explore/generator.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/explore/trial.h"
 
-#include "scenarios/scn/runner/processes.h"
+#include "scenarios/scn/runner/process_pool.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
 

@@ -67,12 +67,12 @@ static const struct {
 
 #define CLOCK_READERS                                                                                        \
     {                                                                                                        \
-        "mockd/server/host_time.c", "client/base/env.c", "tests/bench/", "mockd/clock.c",                    \
+        "mockd/server/host_time.c", "client/base/env.c", "tests/bench/", "mockd/clock_interpose.c",          \
             "tests/unit/test_set_clock.c"                                                                    \
     }
 
-/* Words that only the files of `at` may use; a word that ends in ( is one only as a call. mockd/clock.c
- * replaces these functions in tests. */
+/* Words that only the files of `at` may use; a word that ends in ( is one only as a call.
+ * mockd/clock_interpose.c replaces these functions in tests. */
 static const struct {
     const char *word;
     const char *at[5];
@@ -94,10 +94,11 @@ static const struct {
     {"srandom(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"drand48(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"getrandom(",
-     {"client/base/env.c", "mockd/server/service.c", "mockd/clock.c", "tests/unit/test_set_clock.c"},
+     {"client/base/env.c", "mockd/server/service.c", "mockd/clock_interpose.c",
+      "tests/unit/test_set_clock.c"},
      "chance comes from mockd/sim/rng.c or a disq_env"},
     {"getentropy(",
-     {"client/base/env.c", "mockd/clock.c", "tests/unit/test_set_clock.c"},
+     {"client/base/env.c", "mockd/clock_interpose.c", "tests/unit/test_set_clock.c"},
      "chance comes from mockd/sim/rng.c or a disq_env"},
     {"arc4random(", {"client/base/env.c"}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"sleep(", {0}, "nothing sleeps"},

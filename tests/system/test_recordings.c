@@ -4,7 +4,7 @@
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/scenario.h"
-#include "tests/explore/draft.h"
+#include "tests/explore/generator.h"
 #include "tests/support/test.h"
 
 #include <inttypes.h>

@@ -19,7 +19,7 @@ foreach(name disq hiredis)
 endforeach()
 add_custom_target(renamed DEPENDS ${disq_renamed} ${hiredis_renamed})
 
-add_executable(torture acts.c allocations.c main.c scene.c)
+add_executable(torture client_programs.c allocations.c main.c torture_case.c)
 set_target_properties(torture PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 add_dependencies(torture renamed scn_runner lab mockd)
 target_link_libraries(torture PRIVATE project_options $<TARGET_FILE:scn_runner> $<TARGET_FILE:lab> ${disq_renamed}

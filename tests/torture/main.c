@@ -6,8 +6,8 @@
  *     torture [--every N] FILE...     plays each Nth run
  *     torture --run N FILE...         plays only this run of the same files, and shows what sanitizers say */
 #include "scenarios/scn/runner/files.h"
-#include "scenarios/scn/runner/processes.h"
-#include "tests/torture/scene.h"
+#include "scenarios/scn/runner/process_pool.h"
+#include "tests/torture/torture_case.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@ add_unit_test(test_libevent lab PkgConfig::EVENT)
 
 # What plays the servers, for tests of the client.
 add_library(play STATIC
-    support/play.c
+    support/client_fixture.c
     support/scripted_env.c
     support/scripted_server.c
     support/scripted_wire.c

@@ -4,7 +4,7 @@
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
 #include "mockd/node/wire.h"
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>

@@ -3,7 +3,7 @@
  * tests/client_scripts/calls.txt.
  */
 #include "client/lab/lab.h"
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

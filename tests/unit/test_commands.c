@@ -2,7 +2,7 @@
 /* What scenarios cannot have: renamed commands, and exact amounts of memory. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/node.h"
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

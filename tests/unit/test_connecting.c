@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Replies to HELLO. What else happens when the client connects is in tests/client_scripts/connecting.txt. */
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

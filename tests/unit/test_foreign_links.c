@@ -6,7 +6,7 @@
 #include "mockd/conn/loop.h"
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
-#include "mockd/server/listeners.h"
+#include "mockd/server/node_ports.h"
 #include "tests/support/test.h"
 
 #include <arpa/inet.h>

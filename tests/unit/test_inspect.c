@@ -2,7 +2,7 @@
 /* SHOW, QSTAT, scans, INFO, AUTH and administration. */
 #include "client/lab/lab.h"
 #include "client/state/call.h"
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #include "mockd/server/host.h"
 
 #include "mockd/cluster/cluster.h"
+#include "mockd/server/host_files.h"
 #include "mockd/server/host_time.h"
-#include "mockd/server/machine_files.h"
 #include "tests/support/test.h"
 
 #include <stdlib.h>

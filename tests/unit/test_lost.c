@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Connections that are lost before, during and after a request: which calls are repeated, and how the others
  * fail. */
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Invalid arguments: each is an error, nothing is sent, and the client still works. */
 #include "client/state/client.h"
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <limits.h>

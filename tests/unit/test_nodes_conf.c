@@ -3,7 +3,7 @@
 #include "mockd/node/membership.h"
 #include "mockd/node/node.h"
 #include "mockd/node/nodes_conf.h"
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 #include "tests/support/nodes.h"
 #include "tests/support/test.h"
 

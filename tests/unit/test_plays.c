@@ -20,7 +20,7 @@
  * Time, the next random number of the client, what it has dialled and counted so far:
  *     wait 1s, random 1, dials, origins
  */
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <glob.h>

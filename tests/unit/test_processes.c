@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/processes.h"
+#include "scenarios/scn/runner/process_pool.h"
 #include "tests/support/test.h"
 
 #include <signal.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Replies in pieces, unexpected and malformed replies, and servers that try to do harm. */
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

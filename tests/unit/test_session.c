@@ -3,7 +3,7 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 #include "tests/support/test.h"
 
 #include <inttypes.h>

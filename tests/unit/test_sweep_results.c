@@ -2,7 +2,7 @@
 /* What a sweep says of its runs: the table, failures that look alike, and what is known. */
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/page.h"
-#include "scenarios/scn/sweep/known.h"
+#include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/results.h"
 #include "scenarios/scn/sweep/sweep_page.h"
 #include "tests/support/test.h"

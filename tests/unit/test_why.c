@@ -3,7 +3,7 @@
  * failed. Else see scenarios/why. */
 #include "mockd/why/why.h"
 
-#include "mockd/why/life.h"
+#include "mockd/why/history.h"
 #include "mockd/why/why_clients.h"
 #include "tests/support/test.h"
 

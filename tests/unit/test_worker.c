@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The worker, first with a cluster in the same process, then with scripted servers that fail. */
 #include "client/lab/lab.h"
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>

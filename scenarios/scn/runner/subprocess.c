@@ -3,7 +3,7 @@
  * supervisor gets SIGTERM when scn ends, for whatever reason. */
 #include "scenarios/scn/runner/subprocess.h"
 
-#include "scenarios/scn/runner/processes.h"
+#include "scenarios/scn/runner/process_pool.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -8,7 +8,7 @@
  * that need it are not sent: a worker acknowledges only jobs that it was given. After the last step a worker
  * on each node takes out what is still delivered, then once more after all faults were repaired. */
 
-#include "scenarios/scn/survive/subject.h"
+#include "scenarios/scn/survive/test_scenario.h"
 
 /* What became of a job; the worst of all jobs is that of a run. */
 enum fate {

@@ -2,7 +2,7 @@
 #include "scenarios/scn/survive/survive.h"
 
 #include "mockd/base/duration.h"
-#include "scenarios/scn/runner/processes.h"
+#include "scenarios/scn/runner/process_pool.h"
 #include "scenarios/scn/survive/results.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 
 #include "mockd/base/duration.h"
 #include "scenarios/scn/proxy/command_name.h"
-#include "scenarios/scn/sweep/known.h"
+#include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/regression_test.h"
 
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 /* A cluster in this process, without a socket. Disque's own figures were measured on a machine of two
  * virtual CPUs: a job's life over TCP, and memory by what its process grew. */
 #include "client/lab/lab.h"
-#include "tests/bench/mockd/figures.h"
+#include "tests/bench/mockd/measurements.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* bench-mockd MOCKD: prints what mockd costs, in time and memory, beside what the real server costs. Times
  * differ from run to run and from machine to machine. */
-#include "tests/bench/mockd/figures.h"
+#include "tests/bench/mockd/measurements.h"
 
 #include <malloc.h>
 #include <stdio.h>

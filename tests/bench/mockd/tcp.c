@@ -6,7 +6,7 @@
  * Most of it is the system's, and systems differ. So a redis-server, where there is one, is the yardstick: on
  * the machine where the real Disque was measured its LPUSH, 16 pipelined, took REDIS_LPUSH_US, and what the
  * real Disque took there is stretched by as much as LPUSH takes more here. */
-#include "tests/bench/mockd/figures.h"
+#include "tests/bench/mockd/measurements.h"
 
 #include <arpa/inet.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/steps/later_steps.h"
+#include "mockd/steps/deferred_steps.h"
 
 #include "mockd/conn/loop.h"
 

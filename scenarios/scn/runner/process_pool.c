@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/processes.h"
+#include "scenarios/scn/runner/process_pool.h"
 
 #include "scenarios/scn/runner/options.h"
 #include "scenarios/scn/runner/run.h"

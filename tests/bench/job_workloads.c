@@ -3,7 +3,7 @@
 #include "client/base/counter.h"
 #include "client/lab/lab.h"
 #include "client/state/client.h"
-#include "tests/bench/loads.h"
+#include "tests/bench/workloads.h"
 
 #include <stdio.h>
 #include <string.h>

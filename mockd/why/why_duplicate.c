@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/why/why_twice.h"
+#include "mockd/why/why_duplicate.h"
 
 /* ---- Where a delivery comes from ---- */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Measures a workload from within; callgrind, if it runs the program, from without. */
-#include "tests/bench/loads.h"
+#include "tests/bench/workloads.h"
 
 #include <inttypes.h>
 #include <stdalign.h>

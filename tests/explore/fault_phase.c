@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Faults, and commands that run during them. Any reply is accepted, but there must be one. Afterwards the
  * cluster must come to rest, and no job may be lost. */
-#include "tests/explore/draft.h"
+#include "tests/explore/generator.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #ifndef MOCKD_WHY_WHY_TWICE_H
 #define MOCKD_WHY_WHY_TWICE_H
 
-#include "mockd/why/life.h"
+#include "mockd/why/history.h"
 
 /* Why a job was delivered again. A node queues a job again when its retry time is over, unless it has heard
  * that the job is acknowledged, or still worked on. So the cause is why it had not. */

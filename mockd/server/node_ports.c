@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/listeners.h"
+#include "mockd/server/node_ports.h"
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
 #include "mockd/node/node.h"
-#include "mockd/server/foreign_links.h"
 #include "mockd/server/host.h"
 #include "mockd/server/listener.h"
+#include "mockd/server/remote_links.h"
 #include "mockd/server/socket.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "tests/support/play.h"
+#include "tests/support/client_fixture.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/why/life.h"
+#include "mockd/why/history.h"
 
 #include "mockd/base/duration.h"
 #include "mockd/node/job_id.h"

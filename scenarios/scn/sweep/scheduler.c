@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/sweep/runs.h"
+#include "scenarios/scn/sweep/scheduler.h"
 
 #include "scenarios/scn/runner/target.h"
 #include "scenarios/scn/sweep/results.h"

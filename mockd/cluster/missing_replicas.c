@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/cluster/missing_copies.h"
+#include "mockd/cluster/missing_replicas.h"
 
 #include "mockd/command/client.h"
 #include "mockd/sim/link_fault.h"

@@ -5,7 +5,7 @@
 /* A scenario or an act. It is played from its beginning, with one thing going wrong. */
 
 #include "scenarios/scn/runner/scenario.h"
-#include "tests/torture/acts.h"
+#include "tests/torture/client_programs.h"
 
 struct scene {
     const char *name;

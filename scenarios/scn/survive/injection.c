@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/survive/strike.h"
+#include "scenarios/scn/survive/injection.h"
 
 #include "mockd/base/duration.h"
 #include "mockd/base/node_name.h"

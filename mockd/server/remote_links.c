@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/foreign_links.h"
+#include "mockd/server/remote_links.h"
 
 #include "mockd/conn/loop.h"
 #include "mockd/node/node.h"

@@ -2,7 +2,7 @@
 /* Workloads with many pending calls or held jobs, and about one wakeup for each of them. If a wakeup visits
  * the whole backlog, the cost per unit grows by orders of magnitude. */
 #include "client/lab/lab.h"
-#include "tests/bench/loads.h"
+#include "tests/bench/workloads.h"
 
 #include <stdio.h>
 #include <string.h>

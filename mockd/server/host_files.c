@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/machine_files.h"
+#include "mockd/server/host_files.h"
 
 #include "mockd/base/list.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/sim/active.h"
+#include "mockd/sim/activity.h"
 
 #include "mockd/sim/log.h"
 

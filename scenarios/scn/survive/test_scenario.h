@@ -5,7 +5,7 @@
 /* The scenario that faults strike: it is read, extended by workers who take out what is left, and run once
  * without a fault. */
 
-#include "scenarios/scn/survive/strike.h"
+#include "scenarios/scn/survive/injection.h"
 
 /* What a run without faults has shown. */
 struct learned {

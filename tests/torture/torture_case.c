@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "tests/torture/scene.h"
+#include "tests/torture/torture_case.h"
 
 #include "scenarios/scn/runner/run.h"
 #include "tests/torture/allocations.h"

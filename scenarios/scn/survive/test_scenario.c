@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/survive/subject.h"
+#include "scenarios/scn/survive/test_scenario.h"
 
 #include "mockd/base/node_name.h"
 #include "scenarios/scn/runner/files.h"

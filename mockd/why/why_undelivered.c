@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/why/why_left.h"
+#include "mockd/why/why_undelivered.h"
 
 #include "mockd/command/command.h"
 

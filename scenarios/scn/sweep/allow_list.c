@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/sweep/known.h"
+#include "scenarios/scn/sweep/allow_list.h"
 
 #include "scenarios/scn/proxy/command_name.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Workloads for the client and the cluster. */
-#include "tests/bench/loads.h"
+#include "tests/bench/workloads.h"
 
 static const struct load loads[] = {
     {"read_jobs", load_read_jobs, 1000, "a worker gets and acknowledges jobs from three nodes"},

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Writes scenarios at random: a cluster, jobs and their commands, and faults from which it must recover. */
-#include "tests/explore/draft.h"
+#include "tests/explore/generator.h"
 
 #include "mockd/base/duration.h"
 

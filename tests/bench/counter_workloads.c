@@ -2,7 +2,7 @@
 /* The counter alone: as the case study used it, and with a full window, where each microsecond a job is
  * counted and the node with the most jobs is asked for. */
 #include "client/base/counter.h"
-#include "tests/bench/loads.h"
+#include "tests/bench/workloads.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "tests/torture/acts.h"
+#include "tests/torture/client_programs.h"
 
 #include <stdio.h>
 

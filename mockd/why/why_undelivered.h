@@ -2,7 +2,7 @@
 #ifndef MOCKD_WHY_WHY_LEFT_H
 #define MOCKD_WHY_WHY_LEFT_H
 
-#include "mockd/why/life.h"
+#include "mockd/why/history.h"
 
 /* Why no client got a job, or got it again: it is lost, or left over. */
 

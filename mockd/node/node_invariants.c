@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/node/node_check.h"
+#include "mockd/node/node_invariants.h"
 
 #include "mockd/node/membership.h"
 #include "mockd/node/node.h"

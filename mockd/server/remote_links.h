@@ -17,7 +17,7 @@ struct foreign_links {
      * the node's own. Borrowed. */
     const struct listener *source;
 
-    /* The rest is used by foreign_links.c only. */
+    /* The rest is used by remote_links.c only. */
     struct list_node links;
 };
 
