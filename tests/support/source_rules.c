@@ -68,7 +68,7 @@ static const struct {
 #define CLOCK_READERS                                                                                        \
     {                                                                                                        \
         "mockd/server/host_time.c", "client/base/env.c", "tests/bench/", "mockd/clock_interpose.c",          \
-            "tests/unit/test_set_clock.c"                                                                    \
+            "tests/unit/test_clock_interpose.c"                                                              \
     }
 
 /* Words that only the files of `at` may use; a word that ends in ( is one only as a call.
@@ -95,10 +95,10 @@ static const struct {
     {"drand48(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"getrandom(",
      {"client/base/env.c", "mockd/server/service.c", "mockd/clock_interpose.c",
-      "tests/unit/test_set_clock.c"},
+      "tests/unit/test_clock_interpose.c"},
      "chance comes from mockd/sim/rng.c or a disq_env"},
     {"getentropy(",
-     {"client/base/env.c", "mockd/clock_interpose.c", "tests/unit/test_set_clock.c"},
+     {"client/base/env.c", "mockd/clock_interpose.c", "tests/unit/test_clock_interpose.c"},
      "chance comes from mockd/sim/rng.c or a disq_env"},
     {"arc4random(", {"client/base/env.c"}, "chance comes from mockd/sim/rng.c or a disq_env"},
     {"sleep(", {0}, "nothing sleeps"},

@@ -1,13 +1,13 @@
 # What is started as a process, and spoken to from outside.
-foreach(name test_daemon test_daemon_options test_daemon_clients test_daemon_files test_daemon_load test_control test_control_time
+foreach(name test_daemon test_daemon_options test_daemon_clients test_daemon_files test_daemon_load test_daemon_control test_daemon_clocks
         test_disque_server test_web test_save test_busy_session
-        test_foreign_nodes test_strangers test_recorded_peers)
+        test_remote_nodes test_unknown_peers test_recorded_peers)
     add_system_test(${name} mockd)
     target_sources(${name} PRIVATE support/daemon.c)
     target_compile_definitions(${name} PRIVATE MOCKD="$<TARGET_FILE:mockd-server>")
     add_dependencies(${name} mockd-server)
 endforeach()
-foreach(name test_daemon_load test_strangers test_busy_session)
+foreach(name test_daemon_load test_unknown_peers test_busy_session)
     mark_slow(system/${name})
     set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
     add_dependencies(slow-tests ${name})
@@ -23,7 +23,7 @@ add_executable(mockd-failing ${daemon_sources} support/failing_calls.c)
 target_link_libraries(mockd-failing PRIVATE web_page PkgConfig::EVENT_HTTP mockd project_options)
 target_link_options(mockd-failing PRIVATE
     LINKER:--wrap=open,--wrap=write,--wrap=fsync,--wrap=ftruncate,--wrap=rename)
-foreach(name test_control test_disque_server test_save test_busy_session)
+foreach(name test_daemon_control test_disque_server test_save test_busy_session)
     target_compile_definitions(${name} PRIVATE "SCN=\"'$<TARGET_FILE:scn>'\"") # for a shell
     add_dependencies(${name} scn)
 endforeach()

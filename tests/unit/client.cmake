@@ -4,20 +4,20 @@ add_unit_test(test_disq_conn disq)
 add_unit_test(test_libevent lab PkgConfig::EVENT)
 
 # What plays the servers, for tests of the client.
-add_library(play STATIC
+add_library(client_fixture STATIC
     support/client_fixture.c
     support/scripted_env.c
     support/scripted_server.c
     support/scripted_wire.c
 )
-target_link_libraries(play PUBLIC disq PRIVATE project_options)
+target_link_libraries(client_fixture PUBLIC disq PRIVATE project_options)
 
-add_unit_test(test_connecting play)
-add_unit_test(test_lost play)
-add_unit_test(test_replies play)
-add_unit_test(test_plays play)
-set_tests_properties(unit/test_plays PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-add_unit_test(test_misuse play)
-add_unit_test(test_calls play lab)
-add_unit_test(test_inspect play lab)
-add_unit_test(test_worker play lab)
+add_unit_test(test_pool client_fixture)
+add_unit_test(test_request client_fixture)
+add_unit_test(test_disq_reply client_fixture)
+add_unit_test(test_client_scripts client_fixture)
+set_tests_properties(unit/test_client_scripts PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_unit_test(test_disq_arguments client_fixture)
+add_unit_test(test_call client_fixture lab)
+add_unit_test(test_disq_commands client_fixture lab)
+add_unit_test(test_worker client_fixture lab)

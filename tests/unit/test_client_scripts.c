@@ -484,7 +484,7 @@ int main(void)
     if (child == 0)
         return cmocka_run_group_tests(test_list, NULL, NULL);
     if (child < 0 || waitpid(child, &status, 0) != child) {
-        perror("test_plays");
+        perror("test_client_scripts");
         return 1;
     }
     if (position->path[0] != '\0')

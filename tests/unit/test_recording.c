@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a recording looks like. That it can be replayed is tested by test_save.c and test_recordings.c. */
+/* What a recording looks like. That it can be replayed is tested by test_save.c and test_record_replay.c. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/recording.h"
 #include "tests/support/test.h"
