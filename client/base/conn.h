@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_CONN_H
-#define DISQ_CONN_H
+#ifndef DISQ_BASE_CONN_H
+#define DISQ_BASE_CONN_H
 
 /* One connection: an output buffer, a reply reader, and a list of the replies that are still expected. It
  * knows neither nodes nor calls. */

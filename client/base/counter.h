@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_COUNTER_H
-#define DISQ_COUNTER_H
+#ifndef DISQ_BASE_COUNTER_H
+#define DISQ_BASE_COUNTER_H
 
 /* Counts the jobs that each node created, within a window of time that ends now.
  *

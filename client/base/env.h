@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_ENV_H
-#define DISQ_ENV_H
+#ifndef DISQ_BASE_ENV_H
+#define DISQ_BASE_ENV_H
 
 /* The default environment: the only file of the library that does I/O and reads a clock. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_ERROR_H
-#define DISQ_ERROR_H
+#ifndef DISQ_BASE_ERROR_H
+#define DISQ_BASE_ERROR_H
 
 /* What errors mean: those that stand for an error reply of Disque, and texts about arguments. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_HEAP_H
-#define DISQ_HEAP_H
+#ifndef DISQ_BASE_HEAP_H
+#define DISQ_BASE_HEAP_H
 
 /* An intrusive priority queue (a skew heap). A heap is a pointer to its minimum node, or NULL if it is empty.
  * Nodes are ordered by key, then by address. Operations take amortized O(log n) time and never allocate. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_OPTIONS_H
-#define DISQ_OPTIONS_H
+#ifndef DISQ_BASE_OPTIONS_H
+#define DISQ_BASE_OPTIONS_H
 
 /* A client's own copy of its options, with the URL parsed and the defaults filled in. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_REPLY_H
-#define DISQ_REPLY_H
+#ifndef DISQ_BASE_REPLY_H
+#define DISQ_BASE_REPLY_H
 
 /* Parses replies. Only reply.c uses hiredis, and of hiredis only the parser. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_WRITER_H
-#define DISQ_WRITER_H
+#ifndef DISQ_BASE_WRITER_H
+#define DISQ_BASE_WRITER_H
 
 /* Formats a command in the Redis protocol. Reusing a writer reuses its buffer. Functions that add arguments
  * report nothing if memory runs out; disq_writer_end does. */

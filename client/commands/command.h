@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_COMMAND_H
-#define DISQ_COMMAND_H
+#ifndef DISQ_COMMANDS_COMMAND_H
+#define DISQ_COMMANDS_COMMAND_H
 
 /* What most commands have in common: one request to the home node, and a reply of a simple type. */
 

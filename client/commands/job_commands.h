@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_JOB_COMMANDS_H
-#define DISQ_JOB_COMMANDS_H
+#ifndef DISQ_COMMANDS_JOB_COMMANDS_H
+#define DISQ_COMMANDS_JOB_COMMANDS_H
 
 #include "client/state/client.h"
 

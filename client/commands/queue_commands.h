@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_QUEUE_COMMANDS_H
-#define DISQ_QUEUE_COMMANDS_H
+#ifndef DISQ_COMMANDS_QUEUE_COMMANDS_H
+#define DISQ_COMMANDS_QUEUE_COMMANDS_H
 
 /* Checks the options of ADDJOB and GETJOB, also for a worker, which uses them later. */
 

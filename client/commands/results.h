@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_RESULTS_H
-#define DISQ_RESULTS_H
+#ifndef DISQ_COMMANDS_RESULTS_H
+#define DISQ_COMMANDS_RESULTS_H
 
 /* Fetches the results of calls. Blocking calls are defined in results.c. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_CONNECTIONS_H
-#define DISQ_CONNECTIONS_H
+#ifndef DISQ_DISPATCH_CONN_MANAGER_H
+#define DISQ_DISPATCH_CONN_MANAGER_H
 
 /* All connections of a client. They are dialled and served here, and closed nowhere else but in disq_free, so
  * that no pointer to a closed one is left. */

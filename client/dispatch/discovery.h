@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_SEARCH_H
-#define DISQ_SEARCH_H
+#ifndef DISQ_DISPATCH_DISCOVERY_H
+#define DISQ_DISPATCH_DISCOVERY_H
 
 /* Searches for a home node. Each round dials every node once, until one replies to HELLO: the lowest priority
  * in HELLO's list first, and in random order among equals. After a round comes a pause. The search has a

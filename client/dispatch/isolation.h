@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_SUSPECT_H
-#define DISQ_SUSPECT_H
+#ifndef DISQ_DISPATCH_ISOLATION_H
+#define DISQ_DISPATCH_ISOLATION_H
 
 /* Leaves a node that is cut off from the others. Such a node does not know that: it rates itself best,
  * refuses jobs with -NOREPL, and has no new jobs for GETJOB. So after -NOREPL, or when GETJOB has returned

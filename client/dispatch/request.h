@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_REQUEST_H
-#define DISQ_REQUEST_H
+#ifndef DISQ_DISPATCH_REQUEST_H
+#define DISQ_DISPATCH_REQUEST_H
 
 /* What becomes of a request that was sent. If the connection is lost or the node refuses it, it waits to be
  * sent again, unless the command may have been executed and must not be repeated. */

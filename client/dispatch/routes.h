@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_ROUTES_H
-#define DISQ_ROUTES_H
+#ifndef DISQ_DISPATCH_ROUTES_H
+#define DISQ_DISPATCH_ROUTES_H
 
 /* Which node a job ID goes to: the one that delivered the job, which certainly knows it. Acknowledgements go
  * to the node that created the job as well: if the job was delivered by another node, the creator may still

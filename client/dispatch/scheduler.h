@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_CALLS_H
-#define DISQ_CALLS_H
+#ifndef DISQ_DISPATCH_SCHEDULER_H
+#define DISQ_DISPATCH_SCHEDULER_H
 
 /* All calls of a client: sends their requests, receives the replies, and waits or cancels. The user drives
  * them with disq_process, or blocks in disq_wait.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_SEND_H
-#define DISQ_SEND_H
+#ifndef DISQ_DISPATCH_SEND_H
+#define DISQ_DISPATCH_SEND_H
 
 /* Sends a request to the right node: searches for one if none is known, and connects to it. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_CALL_H
-#define DISQ_CALL_H
+#ifndef DISQ_STATE_CALL_H
+#define DISQ_STATE_CALL_H
 
 /* A call is one command that the user started. It sends one request to each node that it goes to, usually
  * one. A call is begun, sent, done when all its requests are, and finished when the user fetched the result.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_CLIENT_H
-#define DISQ_CLIENT_H
+#ifndef DISQ_STATE_CLIENT_H
+#define DISQ_STATE_CLIENT_H
 
 /* The client handle, struct disq. The library's files are listed below from the lowest layer to the highest.
  * Each file calls only the files listed before it, which tests/system/test_layers.c enforces.

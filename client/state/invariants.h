@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_CHECK_H
-#define DISQ_CHECK_H
+#ifndef DISQ_STATE_INVARIANTS_H
+#define DISQ_STATE_INVARIANTS_H
 
 /* Asserts all that must hold for a client between two calls of the library: in its lists of nodes,
  * connections and calls, and between them. scheduler.c calls it whenever the client has done all it can for

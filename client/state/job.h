@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_JOB_H
-#define DISQ_JOB_H
+#ifndef DISQ_STATE_JOB_H
+#define DISQ_STATE_JOB_H
 
 /* Received jobs: parses them, and keeps freed ones for reuse. */
 

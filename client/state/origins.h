@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_ORIGINS_H
-#define DISQ_ORIGINS_H
+#ifndef DISQ_STATE_ORIGINS_H
+#define DISQ_STATE_ORIGINS_H
 
 /* Which nodes created our jobs, and which delivered them. The node that creates most of them becomes the
  * reading node, to which GETJOB goes. A job is acknowledged to the node that delivered it. */

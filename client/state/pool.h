@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_POOL_H
-#define DISQ_POOL_H
+#ifndef DISQ_STATE_POOL_H
+#define DISQ_STATE_POOL_H
 
 /* The nodes that a client knows: those in its options, whose IDs are unknown until they reply to HELLO, and
  * those that HELLO lists. Pointers to a node are valid until disq_pool_update forgets it. */

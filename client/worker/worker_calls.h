@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_WORKER_CALLS_H
-#define DISQ_WORKER_CALLS_H
+#ifndef DISQ_WORKER_WORKER_CALLS_H
+#define DISQ_WORKER_WORKER_CALLS_H
 
 /* What a worker holds, and the calls that it makes for that: GETJOB fetches jobs, WORKING postpones their
  * delivery to others, and ACKJOB, NACK or ADDJOB ends them. Calls that start in the same step share one

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_CLUSTER_MISSING_COPIES_H
-#define MOCKD_CLUSTER_MISSING_COPIES_H
+#ifndef MOCKD_CLUSTER_MISSING_REPLICAS_H
+#define MOCKD_CLUSTER_MISSING_REPLICAS_H
 
 #include "mockd/cluster/cluster.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_COMMAND_COMMANDS_H
-#define MOCKD_COMMAND_COMMANDS_H
+#ifndef MOCKD_COMMAND_HANDLERS_H
+#define MOCKD_COMMAND_HANDLERS_H
 
 #include "mockd/command/command.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_NODE_NODE_CHECK_H
-#define MOCKD_NODE_NODE_CHECK_H
+#ifndef MOCKD_NODE_NODE_INVARIANTS_H
+#define MOCKD_NODE_NODE_INVARIANTS_H
 
 struct node;
 

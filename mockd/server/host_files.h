@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_SERVER_MACHINE_FILES_H
-#define MOCKD_SERVER_MACHINE_FILES_H
+#ifndef MOCKD_SERVER_HOST_FILES_H
+#define MOCKD_SERVER_HOST_FILES_H
 
 #include "mockd/node/disk.h"
 

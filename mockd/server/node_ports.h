@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_SERVER_LISTENERS_H
-#define MOCKD_SERVER_LISTENERS_H
+#ifndef MOCKD_SERVER_NODE_PORTS_H
+#define MOCKD_SERVER_NODE_PORTS_H
 
 #include "mockd/steps/control.h"
 

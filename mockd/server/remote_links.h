@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_SERVER_FOREIGN_LINKS_H
-#define MOCKD_SERVER_FOREIGN_LINKS_H
+#ifndef MOCKD_SERVER_REMOTE_LINKS_H
+#define MOCKD_SERVER_REMOTE_LINKS_H
 
 #include "mockd/sim/bus.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_SIM_ACTIVE_H
-#define MOCKD_SIM_ACTIVE_H
+#ifndef MOCKD_SIM_ACTIVITY_H
+#define MOCKD_SIM_ACTIVITY_H
 
 #include "mockd/base/list.h"
 

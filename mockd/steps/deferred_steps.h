@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_STEPS_LATER_STEPS_H
-#define MOCKD_STEPS_LATER_STEPS_H
+#ifndef MOCKD_STEPS_DEFERRED_STEPS_H
+#define MOCKD_STEPS_DEFERRED_STEPS_H
 
 /* Steps that run by themselves: those that a request triggers, those that undo another step after a time, and
  * those of the step `after`. */

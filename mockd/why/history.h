@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_WHY_LIFE_H
-#define MOCKD_WHY_LIFE_H
+#ifndef MOCKD_WHY_HISTORY_H
+#define MOCKD_WHY_HISTORY_H
 
 #include "mockd/why/job_events.h"
 

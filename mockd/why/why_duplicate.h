@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_WHY_WHY_TWICE_H
-#define MOCKD_WHY_WHY_TWICE_H
+#ifndef MOCKD_WHY_WHY_DUPLICATE_H
+#define MOCKD_WHY_WHY_DUPLICATE_H
 
 #include "mockd/why/history.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef MOCKD_WHY_WHY_LEFT_H
-#define MOCKD_WHY_WHY_LEFT_H
+#ifndef MOCKD_WHY_WHY_UNDELIVERED_H
+#define MOCKD_WHY_WHY_UNDELIVERED_H
 
 #include "mockd/why/history.h"
 

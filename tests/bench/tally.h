@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef TALLY_H
-#define TALLY_H
+#ifndef TESTS_BENCH_TALLY_H
+#define TESTS_BENCH_TALLY_H
 
 /* What measured code takes from outside: memory, and its environment's functions. All of it is counted while
  * a measurement is on, except by what runs inside those functions: the cluster, that is. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef LOADS_H
-#define LOADS_H
+#ifndef TESTS_BENCH_WORKLOADS_H
+#define TESTS_BENCH_WORKLOADS_H
 
 /* The workloads that bench measures, in a program of their own. What is measured is only what happens inside
  * the function `measured`, less that inside those named outside_… (see tally.h). */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef TESTS_EXPLORE_DRAFT_H
-#define TESTS_EXPLORE_DRAFT_H
+#ifndef TESTS_EXPLORE_GENERATOR_H
+#define TESTS_EXPLORE_GENERATOR_H
 
 /* A scenario while it is written at random. What it expects must hold on every correct cluster. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef PLAY_H
-#define PLAY_H
+#ifndef TESTS_SUPPORT_CLIENT_FIXTURE_H
+#define TESTS_SUPPORT_CLIENT_FIXTURE_H
 
 /* The fixture for tests of the client: three scripted nodes of one cluster, a:1, b:1 and c:1, and a client
  * whose events are recorded. */

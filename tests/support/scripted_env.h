@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCRIPTED_ENV_H
-#define SCRIPTED_ENV_H
+#ifndef TESTS_SUPPORT_SCRIPTED_ENV_H
+#define TESTS_SUPPORT_SCRIPTED_ENV_H
 
 /* An environment for libdisq with scripted servers: the test says what each of them replies, and when. The
  * clock only moves while the client waits, or when the test moves it.

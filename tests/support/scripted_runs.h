@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCRIPTED_RUNS_H
-#define SCRIPTED_RUNS_H
+#ifndef TESTS_SUPPORT_SCRIPTED_RUNS_H
+#define TESTS_SUPPORT_SCRIPTED_RUNS_H
 
 /* `scn sweep` without other processes: here are all functions of server.h and command.h, so that their files
  * are not linked. The test that is swept does what a table says. Time passes only while scn polls. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCRIPTED_SERVER_H
-#define SCRIPTED_SERVER_H
+#ifndef TESTS_SUPPORT_SCRIPTED_SERVER_H
+#define TESTS_SUPPORT_SCRIPTED_SERVER_H
 
 /* The inside of the scripted environment: the servers. */
 

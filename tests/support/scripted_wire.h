@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCRIPTED_WIRE_H
-#define SCRIPTED_WIRE_H
+#ifndef TESTS_SUPPORT_SCRIPTED_WIRE_H
+#define TESTS_SUPPORT_SCRIPTED_WIRE_H
 
 /* A connection of the scripted environment: what the client sent and the server has not handled yet, and what
  * is on its way to the client. */

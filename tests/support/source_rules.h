@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SOURCE_RULES_H
-#define SOURCE_RULES_H
+#ifndef TESTS_SUPPORT_SOURCE_RULES_H
+#define TESTS_SUPPORT_SOURCE_RULES_H
 
 #include <stdbool.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef ALLOCATIONS_H
-#define ALLOCATIONS_H
+#ifndef TESTS_TORTURE_ALLOCATIONS_H
+#define TESTS_TORTURE_ALLOCATIONS_H
 
 /* Counts the allocations of the library and of its hiredis, and lets them fail: CMakeLists.txt renames
  * malloc, calloc, realloc and free in both to the functions in allocations.c. */

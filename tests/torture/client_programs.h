@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef ACTS_H
-#define ACTS_H
+#ifndef TESTS_TORTURE_CLIENT_PROGRAMS_H
+#define TESTS_TORTURE_CLIENT_PROGRAMS_H
 
 /* Programs in C for what scenarios cannot do with a client: pipelines, scans, a worker's outcomes. Each makes
  * all its calls, also after one that fails. */

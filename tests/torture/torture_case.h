@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENE_H
-#define SCENE_H
+#ifndef TESTS_TORTURE_TORTURE_CASE_H
+#define TESTS_TORTURE_TORTURE_CASE_H
 
 /* A scenario or an act. It is played from its beginning, with one thing going wrong. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_BENCH_MEASURE_H
-#define SCENARIOS_BENCH_MEASURE_H
+#ifndef SCN_BENCH_MEASURE_H
+#define SCN_BENCH_MEASURE_H
 
 /* Counts the instructions that the client library executes for each line of a scenario. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_CLIENT_PROCESS_H
-#define SCENARIOS_REAL_CLIENT_PROCESS_H
+#ifndef SCN_PROXY_CLIENT_PROCESS_H
+#define SCN_PROXY_CLIENT_PROCESS_H
 
 /* The processes of a test that have connected to the proxy: which of them are workers, and how to kill one.
  * /proc tells. */

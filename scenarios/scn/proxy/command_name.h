@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_COMMAND_NAME_H
-#define SCENARIOS_REAL_COMMAND_NAME_H
+#ifndef SCN_PROXY_COMMAND_NAME_H
+#define SCN_PROXY_COMMAND_NAME_H
 
 /* How the commands of a test are called: LPUSH, BRPOP. Libraries for queues on Redis do most by scripts, so
  * each script is a command of its own, whichever of EVAL and EVALSHA runs it. Its name is TITLE#HASH, the

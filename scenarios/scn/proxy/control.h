@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_CONTROL_H
-#define SCENARIOS_REAL_CONTROL_H
+#ifndef SCN_PROXY_CONTROL_H
+#define SCN_PROXY_CONTROL_H
 
 /* The control port of the proxy. It answers what is also asked of mockd:
  *

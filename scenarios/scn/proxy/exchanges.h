@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_EXCHANGES_H
-#define SCENARIOS_REAL_EXCHANGES_H
+#ifndef SCN_PROXY_EXCHANGES_H
+#define SCN_PROXY_EXCHANGES_H
 
 /* What a test has sent to a real server in one trial, what came of it, and what the proxy did with it. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_PROXY_H
-#define SCENARIOS_REAL_PROXY_H
+#ifndef SCN_PROXY_PROXY_H
+#define SCN_PROXY_PROXY_H
 
 /* The process between a test and a real server. It passes on each request and each reply unchanged, as soon
  * as it is complete, unless a fault strikes (proxy_step.h). Its control port (control.h) answers what a sweep

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_PROXY_STEP_H
-#define SCENARIOS_REAL_PROXY_STEP_H
+#ifndef SCN_PROXY_PROXY_STEP_H
+#define SCN_PROXY_PROXY_STEP_H
 
 /* The steps that the proxy of a real server takes, in the words of mockd:
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_REAL_SERVER_H
-#define SCENARIOS_REAL_REAL_SERVER_H
+#ifndef SCN_PROXY_REAL_SERVER_H
+#define SCN_PROXY_REAL_SERVER_H
 
 /* A real server, such as redis-server, that the command of --spawn starts. It has a port and a folder of its
  * own, and ends with the process that has started it. */

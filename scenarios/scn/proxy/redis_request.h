@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_REDIS_REQUEST_H
-#define SCENARIOS_REAL_REDIS_REQUEST_H
+#ifndef SCN_PROXY_REDIS_REQUEST_H
+#define SCN_PROXY_REDIS_REQUEST_H
 
 /* Finds the requests in what a client sends to Redis, without changing a byte of it. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_RESP3_H
-#define SCENARIOS_REAL_RESP3_H
+#ifndef SCN_PROXY_RESP3_H
+#define SCN_PROXY_RESP3_H
 
 #include "mockd/base/bytes.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_SHA1_H
-#define SCENARIOS_REAL_SHA1_H
+#ifndef SCN_PROXY_SHA1_H
+#define SCN_PROXY_SHA1_H
 
 #include "mockd/base/bytes.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_CALLS_H
-#define SCENARIOS_RUNNER_CALLS_H
+#ifndef SCN_RUNNER_CALLS_H
+#define SCN_RUNNER_CALLS_H
 
 /* The calls of the C library, such as `getjob` in `w: getjob mail`. A call begins with its step, and goes on
  * while time passes, until its result is collected. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_CLIENT_STEPS_H
-#define SCENARIOS_RUNNER_CLIENT_STEPS_H
+#ifndef SCN_RUNNER_CLIENT_STEPS_H
+#define SCN_RUNNER_CLIENT_STEPS_H
 
 /* The steps on clients of the C library: `client w nodes=A`, `w: getjob mail`, `w? node` and `w<`. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_CLIENTS_H
-#define SCENARIOS_RUNNER_CLIENTS_H
+#ifndef SCN_RUNNER_CLIENTS_H
+#define SCN_RUNNER_CLIENTS_H
 
 /* What connections to nodes and clients of the library have in common: one command at a time can be blocked,
  * and a later step must read its reply. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_CONN_H
-#define SCENARIOS_RUNNER_CONN_H
+#ifndef SCN_RUNNER_CONN_H
+#define SCN_RUNNER_CONN_H
 
 /* A connection to a node through a disq_env. All zero is a connection that was never opened. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_CONN_STEPS_H
-#define SCENARIOS_RUNNER_CONN_STEPS_H
+#ifndef SCN_RUNNER_CONN_STEPS_H
+#define SCN_RUNNER_CONN_STEPS_H
 
 /* The steps on connections, such as `A.worker> GETJOB FROM mail`. A connection is opened when it is first
  * used. If it was lost, the next command opens it again. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_FILES_H
-#define SCENARIOS_RUNNER_FILES_H
+#ifndef SCN_RUNNER_FILES_H
+#define SCN_RUNNER_FILES_H
 
 /* Finds and reads files of scenarios. */
 

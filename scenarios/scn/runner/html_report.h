@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_HTML_REPORT_H
-#define SCENARIOS_RUNNER_HTML_REPORT_H
+#ifndef SCN_RUNNER_HTML_REPORT_H
+#define SCN_RUNNER_HTML_REPORT_H
 
 /* The report for browsers: the page of mockd/html, followed by a JSON object for each run, with all
  * that the clusters did. mockd/html/page.js lists its members. */

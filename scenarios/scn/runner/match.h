@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_MATCH_H
-#define SCENARIOS_RUNNER_MATCH_H
+#ifndef SCN_RUNNER_MATCH_H
+#define SCN_RUNNER_MATCH_H
 
 /* Compares replies with what is expected. */
 

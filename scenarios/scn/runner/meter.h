@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_METER_H
-#define SCENARIOS_RUNNER_METER_H
+#ifndef SCN_RUNNER_METER_H
+#define SCN_RUNNER_METER_H
 
 /* Tells callgrind which instructions belong to the client library, for `scn bench`. Counting is on while the
  * runner calls the library, and off while the library calls back into the transport, the cluster or the

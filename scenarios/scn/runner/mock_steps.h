@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_MOCK_STEPS_H
-#define SCENARIOS_RUNNER_MOCK_STEPS_H
+#ifndef SCN_RUNNER_MOCK_STEPS_H
+#define SCN_RUNNER_MOCK_STEPS_H
 
 /* The steps that mockd runs, such as `partition A | B`. The runner passes their words on
  * to mockd/steps. */

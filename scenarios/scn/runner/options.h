@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_OPTIONS_H
-#define SCENARIOS_RUNNER_OPTIONS_H
+#ifndef SCN_RUNNER_OPTIONS_H
+#define SCN_RUNNER_OPTIONS_H
 
 /* The command line of scn. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_PAGE_PAGE_H
-#define SCENARIOS_PAGE_PAGE_H
+#ifndef SCN_RUNNER_PAGE_H
+#define SCN_RUNNER_PAGE_H
 
 #include <stddef.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_PROCESSES_H
-#define SCENARIOS_RUNNER_PROCESSES_H
+#ifndef SCN_RUNNER_PROCESS_POOL_H
+#define SCN_RUNNER_PROCESS_POOL_H
 
 #include <stdbool.h>
 #include <stddef.h>

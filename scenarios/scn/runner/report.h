@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_REPORT_H
-#define SCENARIOS_RUNNER_REPORT_H
+#ifndef SCN_RUNNER_REPORT_H
+#define SCN_RUNNER_REPORT_H
 
 /* Prints the results: a line for each scenario, why it failed, and totals. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_RUN_H
-#define SCENARIOS_RUNNER_RUN_H
+#ifndef SCN_RUNNER_RUN_H
+#define SCN_RUNNER_RUN_H
 
 /* Runs a scenario. All clients wait in one loop: run_wait. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_SCENARIO_H
-#define SCENARIOS_RUNNER_SCENARIO_H
+#ifndef SCN_RUNNER_SCENARIO_H
+#define SCN_RUNNER_SCENARIO_H
 
 /* A scenario file, parsed. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_SERVER_CHANGE_H
-#define SCENARIOS_RUNNER_SERVER_CHANGE_H
+#ifndef SCN_RUNNER_SERVER_CHANGE_H
+#define SCN_RUNNER_SERVER_CHANGE_H
 
 /* Steps that change a server for all of its clients, and for longer than the scenario: CONFIG SET, CLUSTER
  * FORGET, SHUTDOWN and the like. scn does not run them on a cluster that it has not started itself. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_STEPS_H
-#define SCENARIOS_RUNNER_STEPS_H
+#ifndef SCN_RUNNER_STEPS_H
+#define SCN_RUNNER_STEPS_H
 
 /* The steps of a scenario. Those about the cluster, such as `crash` and `partition`, are in mockd/steps. To
  * add another one, add a row to the table in steps.c, a function that parses it and one that runs it. */

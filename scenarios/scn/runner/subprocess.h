@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_PROGRAM_H
-#define SCENARIOS_REAL_PROGRAM_H
+#ifndef SCN_RUNNER_SUBPROCESS_H
+#define SCN_RUNNER_SUBPROCESS_H
 
 /* Runs a program, and ends whatever it has started, even if scn is killed. */
 

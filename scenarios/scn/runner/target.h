@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_TARGET_H
-#define SCENARIOS_RUNNER_TARGET_H
+#ifndef SCN_RUNNER_TARGET_H
+#define SCN_RUNNER_TARGET_H
 
 /* The cluster that a scenario runs on: simulated in this process, or real and reached over TCP. */
 

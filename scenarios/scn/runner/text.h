@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_RUNNER_TEXT_H
-#define SCENARIOS_RUNNER_TEXT_H
+#ifndef SCN_RUNNER_TEXT_H
+#define SCN_RUNNER_TEXT_H
 
 /* Text for people, reports and shells. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SURVIVE_ATTEMPT_H
-#define SCENARIOS_SURVIVE_ATTEMPT_H
+#ifndef SCN_SURVIVE_ATTEMPT_H
+#define SCN_SURVIVE_ATTEMPT_H
 
 /* Runs a scenario while faults strike it, and tells what became of its jobs.
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SURVIVE_STRIKE_H
-#define SCENARIOS_SURVIVE_STRIKE_H
+#ifndef SCN_SURVIVE_INJECTION_H
+#define SCN_SURVIVE_INJECTION_H
 
 /* The faults that can strike a scenario, and the moments at which they do. */
 

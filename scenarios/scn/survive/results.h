@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SURVIVE_RESULTS_H
-#define SCENARIOS_SURVIVE_RESULTS_H
+#ifndef SCN_SURVIVE_RESULTS_H
+#define SCN_SURVIVE_RESULTS_H
 
 /* Prints the table of results, and writes a scenario for each bad one. */
 

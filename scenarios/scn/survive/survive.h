@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SURVIVE_SURVIVE_H
-#define SCENARIOS_SURVIVE_SURVIVE_H
+#ifndef SCN_SURVIVE_SURVIVE_H
+#define SCN_SURVIVE_SURVIVE_H
 
 /* First each fault is tried alone, with each duration that makes a difference. Then, if two strike together,
  * each is tried again with every other that can follow it, with two durations. The processes add what they

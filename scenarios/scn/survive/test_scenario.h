@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SURVIVE_SUBJECT_H
-#define SCENARIOS_SURVIVE_SUBJECT_H
+#ifndef SCN_SURVIVE_TEST_SCENARIO_H
+#define SCN_SURVIVE_TEST_SCENARIO_H
 
 /* The scenario that faults strike: it is read, extended by workers who take out what is left, and run once
  * without a fault. */

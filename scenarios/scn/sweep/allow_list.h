@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_KNOWN_H
-#define SCENARIOS_SWEEP_KNOWN_H
+#ifndef SCN_SWEEP_ALLOW_LIST_H
+#define SCN_SWEEP_ALLOW_LIST_H
 
 /* Failures that are no news.
  *

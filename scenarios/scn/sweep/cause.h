@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_CAUSE_H
-#define SCENARIOS_SWEEP_CAUSE_H
+#ifndef SCN_SWEEP_CAUSE_H
+#define SCN_SWEEP_CAUSE_H
 
 /* What went wrong in a run that failed: the headline of a failure, and which failures are the same one. */
 

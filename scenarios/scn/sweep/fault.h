@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_FAULT_H
-#define SCENARIOS_SWEEP_FAULT_H
+#ifndef SCN_SWEEP_FAULT_H
+#define SCN_SWEEP_FAULT_H
 
 /* The faults that a sweep tries: their names, what each does, and the step that causes it. mockd takes
  * the steps of faults for clusters, and the proxy those for real servers: see

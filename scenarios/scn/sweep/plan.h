@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_PLAN_H
-#define SCENARIOS_SWEEP_PLAN_H
+#ifndef SCN_SWEEP_PLAN_H
+#define SCN_SWEEP_PLAN_H
 
 /* Which faults a sweep tries, and where. */
 

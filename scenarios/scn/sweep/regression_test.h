@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_REAL_KEPT_TEST_H
-#define SCENARIOS_REAL_KEPT_TEST_H
+#ifndef SCN_SWEEP_REGRESSION_TEST_H
+#define SCN_SWEEP_REGRESSION_TEST_H
 
 #include "mockd/base/bytes.h"
 

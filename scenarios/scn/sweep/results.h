@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_RESULTS_H
-#define SCENARIOS_SWEEP_RESULTS_H
+#ifndef SCN_SWEEP_RESULTS_H
+#define SCN_SWEEP_RESULTS_H
 
 /* What a sweep prints at its end. */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_RUNS_H
-#define SCENARIOS_SWEEP_RUNS_H
+#ifndef SCN_SWEEP_SCHEDULER_H
+#define SCN_SWEEP_SCHEDULER_H
 
 /* Runs the trials of a sweep, several at a time.
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_SERVER_H
-#define SCENARIOS_SWEEP_SERVER_H
+#ifndef SCN_SWEEP_SERVER_H
+#define SCN_SWEEP_SERVER_H
 
 /* What a test connects to: a process in which one cluster or server follows the other. */
 

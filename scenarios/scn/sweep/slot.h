@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_SLOT_H
-#define SCENARIOS_SWEEP_SLOT_H
+#ifndef SCN_SWEEP_SLOT_H
+#define SCN_SWEEP_SLOT_H
 
 /* A slot runs the test for one trial after the other, each time on a new cluster or server. A sweep has
  * several slots, which run at the same time. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_SWEEP_H
-#define SCENARIOS_SWEEP_SWEEP_H
+#ifndef SCN_SWEEP_SWEEP_H
+#define SCN_SWEEP_SWEEP_H
 
 /* `scn sweep` runs a test once for each fault that can strike one of its requests.
  *

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_SWEEP_PAGE_H
-#define SCENARIOS_SWEEP_SWEEP_PAGE_H
+#ifndef SCN_SWEEP_SWEEP_PAGE_H
+#define SCN_SWEEP_SWEEP_PAGE_H
 
 /* The page of `scn sweep --html`, in a file that needs no other: mockd/html/sweep.html, followed by a
  * JSON object with the results. mockd/html/sweep.js lists its members. */

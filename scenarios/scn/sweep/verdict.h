@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCENARIOS_SWEEP_VERDICT_H
-#define SCENARIOS_SWEEP_VERDICT_H
+#ifndef SCN_SWEEP_VERDICT_H
+#define SCN_SWEEP_VERDICT_H
 
 /* Compares a run with one without a fault. */
 

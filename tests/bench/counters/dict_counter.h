@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DICT_COUNTER_H
-#define DICT_COUNTER_H
+#ifndef TESTS_BENCH_COUNTERS_DICT_COUNTER_H
+#define TESTS_BENCH_COUNTERS_DICT_COUNTER_H
 
 /* What the counters that ours is compared with have in common: a Python dict, in C. It finds its keys by a
  * hash and lists them in the order of their creation. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef FIGURES_H
-#define FIGURES_H
+#ifndef TESTS_BENCH_MOCKD_MEASUREMENTS_H
+#define TESTS_BENCH_MOCKD_MEASUREMENTS_H
 
 /* The rows of the table that bench-mockd prints, and the stopwatch behind them. */
 
