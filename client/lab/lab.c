@@ -9,7 +9,7 @@
 
 enum { NAME_SIZE = 128 };
 
-#define PATIENCE_US (86400 * INT64_C(1000000))
+#define TIMEOUT_US (86400 * INT64_C(1000000))
 
 enum { READINGS_MAX = 1000 }; /* of the clock at one instant, before time passes by itself */
 
@@ -291,7 +291,7 @@ static struct lab *make(const struct mockd_options *options, struct disq_env env
         "an event loop cannot wait for a lab, whose time is virtual: serve the cluster in the loop, by "
         "mockd_serve";
     state->lab.env = env;
-    state->lab.wait_budget_us = PATIENCE_US;
+    state->lab.wait_budget_us = TIMEOUT_US;
     state->on_event = logged.on_event;
     state->event_ctx = logged.event_ctx;
     logged.on_event = on_event;

@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define PATIENCE_US 60000000 /* how long scn waits for a reply by default */
+#define TIMEOUT_US 60000000 /* how long scn waits for a reply by default */
 
 /* ---- IDs ---- */
 
@@ -450,7 +450,7 @@ static void add_header(const struct writer *writer, struct bytes cluster, struct
     buffer_add_bytes(out, cluster);
     if (mockd_unfinished(writer->cluster) != NULL)
         buffer_add_text(out, " allow_unfinished=yes");
-    if (writer->patience_us > PATIENCE_US) {
+    if (writer->patience_us > TIMEOUT_US) {
         buffer_add_text(out, " reply_timeout=");
         duration_print(writer->patience_us, out);
     }

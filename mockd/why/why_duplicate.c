@@ -442,11 +442,11 @@ static void explain_slowness(const struct life *life, const struct event *delive
 {
     const struct event *ack = find_late_ack(life, delivery, again);
     const char *after = working != NULL ? " after WORKING" : "", *what = "it";
-    int64_t begin_us = (working != NULL ? working : delivery)->at_us;
+    int64_t start_us = (working != NULL ? working : delivery)->at_us;
     int64_t end_us =
         is_thawed(life, again) ? ack_deadline_us(life, again) + MESSAGE_US - JITTER_US : again->at_us;
-    int64_t left_us = (end_us > begin_us ? end_us : again->at_us) - begin_us;
-    int64_t took_us = ack != NULL ? ack->at_us - begin_us : INT64_MAX,
+    int64_t left_us = (end_us > start_us ? end_us : again->at_us) - start_us;
+    int64_t took_us = ack != NULL ? ack->at_us - start_us : INT64_MAX,
             retry_us = life_retry_s(life) * 1000000;
     /* Figures are in ms, and must show which time was longer. */
     bool says_left = left_us < retry_us * 9 / 10 - JITTER_US || took_us < retry_us + 1000;

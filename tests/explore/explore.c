@@ -36,7 +36,7 @@ struct found {
 
 struct exploration {
     struct explore_options options;
-    int64_t begin_us;
+    int64_t start_us;
     struct found found[FOUND_MAX];
     size_t found_count;
 };
@@ -65,7 +65,7 @@ static const struct cli_option table[] = {
     {"--seeds",    "FROM..TO", "a range such as 1..5000 or 1..", "try these seeds; without TO all from FROM on (1..)", read_seeds, offsetof(struct explore_options, seeds)},
     {"--budget",      "DURATION", "a duration such as 10m",         "stop after this time (1m, unless there is a last seed)", option_read_duration, offsetof(struct explore_options, duration_us)},
     {"--jobs",     "N",        "a number from 1 to 1024",        "run so many processes (one for each processor)", option_read_jobs, offsetof(struct explore_options, jobs)},
-    {"--output-dir",     "DIR",   "a folder to write to",           "write the scenarios that fail to this folder (.)", option_read_folder, offsetof(struct explore_options, folder)},
+    {"--output-dir",     "DIR",   "a folder to write to",           "write the scenarios that fail to this folder (.)", option_read_dir, offsetof(struct explore_options, folder)},
     {"--first",    NULL,       NULL,                             "end at the first failure", NULL, offsetof(struct explore_options, ends_early)},
     {"--as-drawn", NULL,       NULL,                             "do not make scenarios shorter", NULL, offsetof(struct explore_options, is_as_drawn)},
     {"--help",     NULL,       NULL,                             "print this help", NULL, offsetof(struct explore_options, shows_help)},
@@ -198,7 +198,7 @@ static void report_seed(void *ctx, uint64_t seed)
 static void show_progress(void *ctx, uint64_t tried)
 {
     const struct exploration *exploration = ctx;
-    int64_t real_us = real_now_us() - exploration->begin_us;
+    int64_t real_us = real_now_us() - exploration->start_us;
 
     if (!isatty(STDOUT_FILENO))
         return;
@@ -210,11 +210,11 @@ static void show_progress(void *ctx, uint64_t tried)
 int main(int argc, char **argv)
 {
     struct exploration exploration = {
-        .options = {.seeds = {1, UINT64_MAX}, .jobs = processes_default(), .folder = "."},
-        .begin_us = real_now_us(),
+        .options = {.seeds = {1, UINT64_MAX}, .jobs = process_pool_default_size(), .folder = "."},
+        .start_us = real_now_us(),
     };
     struct explore_options *options = &exploration.options;
-    struct processes processes = {
+    struct process_pool processes = {
         .ctx = &exploration, .try = try_seed, .on_failure = report_seed, .on_progress = show_progress};
     struct buffer time = {0};
     int64_t tried;
@@ -227,11 +227,11 @@ int main(int argc, char **argv)
         options->duration_us = DEFAULT_DURATION_US;
     processes.count = options->jobs;
     processes.ends_early = options->ends_early;
-    processes.over_at_us = options->duration_us > 0 ? exploration.begin_us + options->duration_us : 0;
-    tried = processes_run(&processes, options->seeds.from, options->seeds.to);
+    processes.over_at_us = options->duration_us > 0 ? exploration.start_us + options->duration_us : 0;
+    tried = process_pool_run(&processes, options->seeds.from, options->seeds.to);
     if (tried < 0)
         return EXIT_INVALID;
-    text_add_duration(&time, real_now_us() - exploration.begin_us);
+    text_add_duration(&time, real_now_us() - exploration.start_us);
     printf("\r%" PRId64 " seeds in %s: %s\n", tried, time.data,
            exploration.found_count == 0 ? "nothing found" : "");
     for (size_t i = 0; i < exploration.found_count; i++)

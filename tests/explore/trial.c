@@ -199,7 +199,7 @@ void trial_run_apart(const struct buffer *scenario, struct verdict *verdict)
     if (said != NULL)
         child = fork();
     if (child == 0) {
-        processes_watch();
+        process_pool_watch();
         dup2(fileno(said), STDERR_FILENO);
         trial_run(scenario, TRIAL_US, shared);
         exit(0);

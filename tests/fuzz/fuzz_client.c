@@ -133,7 +133,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct world world = {.lab = lab_new(&(struct mockd_options){.nodes = NODES, .seed = 7})};
     bool is_counting = size > 0 && data[0] % 2 == 1;
-    int64_t begin_us;
+    int64_t start_us;
 
     world.client = disq_new(&(struct disq_options){.nodes = "A,127.0.0.1:7712",
                                                    .env = &world.lab->env,
@@ -146,12 +146,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                                    .hello_interval_ms = 500});
     for (size_t i = 1; i + 1 < size && i < STEPS_MAX; i += 2)
         do_step(&world, data[i], data[i + 1]);
-    begin_us = disq_now_us(world.client);
+    start_us = disq_now_us(world.client);
     while (disq_pending(world.client) > 0) {
         disq_wait(world.client);
         finish_calls(&world);
     }
-    require(disq_now_us(world.client) - begin_us < ENDS_WITHIN_US);
+    require(disq_now_us(world.client) - start_us < ENDS_WITHIN_US);
     disq_free(world.client);
     lab_free(world.lab);
     return 0;

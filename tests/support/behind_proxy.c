@@ -13,7 +13,7 @@ int main(int argc, char **argv)
 {
     struct server server;
     struct buffer error = {0};
-    struct program command = {0};
+    struct subprocess command = {0};
     int status = 2;
 
     if (argc < 3)
@@ -23,13 +23,13 @@ int main(int argc, char **argv)
         return 1;
     }
     setenv("DISQUE_CONTROL", server.control, true);
-    if (program_start(&command, argv + 2, true) == 0) {
+    if (subprocess_start(&command, argv + 2, true) == 0) {
         waitid(P_PID, (id_t)command.supervisor, &(siginfo_t){0}, WEXITED | WNOWAIT);
-        program_has_ended(&command);
-        if (command.ending->error == 0 && WIFEXITED(command.ending->status))
-            status = WEXITSTATUS(command.ending->status);
+        subprocess_has_exited(&command);
+        if (command.exit_info->error == 0 && WIFEXITED(command.exit_info->status))
+            status = WEXITSTATUS(command.exit_info->status);
     }
-    program_fini(&command);
+    subprocess_fini(&command);
     server_stop(&server);
     return status;
 }

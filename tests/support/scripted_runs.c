@@ -19,9 +19,9 @@ enum { RUNS_MAX = 300, WORDS_MAX = 30, STEP_MS = 100, LONG_MS = 10000 };
 struct test_run {
     const struct act *act;
     char fault[100], step[100];
-    int64_t begin_us, chatted_ms;
+    int64_t start_us, chatted_ms;
     bool is_killed;
-    struct ending ending;
+    struct exit_info ending;
 };
 
 /* The functions that are replaced have no other way to it. */
@@ -62,7 +62,7 @@ int __wrap_isatty(int fd)
 
 static int64_t ran_ms(const struct test_run *run)
 {
-    return (all.world->now_us - run->begin_us) / 1000;
+    return (all.world->now_us - run->start_us) / 1000;
 }
 
 static bool fits(const struct act *act, const char *fault, int turn)
@@ -84,26 +84,26 @@ static const struct act *find_act(const char *fault)
     return act;
 }
 
-int program_start(struct program *command, char *const *argv, bool shows_output)
+int subprocess_start(struct subprocess *command, char *const *argv, bool shows_output)
 {
     struct test_run *run = &all.runs[all.count];
 
     if (all.count == RUNS_MAX)
         return ENOMEM;
-    *run = (struct test_run){.act = find_act(getenv("SCN_FAULT")), .begin_us = all.world->now_us};
+    *run = (struct test_run){.act = find_act(getenv("SCN_FAULT")), .start_us = all.world->now_us};
     snprintf(run->fault, sizeof(run->fault), "%s", getenv("SCN_FAULT"));
     snprintf(run->step, sizeof(run->step), "%s", all.step);
     all.world->advanced_ms = 0;
     buffer_printf(&all.world->begun, "%s%s", all.count > 0 ? ", " : "",
                   run->fault[0] != '\0' ? run->fault : "-");
     command->supervisor = all.count++;
-    command->ending = &run->ending;
+    command->exit_info = &run->ending;
     command->output.size = 0;
     buffer_add_text(&command->output, run->act->prints != NULL ? run->act->prints : "");
     return 0;
 }
 
-bool program_has_ended(struct program *command)
+bool subprocess_has_exited(struct subprocess *command)
 {
     struct test_run *run = &all.runs[command->supervisor];
     int64_t takes_ms = run->act->takes_ms == 0 ? 50 : run->act->takes_ms;
@@ -115,19 +115,19 @@ bool program_has_ended(struct program *command)
     }
     if (!run->is_killed && run->act->error == 0 && (takes_ms < 0 || ran_ms(run) < takes_ms))
         return false;
-    run->ending = (struct ending){
+    run->ending = (struct exit_info){
         .status = run->is_killed ? 0 : run->act->status, .error = run->act->error, .is_over = true};
-    buffer_printf(&all.world->ended, "%s: %" PRId64 " to %" PRId64 "%s\n", run->fault, run->begin_us / 1000,
+    buffer_printf(&all.world->ended, "%s: %" PRId64 " to %" PRId64 "%s\n", run->fault, run->start_us / 1000,
                   all.world->now_us / 1000, run->is_killed ? ", killed" : "");
     return true;
 }
 
-void program_kill(const struct program *command)
+void subprocess_kill(const struct subprocess *command)
 {
     all.runs[command->supervisor].is_killed = true;
 }
 
-void program_observe(pid_t process, struct activity *activity)
+void subprocess_observe(pid_t process, struct cpu_usage *activity)
 {
     const struct test_run *run = &all.runs[process];
 
@@ -135,7 +135,7 @@ void program_observe(pid_t process, struct activity *activity)
     activity->ran_us = ran_ms(run) * (run->act->is_computing ? 1000 : 10); /* or a hundredth of the time */
 }
 
-void program_fini(struct program *command)
+void subprocess_fini(struct subprocess *command)
 {
     buffer_fini(&command->output);
 }
@@ -160,11 +160,11 @@ bool server_new_cluster(struct server *server, const char *options, const char *
     buffer_add_text(&server->nodes, server->spawn != NULL ? "127.0.0.1:1" : "127.0.0.1:1,127.0.0.1:2");
     buffer_add_text(&server->names, server->spawn != NULL ? "A" : "A B");
     snprintf(all.step, sizeof(all.step), "%s", step);
-    server->process = all.count; /* which program_start is about to start */
+    server->process = all.count; /* which subprocess_start is about to start */
     return true;
 }
 
-char **program_fill_in(const struct vars *places, char *const *argv, struct arena *arena)
+char **subprocess_expand(const struct vars *places, char *const *argv, struct arena *arena)
 {
     return (char **)(uintptr_t)argv;
 }
@@ -281,7 +281,7 @@ static void note(const struct test_run *run, const char *line)
                       line);
 }
 
-bool server_ask(struct server *server, const char *line, struct arena *arena, struct value *reply)
+bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply)
 {
     const struct test_run *run = &all.runs[server->process];
     struct buffer text = {0};

@@ -121,14 +121,14 @@ static void ignore_progress(void *ctx, uint64_t tried)
 
 static void run_range(struct torture *torture, uint64_t from, uint64_t to)
 {
-    const struct processes processes = {.count = 1,
-                                        .ctx = torture,
-                                        .try = try_run,
-                                        .on_failure = report_crash,
-                                        .on_progress = ignore_progress};
+    const struct process_pool processes = {.count = 1,
+                                           .ctx = torture,
+                                           .try = try_run,
+                                           .on_failure = report_crash,
+                                           .on_progress = ignore_progress};
 
     if (torture->only == 0)
-        processes_run(&processes, from, to);
+        process_pool_run(&processes, from, to);
     else /* in this process, whose stderr is seen */
         for (uint64_t number = from; number <= to; number++)
             try_run(torture, number);

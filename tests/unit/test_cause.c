@@ -10,7 +10,7 @@
 
 static void assert_error(const char *output, const char *expected)
 {
-    const struct usual_output usual = {0};
+    const struct baseline_output usual = {0};
     struct bytes error = cause_find_error(bytes_of(output), &usual);
 
     assert_int_equal(error.size, strlen(expected));
@@ -85,33 +85,33 @@ TEST_ALONE(lists_that_differ_are_told_by_a_line_that_differs)
 
 TEST_ALONE(a_line_that_is_always_there_is_a_message_if_its_number_is_another)
 {
-    struct usual_output usual = {0};
+    struct baseline_output usual = {0};
     struct bytes error;
 
-    usual_output_add(&usual, bytes_of("compiling\nhandled 3 of 3\ntook 3ms\n"));
-    usual_output_add(&usual, bytes_of("handled 3 of 3\ntook 4ms\n"));
+    baseline_output_add(&usual, bytes_of("compiling\nhandled 3 of 3\ntook 3ms\n"));
+    baseline_output_add(&usual, bytes_of("handled 3 of 3\ntook 4ms\n"));
     assert_int_equal(cause_find_error(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &usual).size, 0);
     error = cause_find_error(bytes_of("handled 2 of 3\ntook 9ms\n"), &usual);
     assert_true(bytes_is(error, "handled 2 of 3"));
-    usual_output_fini(&usual);
+    baseline_output_fini(&usual);
 }
 
 TEST_ALONE(a_line_that_comes_only_sometimes_is_not_new)
 {
-    struct usual_output usual = {0};
+    struct baseline_output usual = {0};
     struct buffer shown = {0};
 
-    usual_output_add(&usual, bytes_of("always\nfirst run\n"));
-    usual_output_add(&usual, bytes_of("always\nsecond run\n"));
+    baseline_output_add(&usual, bytes_of("always\nfirst run\n"));
+    baseline_output_add(&usual, bytes_of("always\nsecond run\n"));
     verdict_add_new_lines(&shown, bytes_of("always\nfirst run\nsecond run\nthird run\n"), &usual);
     assert_string_equal(shown.data, "third run\n");
     buffer_fini(&shown);
-    usual_output_fini(&usual);
+    baseline_output_fini(&usual);
 }
 
 TEST_ALONE(stacks_and_objects_are_not_shown)
 {
-    const struct usual_output usual = {0};
+    const struct baseline_output usual = {0};
     struct buffer shown = {0};
 
     verdict_add_new_lines(
@@ -126,10 +126,9 @@ TEST_ALONE(stacks_and_objects_are_not_shown)
 
 /* ---- Which failures are the same ---- */
 
-static struct trial failure(const char *command, const char *error, bool is_sent_again)
+static struct trial failure(const char *command, const char *error, bool was_resent)
 {
-    struct trial trial = {
-        .result = TRIAL_FAILED, .victim = bytes_of(command), .is_sent_again = is_sent_again};
+    struct trial trial = {.result = TRIAL_FAILED, .victim = bytes_of(command), .was_resent = was_resent};
 
     cause_write(&trial, bytes_of(error));
     return trial;
@@ -186,8 +185,8 @@ TEST_ALONE(the_result_tells_failures_apart)
     cause_write(&hung, bytes_of("tea"));
     cause_write(&other, bytes_of("cups"));
     assert_true(are_same(hung, other));
-    buffer_add_text(&lost.why, "jobs added to queue tea: 1 instead of 2");
-    buffer_add_text(&lost_too.why, "jobs added to queue cups: 1 instead of 2");
+    buffer_add_text(&lost.failure_summary, "jobs added to queue tea: 1 instead of 2");
+    buffer_add_text(&lost_too.failure_summary, "jobs added to queue cups: 1 instead of 2");
     cause_write(&lost, bytes_of(""));
     cause_write(&lost_too, bytes_of(""));
     assert_false(are_same(lost, lost_too));
@@ -207,7 +206,7 @@ TEST_ALONE(lost_jobs_are_the_same_however_the_connection_broke)
                                 {.result = TRIAL_LOST, .victim = bytes_of("ADDJOB")}};
 
         for (int k = 0; k < 2; k++) {
-            buffer_add_text(&lost[k].why, "jobs added to queue a: 1 instead of 2");
+            buffer_add_text(&lost[k].failure_summary, "jobs added to queue a: 1 instead of 2");
             cause_write(&lost[k], bytes_of(cases[i].errors[k]));
         }
         assert_int_equal(are_same(lost[0], lost[1]), cases[i].is_same);

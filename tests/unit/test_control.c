@@ -434,15 +434,15 @@ TEST(a_step_that_waits_for_clients_first_gives_them_real_time, struct fixture *f
     assert_string_equal(ask(f, f->conn, "fault none = A on HELLO : close", 0), "+OK");
     assert_string_equal(ask(f, f->conn, "link A->B loss=100%", 0), "+OK");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        int64_t begin_us = mockd_now_us(f->cluster), real_us = f->real_us;
+        int64_t start_us = mockd_now_us(f->cluster), real_us = f->real_us;
         const char *reply = ask(f, f->conn, rows[i].step, 0);
 
         while (reply[0] == '\0' && f->real_us < real_us + 100 * SECONDS)
             reply = ask(f, f->conn, "", 1000);
         if (strncmp(reply, "-FAILED ", 8) != 0 || (f->real_us - real_us) / 1000 != rows[i].real_ms ||
-            mockd_now_us(f->cluster) - begin_us != rows[i].cluster_ms * INT64_C(1000))
+            mockd_now_us(f->cluster) - start_us != rows[i].cluster_ms * INT64_C(1000))
             fail_msg("%s: %s after %d ms, and %d ms of the cluster", rows[i].step, reply,
-                     (int)(f->real_us - real_us) / 1000, (int)(mockd_now_us(f->cluster) - begin_us) / 1000);
+                     (int)(f->real_us - real_us) / 1000, (int)(mockd_now_us(f->cluster) - start_us) / 1000);
     }
 }
 

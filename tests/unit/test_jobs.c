@@ -187,11 +187,11 @@ TEST_ALONE(drain_waits_for_all_jobs_and_names_what_is_left)
     options.on_event = ignore_event; /* the causes are found in the event log */
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct mockd *cluster = run_lines(&options, rows[i].lines);
-        int64_t begin_us = mockd_now_us(cluster);
+        int64_t start_us = mockd_now_us(cluster);
         char got[512];
 
         assert_int_equal(mockd_step(cluster, rows[i].step), rows[i].got != NULL ? MOCKD_FAILED : 0);
-        assert_int_equal(mockd_now_us(cluster) - begin_us, rows[i].took_s * SECONDS);
+        assert_int_equal(mockd_now_us(cluster) - start_us, rows[i].took_s * SECONDS);
         snprintf(got, sizeof(got), "%s", mockd_last_actual(cluster));
         hide_ids(got);
         if (rows[i].got != NULL && strncmp(got, rows[i].got, strlen(rows[i].got)) != 0)

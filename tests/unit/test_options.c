@@ -114,9 +114,9 @@ TEST_ALONE(a_value_has_limits)
         {option_read_junit, "junit", true, 1},
         {option_read_junit, "plain", true, 0},
         {option_read_junit, "tap", false, 0},
-        {option_read_folder, "/tmp", true, -1},
-        {option_read_folder, "/no/such/folder", false, 0},
-        {option_read_folder, "/dev/null", false, 0},
+        {option_read_dir, "/tmp", true, -1},
+        {option_read_dir, "/no/such/folder", false, 0},
+        {option_read_dir, "/dev/null", false, 0},
         {cli_read_text, "", false, 0},
     };
 
@@ -124,7 +124,7 @@ TEST_ALONE(a_value_has_limits)
         int64_t got = 0;
         bool ok = rows[i].read(rows[i].value, &got);
 
-        if (ok != rows[i].ok || (ok && rows[i].read != option_read_folder && got != rows[i].got))
+        if (ok != rows[i].ok || (ok && rows[i].read != option_read_dir && got != rows[i].got))
             fail_msg("%s: %d, %ld", rows[i].value, ok, (long)got);
     }
 }

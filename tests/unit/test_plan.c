@@ -274,7 +274,7 @@ TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
     assert_int_equal(plan_measure_coverage(&f->plan).hit, 1);
     f->plan.trials[1].result = TRIAL_FAILED;
     coverage = plan_measure_coverage(&f->plan);
-    assert_int_equal(coverage.places, 5);
+    assert_int_equal(coverage.points, 5);
     assert_int_equal(coverage.hit, 2);
 
     /* The next sample hits what is missed. */
@@ -283,7 +283,7 @@ TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
     assert_plan(f, "SET,closed", "closed at SET 5");
     f->plan.trials[0].result = TRIAL_FAILED;
     coverage = plan_measure_coverage(&f->plan);
-    assert_int_equal(coverage.places, 4);
+    assert_int_equal(coverage.points, 4);
     assert_int_equal(coverage.hit, 1);
     assert_ptr_equal(coverage.missed, &f->plan.requests[0]);
     assert_int_equal(coverage.occurrence, 1);
@@ -292,7 +292,7 @@ TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
     f->plan.sample = 1;
     assert_plan(f, "refused", "refused at connect 1");
     f->plan.trials[0].result = TRIAL_PASSED;
-    assert_int_equal(plan_measure_coverage(&f->plan).places, 0);
+    assert_int_equal(plan_measure_coverage(&f->plan).points, 0);
     f->plan.only = "";
     assert_int_equal(plan_measure_coverage(&f->plan).hit, 0);
 }
@@ -308,10 +308,10 @@ TEST(a_test_that_waits_for_ever_is_not_run_again_for_the_same_reply, struct fixt
                 "hang at GET 1, closed at GET 1, reply-late at GET 1, hang at GET 2, closed at GET 2, "
                 "reply-late at GET 2, hang at SET 1, closed at SET 1, reply-late at SET 1");
     trials = f->plan.trials;
-    assert_false(plan_leaves_out(&f->plan, &trials[3]));
+    assert_false(plan_skips(&f->plan, &trials[3]));
     trials[0].result = TRIAL_HUNG;
     for (size_t i = 0; i < f->plan.count; i++)
-        assert_int_equal(plan_leaves_out(&f->plan, &trials[i]), i == 3);
+        assert_int_equal(plan_skips(&f->plan, &trials[i]), i == 3);
     assert_ptr_equal(trials[4].first_open_ended, &trials[0]);
     assert_ptr_equal(trials[5].first_open_ended, &trials[2]);
     assert_plan(f, "reply-late,closed,SET", "closed at SET 1, reply-late at SET 1");

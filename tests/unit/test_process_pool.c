@@ -52,9 +52,9 @@ static int teardown(void **state)
     return munmap(*state, sizeof(struct tally));
 }
 
-static struct processes processes(struct tally *tally, uint64_t count)
+static struct process_pool processes(struct tally *tally, uint64_t count)
 {
-    return (struct processes){
+    return (struct process_pool){
         .count = count, .ctx = tally, .try = try, .on_failure = on_failure, .on_progress = on_progress};
 }
 
@@ -65,10 +65,10 @@ static struct processes processes(struct tally *tally, uint64_t count)
 TEST(each_number_is_tried_once_whatever_fails, struct tally *tally)
 {
     for (uint64_t count = 1; count <= 3; count++) {
-        const struct processes some = processes(tally, count);
+        const struct process_pool some = processes(tally, count);
 
         *tally = (struct tally){.failing = 5, .crashing = 12};
-        assert_int_equal(processes_run(&some, 3, 12), 10);
+        assert_int_equal(process_pool_run(&some, 3, 12), 10);
         for (int i = 0; i < NUMBERS; i++)
             assert_int_equal(tally->tried[i], i >= 3 && i <= 12);
         assert_int_equal(tally->failed, 5 + 12);
@@ -78,21 +78,21 @@ TEST(each_number_is_tried_once_whatever_fails, struct tally *tally)
 
 TEST(the_largest_number_is_the_last, struct tally *tally)
 {
-    const struct processes one = processes(tally, 1);
+    const struct process_pool one = processes(tally, 1);
 
-    assert_int_equal(processes_run(&one, UINT64_MAX - 1, UINT64_MAX), 2);
+    assert_int_equal(process_pool_run(&one, UINT64_MAX - 1, UINT64_MAX), 2);
 }
 
 TEST(it_may_end_at_the_first_failure_or_at_a_time, struct tally *tally)
 {
-    struct processes one = processes(tally, 1);
+    struct process_pool one = processes(tally, 1);
 
     tally->failing = 5;
     one.ends_early = true;
-    assert_int_equal(processes_run(&one, 1, 1000), 5);
+    assert_int_equal(process_pool_run(&one, 1, 1000), 5);
     assert_int_equal(tally->failed, 5);
     one.over_at_us = 1; /* long ago */
-    assert_int_equal(processes_run(&one, 1, 1000), 0);
+    assert_int_equal(process_pool_run(&one, 1, 1000), 0);
 }
 
 static bool talk(void *ctx, uint64_t number)
@@ -104,7 +104,7 @@ static bool talk(void *ctx, uint64_t number)
 /* What was printed before comes once, and what a process says of its end not at all. */
 TEST(processes_print_nothing)
 {
-    struct processes some = processes(*state, 2);
+    struct process_pool some = processes(*state, 2);
     int out = dup(STDOUT_FILENO), err = dup(STDERR_FILENO);
     FILE *said = tmpfile();
     char text[20] = "";
@@ -114,7 +114,7 @@ TEST(processes_print_nothing)
     dup2(fileno(said), STDOUT_FILENO);
     dup2(fileno(said), STDERR_FILENO);
     printf("once ");
-    processes_run(&some, 1, 3);
+    process_pool_run(&some, 1, 3);
     fflush(stdout);
     dup2(out, STDOUT_FILENO);
     dup2(err, STDERR_FILENO);
@@ -128,7 +128,7 @@ TEST(processes_print_nothing)
 
 TEST(there_is_a_process_for_each_processor)
 {
-    assert_int_equal(processes_default(), sysconf(_SC_NPROCESSORS_ONLN));
+    assert_int_equal(process_pool_default_size(), sysconf(_SC_NPROCESSORS_ONLN));
 }
 
 RUN_TESTS

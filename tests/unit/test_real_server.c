@@ -113,7 +113,7 @@ static void a_command_that_ends_is_reported_with_what_it_has_said(void **state)
         {"echo {port}", "the command of --spawn has ended: "},
     };
     struct world *world = *state;
-    int64_t begin_us = real_now_us();
+    int64_t start_us = real_now_us();
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         char expected[128];
@@ -125,7 +125,7 @@ static void a_command_that_ends_is_reported_with_what_it_has_said(void **state)
         assert_false(real_server_renew(&world->server, &world->error));
         assert_string_equal(world->error.data, expected);
     }
-    assert_true(real_now_us() - begin_us < (int64_t)ARRAY_LEN(all) * 20000000);
+    assert_true(real_now_us() - start_us < (int64_t)ARRAY_LEN(all) * 20000000);
 }
 
 static void a_server_with_other_data_is_refused(void **state)
@@ -158,22 +158,22 @@ static void a_server_that_loads_its_data_is_waited_for(void **state)
     struct world *world = *state;
 
     assert_string_equal(start(world, "1PING '-LOADING;' 1PING '-LOADING oh;' DBSIZE ':0;' PING '+now;'"), "");
-    assert_true(bytes_is(real_server_ask(&world->server, "PING", NULL).text, "now"));
+    assert_true(bytes_is(real_server_query(&world->server, "PING", NULL).text, "now"));
 }
 
 /* Otherwise the next run would have the same server. */
 static void a_server_that_does_not_end_with_its_command_is_refused(void **state)
 {
     struct world *world = *state;
-    struct program other = {0};
+    struct subprocess other = {0};
     char *argv[] = {self, strchr(world->server.address, ':') + 1, NULL};
 
-    assert_int_equal(program_start(&other, argv, true), 0);
-    while (real_server_ask(&world->server, "PING", NULL).kind != VALUE_STATUS)
+    assert_int_equal(subprocess_start(&other, argv, true), 0);
+    while (real_server_query(&world->server, "PING", NULL).kind != VALUE_STATUS)
         ;
     assert_string_equal(start(world, ""),
                         "the command of --spawn has started a server that does not end with it");
-    program_fini(&other);
+    subprocess_fini(&other);
     assert_string_equal(start(world, ""), "");
 }
 
@@ -357,7 +357,7 @@ static void a_command_line_has_the_places_of_the_present_cluster(void **state)
 
         assert_string_equal(start(world, all[i].words), "");
         assert_true(server_new_cluster(&server, "3", "crash A"));
-        filled = program_fill_in(&server.places, argv, &arena);
+        filled = subprocess_expand(&server.placeholders, argv, &arena);
         for (size_t word = 0; word < 9; word++)
             buffer_printf(&line, "%s%s", word > 0 ? " " : "", filled[word]);
         assert_string_equal(line.data, all[i].filled);
@@ -394,7 +394,7 @@ static void the_first_error_of_a_new_cluster_is_told(void **state)
         server.spawn = all[i].spawn;
         assert_false(server_new_cluster(&server, "3", all[i].step));
         assert_string_equal(world->error.data, all[i].error);
-        assert_false(server_ask(&server, "jobs", &arena, &reply)); /* nothing more is asked */
+        assert_false(server_query(&server, "jobs", &arena, &reply)); /* nothing more is asked */
         assert_string_equal(world->error.data, all[i].error);
         arena_fini(&arena);
     }

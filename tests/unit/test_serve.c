@@ -218,21 +218,21 @@ static void *wait_in_vain(void *ctx)
     return NULL;
 }
 
-static void note_chaos(struct mockd *cluster, void *has_begun)
+static void note_chaos(struct mockd *cluster, void *started)
 {
-    *(bool *)has_begun = mockd_unfinished(cluster) != NULL;
+    *(bool *)started = mockd_unfinished(cluster) != NULL;
 }
 
 static void check_that_freeing_ends_a_waiting_step(enum mockd_clock clock)
 {
     struct mockd_server *server = serve(&(struct mockd_serve_options){.cluster.clock = clock});
     struct waiter waiter = {.server = server};
-    bool has_begun = false;
+    bool started = false;
     pthread_t thread;
 
     assert_int_equal(pthread_create(&thread, NULL, wait_in_vain, &waiter), 0);
-    while (!has_begun)
-        assert_int_equal(mockd_server_call(server, note_chaos, &has_begun), 0);
+    while (!started)
+        assert_int_equal(mockd_server_call(server, note_chaos, &started), 0);
     mockd_server_free(server);
     pthread_join(thread, NULL);
 

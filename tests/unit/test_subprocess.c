@@ -25,23 +25,23 @@ static int set_up(void **state)
     snprintf(pid, sizeof(pid), "%d", (int)getpid());
     setenv("TEST_PID", pid, 1);
     alarm(TIMEOUT_S);
-    *state = xcalloc(1, sizeof(struct program));
+    *state = xcalloc(1, sizeof(struct subprocess));
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    program_fini(*state);
+    subprocess_fini(*state);
     free(*state);
     alarm(0);
     return 0;
 }
 
 /* Runs a program to its end. */
-static void run(struct program *program, char *const *argv)
+static void run(struct subprocess *program, char *const *argv)
 {
-    assert_int_equal(program_start(program, argv, false), 0);
-    while (!program_has_ended(program))
+    assert_int_equal(subprocess_start(program, argv, false), 0);
+    while (!subprocess_has_exited(program))
         poll(&(struct pollfd){.fd = program->output_fd, .events = POLLIN}, 1, 1);
     buffer_add_text(&program->output, ""); /* ends it with a NUL */
 }
@@ -49,19 +49,19 @@ static void run(struct program *program, char *const *argv)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(each_run_has_its_own_output_and_status, struct program *program)
+TEST(each_run_has_its_own_output_and_status, struct subprocess *program)
 {
     run(program, (char *[]){"sh", "-c", "echo one; echo error >&2; exit 3", NULL});
     assert_string_equal(program->output.data, "one\nerror\n");
-    assert_int_equal(WEXITSTATUS(program->ending->status), 3);
+    assert_int_equal(WEXITSTATUS(program->exit_info->status), 3);
 
     run(program, (char *[]){"echo", "two", NULL});
     assert_string_equal(program->output.data, "two\n");
-    assert_int_equal(program->ending->status, 0);
+    assert_int_equal(program->exit_info->status, 0);
 }
 
 /* It reads nothing from standard input, and gets all signals, also those that scn has blocked or ignores. */
-TEST(a_command_begins_afresh, struct program *program)
+TEST(a_command_begins_afresh, struct subprocess *program)
 {
     sigset_t blocked, earlier;
     int input = dup(STDIN_FILENO), other = open("/dev/zero", O_RDONLY | O_CLOEXEC);
@@ -73,10 +73,10 @@ TEST(a_command_begins_afresh, struct program *program)
     signal(SIGUSR1, SIG_IGN);
     run(program, (char *[]){"sh", "-c", "readlink /proc/self/fd/0; kill -TERM $$; echo blocked", NULL});
     assert_string_equal(program->output.data, "/dev/null\n");
-    assert_int_equal(WTERMSIG(program->ending->status), SIGTERM);
+    assert_int_equal(WTERMSIG(program->exit_info->status), SIGTERM);
     run(program, (char *[]){"sh", "-c", "kill -USR1 $$; echo ignored", NULL});
     assert_string_equal(program->output.data, "");
-    assert_int_equal(WTERMSIG(program->ending->status), SIGUSR1);
+    assert_int_equal(WTERMSIG(program->exit_info->status), SIGUSR1);
     signal(SIGUSR1, SIG_DFL);
     sigprocmask(SIG_SETMASK, &earlier, NULL);
     dup2(input, STDIN_FILENO);
@@ -85,7 +85,7 @@ TEST(a_command_begins_afresh, struct program *program)
 }
 
 /* Scripts end their children with `kill 0`. */
-TEST(a_command_that_kills_its_group_does_not_end_others, struct program *program)
+TEST(a_command_that_kills_its_group_does_not_end_others, struct subprocess *program)
 {
     run(program, (char *[]){"sh", "-c", "trap '' TERM; sleep 40 & kill 0; echo alive", NULL});
     assert_string_equal(program->output.data, "alive\n");
@@ -93,7 +93,7 @@ TEST(a_command_that_kills_its_group_does_not_end_others, struct program *program
 
 /* It has the files that the user has opened for it, as in `scn sweep 3<file`, but no connection of scn: that
  * would stay open when scn closes it. */
-TEST(a_command_has_only_the_files_that_are_for_it, struct program *program)
+TEST(a_command_has_only_the_files_that_are_for_it, struct subprocess *program)
 {
     int given = dup(STDIN_FILENO), ends[2];
     char line[64], byte;
@@ -101,18 +101,18 @@ TEST(a_command_has_only_the_files_that_are_for_it, struct program *program)
     assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
     snprintf(line, sizeof(line), "[ -e /proc/self/fd/%d ] && [ ! -e /proc/self/fd/%d ]", given, ends[1]);
     run(program, (char *[]){"sh", "-c", line, NULL});
-    assert_int_equal(program->ending->status, 0);
-    assert_int_equal(program_start(program, (char *[]){"sleep", "40", NULL}, true), 0);
+    assert_int_equal(program->exit_info->status, 0);
+    assert_int_equal(subprocess_start(program, (char *[]){"sleep", "40", NULL}, true), 0);
     close(ends[1]);
     assert_int_equal(read(ends[0], &byte, 1), 0);
-    program_kill(program);
-    while (!program_has_ended(program))
+    subprocess_kill(program);
+    while (!subprocess_has_exited(program))
         poll(NULL, 0, 1);
     close(ends[0]);
     close(given);
 }
 
-TEST(a_command_ends_with_who_has_started_it, struct program *program)
+TEST(a_command_ends_with_who_has_started_it, struct subprocess *program)
 {
     int ends[2];
     char line[64], byte;
@@ -123,7 +123,7 @@ TEST(a_command_ends_with_who_has_started_it, struct program *program)
     starter = fork();
     if (starter == 0) {
         alarm(TIMEOUT_S + 10); /* in case the test ends before it kills this process */
-        program_start(program, (char *[]){"sh", "-c", line, NULL}, true);
+        subprocess_start(program, (char *[]){"sh", "-c", line, NULL}, true);
         for (;;)
             pause();
     }
@@ -135,20 +135,20 @@ TEST(a_command_ends_with_who_has_started_it, struct program *program)
     close(ends[0]);
 }
 
-TEST(a_command_whose_supervisor_is_killed_has_not_succeeded, struct program *program)
+TEST(a_command_whose_supervisor_is_killed_has_not_succeeded, struct subprocess *program)
 {
     int ends[2];
     char line[64];
 
     assert_int_equal(pipe(ends), 0);
     snprintf(line, sizeof(line), "echo $$ >/proc/self/fd/%d; exec sleep 40", ends[1]);
-    assert_int_equal(program_start(program, (char *[]){"sh", "-c", line, NULL}, false), 0);
+    assert_int_equal(subprocess_start(program, (char *[]){"sh", "-c", line, NULL}, false), 0);
     memset(line, 0, sizeof(line));
     assert_true(read(ends[0], line, sizeof(line) - 1) > 0);
     kill(program->supervisor, SIGKILL);
-    while (!program_has_ended(program))
+    while (!subprocess_has_exited(program))
         poll(NULL, 0, 1);
-    assert_int_equal(program->ending->error, ECHILD);
+    assert_int_equal(program->exit_info->error, ECHILD);
     assert_true(atoi(line) > 0);
     kill(atoi(line), SIGKILL); /* nobody else ends it now */
     close(ends[0]);
@@ -156,18 +156,18 @@ TEST(a_command_whose_supervisor_is_killed_has_not_succeeded, struct program *pro
 }
 
 /* Looks at a program until it has run for so long, and is ready to run, or not. */
-static void await_activity(struct program *program, const char *line, int64_t ran_us, bool is_ready)
+static void await_activity(struct subprocess *program, const char *line, int64_t ran_us, bool is_ready)
 {
-    struct activity activity;
+    struct cpu_usage activity;
 
-    assert_int_equal(program_start(program, (char *[]){"sh", "-c", (char *)line, NULL}, true), 0);
+    assert_int_equal(subprocess_start(program, (char *[]){"sh", "-c", (char *)line, NULL}, true), 0);
     do {
         poll(NULL, 0, 1);
-        activity = (struct activity){0};
-        program_observe(program->supervisor, &activity);
+        activity = (struct cpu_usage){0};
+        subprocess_observe(program->supervisor, &activity);
     } while (activity.ran_us < ran_us || activity.is_ready != is_ready);
-    program_kill(program);
-    while (!program_has_ended(program))
+    subprocess_kill(program);
+    while (!subprocess_has_exited(program))
         poll(NULL, 0, 1);
 }
 
@@ -185,7 +185,7 @@ TEST(a_command_that_works_is_told_from_one_that_waits)
                    false);
 }
 
-TEST(what_a_command_leaves_behind_is_ended, struct program *program)
+TEST(what_a_command_leaves_behind_is_ended, struct subprocess *program)
 {
     pid_t left;
 
@@ -197,7 +197,7 @@ TEST(what_a_command_leaves_behind_is_ended, struct program *program)
 }
 
 /* There a test says what was wrong. */
-TEST(of_a_long_output_the_end_is_kept, struct program *program)
+TEST(of_a_long_output_the_end_is_kept, struct subprocess *program)
 {
     struct buffer all = {0};
     size_t size;
@@ -212,16 +212,16 @@ TEST(of_a_long_output_the_end_is_kept, struct program *program)
 }
 
 /* The test may end before its worker has said what was wrong. */
-TEST(what_a_command_leaves_behind_may_end_by_itself, struct program *program)
+TEST(what_a_command_leaves_behind_may_end_by_itself, struct subprocess *program)
 {
     run(program, (char *[]){"sh", "-c", "sh -c 'sh -c \"echo last\" &' &", NULL});
     assert_string_equal(program->output.data, "last\n");
 }
 
-TEST(a_command_that_does_not_exist_has_an_error, struct program *program)
+TEST(a_command_that_does_not_exist_has_an_error, struct subprocess *program)
 {
     run(program, (char *[]){"no/such/program", NULL});
-    assert_int_equal(program->ending->error, ENOENT);
+    assert_int_equal(program->exit_info->error, ENOENT);
 }
 
 RUN_TESTS

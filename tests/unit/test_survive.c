@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 struct fixture {
-    struct subject subject;
+    struct test_scenario subject;
     struct buffer text;
     char path[40];
 };
@@ -32,7 +32,7 @@ static int teardown(void **state)
     struct fixture *f = *state;
 
     if (f->subject.scenario != NULL)
-        subject_fini(&f->subject);
+        test_scenario_fini(&f->subject);
     buffer_fini(&f->text);
     unlink(f->path);
     free(f);
@@ -48,8 +48,8 @@ static void read_subject_in(struct fixture *f, const char *cluster, const char *
     fprintf(file, "%s\n%s", cluster, steps);
     fclose(file);
     if (f->subject.scenario != NULL)
-        subject_fini(&f->subject);
-    if (!subject_init(&f->subject, f->path, &error))
+        test_scenario_fini(&f->subject);
+    if (!test_scenario_init(&f->subject, f->path, &error))
         fail_msg("%s%s", error.data, steps);
     buffer_fini(&error);
 }
@@ -66,18 +66,18 @@ static void read_subject(struct fixture *f, const char *steps)
 
 /* What becomes of them if this happens before the step with this number, from 1 on, and lasts until the end.
  */
-static enum fate fate_after(const struct fixture *f, int step, const char *line)
+static enum job_outcome fate_after(const struct fixture *f, int step, const char *line)
 {
-    struct strike strike = {.step = step, .client = -1, .lasts_us = INT64_MAX};
+    struct injection strike = {.step = step, .client = -1, .lasts_us = INT64_MAX};
 
     snprintf(strike.line, sizeof(strike.line), "%s", line);
     return attempt(&f->subject, &strike, 1, NULL, NULL);
 }
 
 /* The same if the client with this index dies. */
-static enum fate fate_without(const struct fixture *f, int step, int client)
+static enum job_outcome fate_without(const struct fixture *f, int step, int client)
 {
-    const struct strike strike = {.step = step, .client = client, .lasts_us = INT64_MAX};
+    const struct injection strike = {.step = step, .client = client, .lasts_us = INT64_MAX};
 
     return attempt(&f->subject, &strike, 1, NULL, NULL);
 }
@@ -88,42 +88,44 @@ TEST(the_worst_that_a_client_sees_is_told)
 
     read_subject(
         f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 2\n  $job\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, NULL, 0, NULL, NULL), FATE_ONCE);
-    assert_int_equal(fate_after(f, 1, "crash A"), FATE_NOT_ADDED);
-    assert_int_equal(fate_after(f, 1, "fault A : execute-then reset"), FATE_TWICE); /* nobody knows its ID */
-    assert_int_equal(fate_after(f, 2, "crash A"), FATE_LOST);
-    assert_int_equal(fate_after(f, 2, "crash B"), FATE_ONCE);
-    assert_int_equal(fate_after(f, 2, "fault A : execute-then reset"), FATE_ONCE); /* only one reply came */
-    assert_int_equal(fate_after(f, 3, "fault A : reset"), FATE_TWICE);
-    assert_int_equal(fate_after(f, 3, "fault A : execute-then reset"), FATE_ONCE);
-    assert_int_equal(fate_without(f, 2, 1), FATE_ONCE); /* others take the job */
-    assert_int_equal(fate_without(f, 3, 1), FATE_TWICE);
-    assert_int_equal(fate_without(f, 3, 0), FATE_ONCE);
+    assert_int_equal(attempt(&f->subject, NULL, 0, NULL, NULL), JOB_OUTCOME_ONCE);
+    assert_int_equal(fate_after(f, 1, "crash A"), JOB_OUTCOME_NOT_ADDED);
+    assert_int_equal(fate_after(f, 1, "fault A : execute-then reset"),
+                     JOB_OUTCOME_DUPLICATE); /* nobody knows its ID */
+    assert_int_equal(fate_after(f, 2, "crash A"), JOB_OUTCOME_LOST);
+    assert_int_equal(fate_after(f, 2, "crash B"), JOB_OUTCOME_ONCE);
+    assert_int_equal(fate_after(f, 2, "fault A : execute-then reset"),
+                     JOB_OUTCOME_ONCE); /* only one reply came */
+    assert_int_equal(fate_after(f, 3, "fault A : reset"), JOB_OUTCOME_DUPLICATE);
+    assert_int_equal(fate_after(f, 3, "fault A : execute-then reset"), JOB_OUTCOME_ONCE);
+    assert_int_equal(fate_without(f, 2, 1), JOB_OUTCOME_ONCE); /* others take the job */
+    assert_int_equal(fate_without(f, 3, 1), JOB_OUTCOME_DUPLICATE);
+    assert_int_equal(fate_without(f, 3, 0), JOB_OUTCOME_ONCE);
 }
 
 /* Whoever adds a job without a reply does not know that it was added. */
 TEST(a_job_without_a_reply_to_its_addjob_cannot_be_lost)
 {
-    static const struct strike strikes[] = {
+    static const struct injection strikes[] = {
         {.step = 1, .client = -1, .lasts_us = INT64_MAX, .line = "fault A : execute-then reset"},
         {.step = 4, .client = 1, .lasts_us = INT64_MAX}};
     struct fixture *f = *state;
 
     read_subject(f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 0\n  $job\nA.w> GETJOB FROM q\n  _\nwait 1s\nA.w> "
                     "ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, &strikes[1], 1, NULL, NULL), FATE_LOST);
-    assert_int_equal(attempt(&f->subject, strikes, 2, NULL, NULL), FATE_NOT_ADDED);
+    assert_int_equal(attempt(&f->subject, &strikes[1], 1, NULL, NULL), JOB_OUTCOME_LOST);
+    assert_int_equal(attempt(&f->subject, strikes, 2, NULL, NULL), JOB_OUTCOME_NOT_ADDED);
 }
 
 TEST(what_has_happened_is_a_scenario_that_passes)
 {
-    struct strike strike = {.step = 2, .client = -1, .lasts_us = INT64_MAX, .line = "crash A"};
+    struct injection strike = {.step = 2, .client = -1, .lasts_us = INT64_MAX, .line = "crash A"};
     struct fixture *f = *state;
     char *script = NULL;
 
     read_subject(
         f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 2\n  $job\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, &strike, 1, NULL, &script), FATE_LOST);
+    assert_int_equal(attempt(&f->subject, &strike, 1, NULL, &script), JOB_OUTCOME_LOST);
     assert_non_null(strstr(script, "\ncrash A\n"));
     assert_true(scenario_passes(script));
     assert_non_null(
@@ -141,8 +143,8 @@ TEST(clients_and_workers_go_on_after_a_fault)
 {
     static const struct {
         const char *steps;
-        struct strike strikes[2];
-        enum fate fate;
+        struct injection strikes[2];
+        enum job_outcome fate;
         const char *part; /* of what has happened; or NULL */
     } rows[] = {
         /* Two clients wait. Each reads its own reply. */
@@ -151,162 +153,168 @@ TEST(clients_and_workers_go_on_after_a_fault)
                              "A> ADDJOB p a 0 REPLICATE 1\n  $a\nA.v<\n  [[_, $a, _]]\nA.v> ACKJOB $a\n  "
                              "1\nA.w> ACKJOB $b\n  1\n",
          {{.step = 2, .line = "fault A on GETJOB : error -NO"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          "A.v<\n  -NO\n"},
         /* Nobody got the first job: its reply was lost. The worker acknowledges what it was given. */
         {ADD("a", "RETRY 2") ADD("b", "RETRY 2") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\nA.w> " GET(
              "b") "A.w> ACKJOB $b\n  1\n",
          {{.step = 3, .line = "fault A on GETJOB : execute-then reset"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          "A.w> ACKJOB $job2\n  1\nwait"},
         /* Another client got it this time. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "wait 1500ms\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $a\n  1\n",
          {{.step = 4, .line = "fault A on GETJOB : reset"}},
-         FATE_TWICE,
+         JOB_OUTCOME_DUPLICATE,
          NULL},
         /* Nobody knows the ID of a job any more. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "A.w> SHOW $a\n  _\nA.v> ACKJOB $a\n  1\n",
          {{.step = 2, .line = "fault A on GETJOB : reset"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          "  reset\nwait 2ms\nA.rest>"},
         /* The job comes for the third time, and after its acknowledgement. */
         {"A> ADDJOB q a 0 REPLICATE 2 RETRY 1\n  $a\nA.v> " GET("a") "wait 1500ms\nA.w> " GET(
              "a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 5, .line = "partition A |"}},
-         FATE_ACKED,
+         JOB_OUTCOME_AFTER_ACK,
          NULL},
         /* One of its two workers lives. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "wait 1500ms\nA.w> " GET("a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 5, .client = 2}, {.step = 5, .line = "crash A"}},
-         FATE_TWICE,
+         JOB_OUTCOME_DUPLICATE,
          NULL},
         {ADD("a", "RETRY 1") "A.v> " GET("a") "wait 1500ms\nA.w> " GET("a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 5, .client = 1}, {.step = 5, .line = "crash A"}},
-         FATE_TWICE,
+         JOB_OUTCOME_DUPLICATE,
          NULL},
         /* The node is thawed at the end, and only then gives the job away. */
         {ADD("a", "RETRY 2") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 2, .line = "freeze A"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         /* Each of several jobs is done, or acknowledged. */
         {ADD("a", "RETRY 0")
              ADD("b", "RETRY 0") "A.w> GETJOB COUNT 2 FROM q\n  _\nA.w> ACKJOB $a $b\n  2\nA.w> PING\n",
          {{.step = 5, .client = 1}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         {ADD("a", "RETRY 0")
              ADD("b", "RETRY 0") "A.w> GETJOB COUNT 2 FROM q\n  _\ndone $a\ndone $b\nA.w> PING\n",
          {{.step = 6, .client = 1}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         {ADD("a", "RETRY 2") "A> ADDJOB q b 0 REPLICATE 2 RETRY 2\n  $b\nA.w> GETJOB COUNT 2 FROM q\n  "
                              "_\nA.w> ACKJOB $a $b\n  2\n",
          {{.step = 4, .line = "partition A |"}},
-         FATE_ACKED,
+         JOB_OUTCOME_AFTER_ACK,
          NULL},
         /* The reply to bytes is not that of the next command. */
         {ADD("a", "RETRY 0") "A.w>> \"PING\\r\\n\"\nA.w<\n  +PONG\nA.w> " GET("a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 2, .line = "heal"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         /* A command that any reply but an error would do for. */
         {ADD("a", "RETRY 1") "within 2s\nA> PING\n",
          {{.step = 3, .line = "fault A on PING x2 : error -NO"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          "  -NO\nwait 50ms\nA.1> PING\n  +PONG\nwait 2ms\n"},
         /* Other workers take each job when it is queued again. */
         {ADD("a", "RETRY 2") ADD("b", "RETRY 5") "A.w> GETJOB COUNT 2 FROM q\n  _\nA.w> PING\n",
          {{.step = 4, .client = 1}},
-         FATE_TWICE,
+         JOB_OUTCOME_DUPLICATE,
          NULL},
         /* An error is no acknowledgement. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "A.v> ACKJOB $a\n  1\n",
          {{.step = 3, .line = "fault A on ACKJOB : error -NO"}},
-         FATE_TWICE,
+         JOB_OUTCOME_DUPLICATE,
          NULL},
         {ADD("a", "RETRY 1") "A.v> " GET("a") "A.v> ACKJOB $a\n  1\nA> PING\n",
          {{.step = 1, .line = "fault A.v : hang"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         {ADD("a", "RETRY 1") "within 2s\nA> QLEN q\n  1\nA.v> " GET("a") "A.v> ACKJOB $a\n  1\n",
          {{.step = 3, .line = "fault A on QLEN x2 : reply 7"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         /* Its worker acknowledges the job before the work is done. */
         {ADD("a", "RETRY 2") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\ndone $a\nA> PING\n",
          {{.step = 4, .client = 1}},
-         FATE_LOST,
+         JOB_OUTCOME_LOST,
          NULL},
         {ADD("a", "RETRY 2") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\ndone $a\nA> PING\n",
          {{.step = 5, .client = 1}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         /* It has not read the reply yet. */
         {"A.w> GETJOB FROM q\n  blocked\n" ADD("a", "RETRY 2") "A.w<\n  [[_, $a, _]]\nA.w> ACKJOB $a\n  1\n",
          {{.step = 3}},
-         FATE_TWICE,
+         JOB_OUTCOME_DUPLICATE,
          NULL},
         /* With counters, a job has more fields. */
         {ADD("a", "RETRY 2") "A.w> GETJOB WITHCOUNTERS FROM q\n  _\nA.w> ACKJOB $a\n  1\n",
          {{.step = 3, .line = "fault A : reset"}},
-         FATE_TWICE,
+         JOB_OUTCOME_DUPLICATE,
          NULL},
         /* A worker of the library dies during its work, or after it, while it waits for the reply to ACKJOB.
          */
-        {WORK "wait 1s\nw<\n  [[_, $a, _]]\n", {{.step = 5}}, FATE_LOST, NULL},
-        {WORK "fault A on ACKJOB : delay 2s\nwait 3s\nw<\n  [[_, $a, _]]\n", {{.step = 6}}, FATE_ONCE, NULL},
+        {WORK "wait 1s\nw<\n  [[_, $a, _]]\n", {{.step = 5}}, JOB_OUTCOME_LOST, NULL},
+        {WORK "fault A on ACKJOB : delay 2s\nwait 3s\nw<\n  [[_, $a, _]]\n",
+         {{.step = 6}},
+         JOB_OUTCOME_ONCE,
+         NULL},
         /* That reply never comes, and its patience is over. */
         {WORK "w<\n  [[_, $a, _]]\n",
          {{.step = 2, .line = "fault A on ACKJOB always : hang"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
-        {WORK "w<\n  [[_, $a, _]]\n", {{.step = 2, .line = "fault A on ACKJOB : crash A"}}, FATE_ONCE, NULL},
+        {WORK "w<\n  [[_, $a, _]]\n",
+         {{.step = 2, .line = "fault A on ACKJOB : crash A"}},
+         JOB_OUTCOME_ONCE,
+         NULL},
         /* These commands say that the work is done, so the worker may die. It does not matter who sends them.
          */
         {ADD("a", "RETRY 0") "A.w> " GET("a") "A.w> FASTACK $a\n  1\nA.w> PING\n",
          {{.step = 4, .client = 1}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         {ADD("a", "RETRY 0") "A.w> " GET("a") "A.w> DELJOB $a\n  1\nA.w> PING\n",
          {{.step = 4, .client = 1}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         {ADD("a", "RETRY 0") "A.w> " GET("a") "A.w> NACK $a\n  0\nA.w> PING\n",
          {{.step = 4, .client = 1}},
-         FATE_LOST,
+         JOB_OUTCOME_LOST,
          NULL},
         {ADD("a", "RETRY 0") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\nA.v> ACKJOB $a\n  _\n",
          {{.step = 4, .client = 1}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
         /* What counts is the worst of all jobs. */
         {ADD("a", "RETRY 2") "B> ADDJOB q b 0 REPLICATE 1\n",
          {{.step = 3, .line = "crash A"}},
-         FATE_LOST,
+         JOB_OUTCOME_LOST,
          NULL},
         {ADD("a", "RETRY 2") "B> ADDJOB q b 0 REPLICATE 1\n",
          {{.step = 3, .line = "crash B"}},
-         FATE_LOST,
+         JOB_OUTCOME_LOST,
          NULL},
         /* All nodes are back in the end. */
         {"A> ADDJOB q a 0 REPLICATE 2 RETRY 2\n  $a\nB> GETJOB FROM q\n  _\nB> ACKJOB $a\n  1\n",
          {{.step = 3, .line = "partition A |"}},
-         FATE_ACKED,
+         JOB_OUTCOME_AFTER_ACK,
          NULL},
         {"A> ADDJOB q a 0 REPLICATE 2 RETRY 2\n  $a\nB> GETJOB FROM q\n  _\nB> ACKJOB $a\n  1\n",
          {{.step = 2, .at_us = 2000, .line = "freeze A", .lasts_us = 3000000},
           {.step = 2, .at_us = 2000, .line = "crash B"}},
-         FATE_ONCE,
+         JOB_OUTCOME_ONCE,
          NULL},
     };
     struct fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct strike strikes[2] = {rows[i].strikes[0], rows[i].strikes[1]};
+        struct injection strikes[2] = {rows[i].strikes[0], rows[i].strikes[1]};
         size_t count = strikes[1].step > 0 ? 2 : 1;
         char *script = NULL;
-        enum fate fate;
+        enum job_outcome fate;
 
         for (size_t j = 0; j < count; j++) {
             strikes[j].client -= strikes[j].line[0] != '\0';
@@ -333,7 +341,7 @@ TEST(any_number_of_clients_can_get_jobs)
         buffer_printf(&steps, "A.c%d> PING\n", i);
     buffer_add_text(&steps, ADD("a", "RETRY 0") "A.c39> " GET("a"));
     read_subject(*state, steps.data);
-    assert_int_equal(fate_after(*state, 42, "crash B"), FATE_ONCE);
+    assert_int_equal(fate_after(*state, 42, "crash B"), JOB_OUTCOME_ONCE);
     buffer_fini(&steps);
 }
 
@@ -354,17 +362,17 @@ TEST(durations_depend_on_retry_and_the_node_timeout)
 /* ---- Where faults strike ---- */
 
 /* Returns the steps of all faults of these kinds, each with the number of the step that it comes before. */
-static const char *strikes(struct fixture *f, const struct moments *moments, unsigned kinds)
+static const char *strikes(struct fixture *f, const struct injection_points *moments, unsigned kinds)
 {
     struct durations second = {0};
-    struct strikes all;
+    struct injection_list all;
 
     durations_add(&second, 1000000);
-    all = strikes_new(moments, f->subject.scenario, &second, kinds);
+    all = injection_list_new(moments, f->subject.scenario, &second, kinds);
     buffer_fini(&f->text);
     for (size_t i = 0; i < all.count; i++) {
         buffer_printf(&f->text, "%d ", all.list[i].step);
-        strike_write(&all.list[i], 2, &f->text);
+        injection_format(&all.list[i], 2, &f->text);
         buffer_add_char(&f->text, '\n');
     }
     arena_fini(&second.arena);
@@ -390,23 +398,23 @@ enum {
 TEST(a_message_is_named_by_its_type_and_number)
 {
     struct fixture *f = *state;
-    struct moments moments = {0};
-    const struct moment now = {.step = 1, .after_us = 5000, .at_us = 5000};
+    struct injection_points moments = {0};
+    const struct injection_point now = {.step = 1, .after_us = 5000, .at_us = 5000};
 
     read_subject(f, "A> ADDJOB q b 0\n  $job\n");
-    moments_add_event(&moments, SENT("A", "B", "REPLJOB"), now);
-    moments_add_event(&moments, SENT("A", "B", "REPLJOB"), now);
-    moments_add_event(&moments, SENT("B", "A", "REPLJOB"), now);
-    moments_add_event(&moments, SENT("A", "C", "REPLJOB"), now);
-    moments_add_event(&moments, SENT("A", "B", "SETACK"), now);
-    moments_add_event(&moments, EVENT(OTHER, "A"), now);
+    injection_points_add_event(&moments, SENT("A", "B", "REPLJOB"), now);
+    injection_points_add_event(&moments, SENT("A", "B", "REPLJOB"), now);
+    injection_points_add_event(&moments, SENT("B", "A", "REPLJOB"), now);
+    injection_points_add_event(&moments, SENT("A", "C", "REPLJOB"), now);
+    injection_points_add_event(&moments, SENT("A", "B", "SETACK"), now);
+    injection_points_add_event(&moments, EVENT(OTHER, "A"), now);
     assert_string_equal(strikes(f, &moments, LOST), "1 after 4999us drop A->B REPLJOB\n"
                                                     "1 after 4999us drop A->B REPLJOB x2\n"
                                                     "1 after 4999us drop B->A REPLJOB\n"
                                                     "1 after 4999us drop A->C REPLJOB\n"
                                                     "1 after 4999us drop A->B SETACK\n");
-    moments_add_event(&moments, SENT("A", "B", "SETACK"),
-                      (struct moment){.step = 1, .after_us = 5001, .at_us = 5001});
+    injection_points_add_event(&moments, SENT("A", "B", "SETACK"),
+                               (struct injection_point){.step = 1, .after_us = 5001, .at_us = 5001});
     assert_non_null(strstr(strikes(f, &moments, LOST), " 5ms drop A->B SETACK\n"));
     moments.count -= 2;
     assert_string_equal(strikes(f, &moments, LATE),
@@ -419,12 +427,12 @@ TEST(a_message_is_named_by_its_type_and_number)
 TEST(clients_that_have_begun_can_die_between_steps)
 {
     struct fixture *f = *state;
-    struct moments moments = {0};
+    struct injection_points moments = {0};
 
     read_subject(f, "A> ADDJOB q b 0\n  $job\nA.w> GETJOB FROM q\nwait 1s\nA.w> PING\n");
     attempt(&f->subject, NULL, 0, &moments, NULL);
     for (size_t i = 0, step = 0; i < moments.count; i++) { /* `step` is the last one that has begun */
-        step = moments.list[i].what == STRIKE_CLIENT ? i : step;
+        step = moments.list[i].what == TARGET_CLIENT ? i : step;
         assert_int_equal(moments.list[i].at_us, moments.list[step].at_us + moments.list[i].after_us);
     }
     assert_true(moments.list[moments.count - 1].at_us >= 1000000); /* after `wait` */
@@ -434,14 +442,15 @@ TEST(clients_that_have_begun_can_die_between_steps)
     arena_fini(&moments.arena);
 
     /* A client that has died cannot die again. */
-    moments = (struct moments){0};
-    attempt(&f->subject, &(struct strike){.step = 3, .client = 1, .lasts_us = INT64_MAX}, 1, &moments, NULL);
+    moments = (struct injection_points){0};
+    attempt(&f->subject, &(struct injection){.step = 3, .client = 1, .lasts_us = INT64_MAX}, 1, &moments,
+            NULL);
     assert_string_equal(strikes(f, &moments, DIE),
                         "2 A close\n3 A close\n3 A.w close\n4 A close\n5 A close\n");
     arena_fini(&moments.arena);
 
     /* `repeat` is a single step. */
-    moments = (struct moments){0};
+    moments = (struct injection_points){0};
     read_subject(f, "A> PING\nrepeat 2\nA> ADDJOB q b 0\nend\nA> PING\n");
     attempt(&f->subject, NULL, 0, &moments, NULL);
     assert_string_equal(strikes(f, &moments, DIE), "2 A close\n5 A close\n6 A close\n");
@@ -502,7 +511,7 @@ TEST(each_kind_of_fault_has_its_own_moments)
                 "7 after 5001us leave B\n"},
     };
     struct fixture *f = *state;
-    struct moments moments = {0};
+    struct injection_points moments = {0};
 
     read_subject(
         f, "A> ADDJOB q b 0 REPLICATE 2 RETRY 2\n  $job\nwait 1s\nrepeat 1\nB> QLEN q\nend\ndone $job\n");
@@ -521,14 +530,14 @@ TEST_ALONE(a_fault_ends_just_before_and_after_each_event)
 {
     static const int64_t events_us[] = {900, 1100, 1102, 1300, 2001, 2100};
     static const int64_t expected_us[] = {99, 101, 103, 299, 301, 1000};
-    const struct strike strike = {.at_us = 1000, .lasts_us = 1000};
-    struct moments moments = {0};
+    const struct injection strike = {.at_us = 1000, .lasts_us = 1000};
+    struct injection_points moments = {0};
     struct durations durations;
 
     for (size_t i = 0; i < ARRAY_LEN(events_us); i++)
-        moments_add(&moments, &(struct moment){.at_us = events_us[i]});
-    durations =
-        durations_new(&strike, &(struct moments){.list = moments.list + 1, .count = moments.count - 1});
+        injection_points_add(&moments, &(struct injection_point){.at_us = events_us[i]});
+    durations = durations_new(
+        &strike, &(struct injection_points){.list = moments.list + 1, .count = moments.count - 1});
     assert_int_equal(durations.count, ARRAY_LEN(expected_us)); /* what was before makes no difference */
     arena_fini(&durations.arena);
     durations = durations_new(&strike, &moments);
@@ -540,18 +549,18 @@ TEST_ALONE(a_fault_ends_just_before_and_after_each_event)
 
 TEST_ALONE(two_faults_have_one_order)
 {
-    const struct strike first = {.at_us = 5, .step = 2, .line = "crash B", .lasts_us = 9};
-    struct strike second = first;
+    const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .lasts_us = 9};
+    struct injection second = first;
 
-    assert_false(strike_follows(&first, &second));
+    assert_false(injection_follows(&first, &second));
     second.lasts_us = 8;
-    assert_true(strike_follows(&first, &second));
+    assert_true(injection_follows(&first, &second));
     strcpy(second.line, "crash A");
-    assert_false(strike_follows(&first, &second));
+    assert_false(injection_follows(&first, &second));
     second.step = 3;
-    assert_true(strike_follows(&first, &second));
+    assert_true(injection_follows(&first, &second));
     second.at_us = 4;
-    assert_false(strike_follows(&first, &second));
+    assert_false(injection_follows(&first, &second));
 }
 
 /* ---- How far it is ---- */
@@ -564,7 +573,7 @@ TEST_ALONE(the_time_left_is_that_of_the_faults_that_were_not_tried)
     } all[] = {{1, "1 of 4 faults, 1 min 30.000 s left"},
                {3, "3 of 4 faults, 10.000 s left"},
                {4, "4 of 4 faults, 0.000 s left"}};
-    const struct search search = {.strikes.count = 4, .run_us = 1000000};
+    const struct search search = {.injections.count = 4, .run_us = 1000000};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         struct buffer said = {0};

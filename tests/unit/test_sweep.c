@@ -95,7 +95,7 @@ TEST_ALONE(jobs_are_compared_only_if_they_are_the_same_each_time)
 {
     static const struct {
         const char *first, *second, *with_fault, *totals;
-        bool is_steady;
+        bool has_stable_baseline;
     } cases[] = {
         {"ab", "ab", "ab", ": 1 passed, 0 failed\n", true},
         {"ab", "ab", "a", ": 0 passed, 1 lost, 0 failed\n", true},
@@ -114,7 +114,7 @@ TEST_ALONE(jobs_are_compared_only_if_they_are_the_same_each_time)
         run(&world, acts, "--only closed", strstr(cases[i].totals, ": 0 passed") != NULL);
         assert_has(&world.output, cases[i].totals);
         assert_string_equal(world.errors.data,
-                            cases[i].is_steady
+                            cases[i].has_stable_baseline
                                 ? ""
                                 : "scn: two runs without a fault have handled different numbers of "
                                   "jobs: jobs that are lost or added twice will go unnoticed\n");

@@ -66,7 +66,7 @@ static struct trial *add(struct fixture *f, const char *fault, const char *comma
     trial.title = arena_take(&plan->arena, &title).data;
     fault_print(&trial.fault, &step);
     trial.step = arena_take(&plan->arena, &step).data;
-    buffer_add_text(&trial.why, why);
+    buffer_add_text(&trial.failure_summary, why);
     buffer_add_text(&trial.cause, why);
     plan->trials = arena_grow(&plan->arena, plan->trials, plan->count, sizeof(trial));
     plan->trials[plan->count] = trial;
@@ -94,9 +94,9 @@ static void assert_said(struct fixture *f, const char *expected)
 TEST(the_table_has_a_cell_for_each_fault_and_command, struct fixture *f)
 {
     add(f, "refused", "connect", 1, TRIAL_PASSED, "");
-    add(f, "reply-lost", "ADDJOB", 1, TRIAL_TWICE, "2 jobs");
+    add(f, "reply-lost", "ADDJOB", 1, TRIAL_ADDED_TWICE, "2 jobs");
     add(f, "reply-lost", "ADDJOB", 2, TRIAL_HUNG, "no end");
-    add(f, "reply-lost", "ADDJOB", 3, TRIAL_TWICE, "2 jobs");
+    add(f, "reply-lost", "ADDJOB", 3, TRIAL_ADDED_TWICE, "2 jobs");
     add(f, "reply-lost", "GETJOB", 1, TRIAL_MISSED, "");
     add(f, "reply-lost", "GETJOB", 2, TRIAL_FAILED, "it is known")->is_accepted = true;
     add(f, "hang", "GETJOB", 1, TRIAL_SKIPPED, "");
@@ -165,10 +165,10 @@ TEST(the_worst_failure_comes_first, struct fixture *f)
 
     add(f, "closed", "A", 1, TRIAL_HUNG, "a");
     add(f, "closed", "B", 1, TRIAL_FAILED, "b");
-    add(f, "closed", "C", 1, TRIAL_FAILED, "c")->is_sent_again = true;
+    add(f, "closed", "C", 1, TRIAL_FAILED, "c")->was_resent = true;
     add(f, "closed", "D", 1, TRIAL_FAILED, "d");
     add(f, "closed", "E", 1, TRIAL_LOST, "e");
-    add(f, "closed", "F", 1, TRIAL_TWICE, "f");
+    add(f, "closed", "F", 1, TRIAL_ADDED_TWICE, "f");
     add(f, "closed", "G", 1, TRIAL_LOST, "g")->is_accepted = true;
     add(f, "closed", "H", 1, TRIAL_FLAKY, "h");
     results_find_groups(&f->sweep.plan);
@@ -182,10 +182,10 @@ TEST(the_worst_failure_comes_first, struct fixture *f)
 
 TEST(failures_that_look_alike_are_one, struct fixture *f)
 {
-    add(f, "reply-lost", "ADDJOB", 1, TRIAL_TWICE, "4 jobs")->is_sent_again = true;
-    add(f, "reply-lost", "ADDJOB", 3, TRIAL_TWICE, "4 jobs");
-    add(f, "reply-lost", "LPUSH", 2, TRIAL_TWICE, "4 jobs");
-    add(f, "closed", "ADDJOB", 2, TRIAL_TWICE, "4 jobs");
+    add(f, "reply-lost", "ADDJOB", 1, TRIAL_ADDED_TWICE, "4 jobs")->was_resent = true;
+    add(f, "reply-lost", "ADDJOB", 3, TRIAL_ADDED_TWICE, "4 jobs");
+    add(f, "reply-lost", "LPUSH", 2, TRIAL_ADDED_TWICE, "4 jobs");
+    add(f, "closed", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs");
     add(f, "closed", "ADDJOB", 4, TRIAL_FAILED, "exit status 1");
     report(f);
     assert_said(f, "\n✗ added twice in 4 runs: 4 jobs; the same ADDJOB was sent again\n"
@@ -195,7 +195,7 @@ TEST(failures_that_look_alike_are_one, struct fixture *f)
                    "    What was said at closed at ADDJOB 4: nothing\n");
 
     /* The same fault at the same command, with another error. */
-    add(f, "reply-lost", "ADDJOB", 5, TRIAL_TWICE, "5 jobs");
+    add(f, "reply-lost", "ADDJOB", 5, TRIAL_ADDED_TWICE, "5 jobs");
     report(f);
     assert_said(f, "\n✗ added twice in 5 runs, for example: 4 jobs;");
 }
@@ -205,8 +205,8 @@ TEST(a_failure_is_shown_by_an_example, struct fixture *f)
     struct trial *trial = add(f, "closed", "ADDJOB", 2, TRIAL_FAILED, "exit status 1");
 
     buffer_add_text(&trial->output, "1\n2\n3\n4\n5\n6\n7\n8\n");
-    buffer_add_text(&trial->reasons, "a job is lost\n");
-    buffer_add_text(&trial->talk, "A.1> PING\n  closed\n");
+    buffer_add_text(&trial->job_diagnoses, "a job is lost\n");
+    buffer_add_text(&trial->transcript, "A.1> PING\n  closed\n");
     report(f);
     assert_said(f, "\n\n    After closed at ADDJOB 2 the test printed:\n        1\n        2\n");
     assert_said(f, "\n        8\n\n    After closed at ADDJOB 2:\n        a job is lost\n\n"
@@ -247,7 +247,7 @@ TEST(what_is_neither_a_success_nor_a_failure_is_explained, struct fixture *f)
 
 TEST(the_totals_count_runs_and_what_is_known, struct fixture *f)
 {
-    f->sweep.begin_us = real_now_us() - INT64_C(7200000000);
+    f->sweep.start_us = real_now_us() - INT64_C(7200000000);
     add(f, "closed", "A", 1, TRIAL_PASSED, "");
     report(f);
     assert_said(f, "\n1 run in 2 h ");
@@ -268,7 +268,7 @@ TEST(a_sweep_says_what_it_has_left_out, struct fixture *f)
 {
     struct value unsupported[] = {{.text = bytes_of("write-lost")}, {.text = bytes_of("nothing is saved")}};
     struct request request = {
-        .command = bytes_of("SET"), .previous = bytes_of("GET"), .is_new_place = true, .earlier = 3};
+        .command = bytes_of("SET"), .previous = bytes_of("GET"), .is_new_point = true, .earlier = 3};
 
     f->sweep.is_unconfirmed = true;
     f->sweep.plan.unsupported = (struct value){.items = unsupported, .kind = VALUE_ARRAY, .count = 2};
@@ -302,7 +302,7 @@ TEST(junit_has_a_test_case_for_each_fault_and_command, struct fixture *f)
     add(f, "closed", "D", 2, TRIAL_PASSED, "");
     add(f, "closed", "D", 3, TRIAL_MISSED, "");
     f->sweep.options.html = "page.html";
-    f->sweep.begin_us = real_now_us() - INT64_C(7200000000);
+    f->sweep.start_us = real_now_us() - INT64_C(7200000000);
     results_print_junit(&f->sweep, out);
     fclose(out);
     buffer_add_text(&f->text, said);
@@ -348,15 +348,15 @@ TEST(the_page_gets_all_runs, struct fixture *f)
 
     f->sweep.plan.requests = requests;
     f->sweep.plan.request_count = ARRAY_LEN(requests);
-    f->sweep.begin_us = real_now_us() - INT64_C(7200000000);
+    f->sweep.start_us = real_now_us() - INT64_C(7200000000);
     f->sweep.is_unconfirmed = true;
     add(f, "closed", "GETJOB", 1, TRIAL_PASSED, "");
     add(f, "closed", "GETJOB", 2, TRIAL_FAILED, "no job")->is_accepted = true;
-    trial = add(f, "reply-lost", "ADDJOB", 2, TRIAL_TWICE, "4 jobs");
-    trial->is_sent_again = true;
+    trial = add(f, "reply-lost", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs");
+    trial->was_resent = true;
     trial->request = &requests[3];
     buffer_add_text(&trial->cause, " of orders");
-    buffer_add_text(&trial->reasons, "sent again");
+    buffer_add_text(&trial->job_diagnoses, "sent again");
     buffer_add_text(&trial->output, "oh");
     buffer_add_text(&trial->printed, "oh no");
     buffer_add_text(&trial->excerpt, "A.1> PING");
@@ -453,21 +453,21 @@ static bool accepts(struct fixture *f, const char *entry, enum trial_result resu
     plan_fini(&f->sweep.plan);
     f->sweep.plan = (struct plan){.only = ""};
     add(f, "reply-lost", "ADDJOB", 2, result, "");
-    if (!known_accept(&f->sweep.plan, bytes_of(entry), ',', "here", &error))
+    if (!allow_list_apply(&f->sweep.plan, bytes_of(entry), ',', "here", &error))
         fail_msg("%s: %s", entry, error.data);
     return f->sweep.plan.trials[0].is_accepted;
 }
 
 TEST(an_entry_is_a_result_a_fault_and_a_command_or_a_part_of_that, struct fixture *f)
 {
-    assert_true(accepts(f, "added-twice reply-lost at ADDJOB", TRIAL_TWICE));
-    assert_true(accepts(f, "added-twice", TRIAL_TWICE));
-    assert_true(accepts(f, "added-twice at ADDJOB", TRIAL_TWICE));
-    assert_true(accepts(f, "reply-lost at ADDJOB", TRIAL_TWICE));
-    assert_true(accepts(f, "# why,hung,lost,at ADDJOB", TRIAL_TWICE));
-    assert_false(accepts(f, "added-twice reply-truncated at ADDJOB", TRIAL_TWICE));
-    assert_false(accepts(f, "added-twice reply-lost at GETJOB", TRIAL_TWICE));
-    assert_false(accepts(f, "failed reply-lost at ADDJOB", TRIAL_TWICE));
+    assert_true(accepts(f, "added-twice reply-lost at ADDJOB", TRIAL_ADDED_TWICE));
+    assert_true(accepts(f, "added-twice", TRIAL_ADDED_TWICE));
+    assert_true(accepts(f, "added-twice at ADDJOB", TRIAL_ADDED_TWICE));
+    assert_true(accepts(f, "reply-lost at ADDJOB", TRIAL_ADDED_TWICE));
+    assert_true(accepts(f, "# why,hung,lost,at ADDJOB", TRIAL_ADDED_TWICE));
+    assert_false(accepts(f, "added-twice reply-truncated at ADDJOB", TRIAL_ADDED_TWICE));
+    assert_false(accepts(f, "added-twice reply-lost at GETJOB", TRIAL_ADDED_TWICE));
+    assert_false(accepts(f, "failed reply-lost at ADDJOB", TRIAL_ADDED_TWICE));
     assert_false(accepts(f, "reply-lost", TRIAL_PASSED));
     assert_false(accepts(f, "reply-lost", TRIAL_MISSED));
 }
@@ -505,7 +505,7 @@ TEST(an_entry_that_makes_no_sense_is_refused, struct fixture *f)
         struct buffer error = {0}, file = {0};
 
         buffer_printf(&file, "# why\n\n%s\n", entries[i]);
-        if (known_accept(&f->sweep.plan, buffer_bytes(&file), '\n', "known.txt", &error))
+        if (allow_list_apply(&f->sweep.plan, buffer_bytes(&file), '\n', "known.txt", &error))
             fail_msg("%s is accepted", entries[i]);
         assert_true(bytes_begin(buffer_bytes(&error), "known.txt:3: "));
         buffer_fini(&error);
@@ -519,15 +519,15 @@ TEST(an_update_keeps_comments_and_what_still_fails, struct fixture *f)
     struct buffer known = {0};
 
     add(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "");
-    add(f, "closed", "GETJOB", 1, TRIAL_TWICE, "");
-    add(f, "closed", "GETJOB", 2, TRIAL_TWICE, "");
+    add(f, "closed", "GETJOB", 1, TRIAL_ADDED_TWICE, "");
+    add(f, "closed", "GETJOB", 2, TRIAL_ADDED_TWICE, "");
     add(f, "hang", "GETJOB", 1, TRIAL_RACE, "");
     add(f, "hang", "GETJOB", 2, TRIAL_LOST, "");
     add(f, "hang", "GETJOB", 3, TRIAL_HUNG, "");
-    add(f, "refused", "GETJOB", 3, TRIAL_TWICE, "");
+    add(f, "refused", "GETJOB", 3, TRIAL_ADDED_TWICE, "");
     add(f, "hang", "ADDJOB", 1, TRIAL_PASSED, "");
     buffer_add_text(&known, before);
-    known_update(&f->sweep.plan, &known, false);
+    allow_list_update(&f->sweep.plan, &known, false);
     assert_string_equal(known.data,
                         "# why\n\nclosed at ADDJOB\nadded-twice closed at GETJOB\nhang at GETJOB\n"
                         "lost hang at GETJOB\nadded-twice refused at GETJOB\n");
@@ -536,7 +536,7 @@ TEST(an_update_keeps_comments_and_what_still_fails, struct fixture *f)
     /* After a part of the sweep, the other entries may still be needed. */
     known.size = 0;
     buffer_add_text(&known, before);
-    known_update(&f->sweep.plan, &known, true);
+    allow_list_update(&f->sweep.plan, &known, true);
     assert_string_equal(known.data, before);
     buffer_fini(&known);
 }

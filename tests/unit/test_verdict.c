@@ -65,7 +65,7 @@ TEST(as_many_jobs_must_be_added_and_taken, struct fixture *f)
 {
     assert_jobs(f, "aab", "baa", TRIAL_PASSED, "");
     assert_jobs(f, "aab", "abc", TRIAL_LOST, "jobs added to queue a: 1 instead of 2");
-    assert_jobs(f, "aab", "aaabb", TRIAL_TWICE,
+    assert_jobs(f, "aab", "aaabb", TRIAL_ADDED_TWICE,
                 "jobs added to queue a: 3 instead of 2; jobs added to queue b: 2 instead of 1");
     assert_jobs(f, "aab", "aaB", TRIAL_LOST, "jobs that nobody took from queue b: 1");
     assert_jobs(f, "aab", "aaa", TRIAL_LOST,
@@ -77,7 +77,7 @@ TEST(as_many_jobs_must_be_added_and_taken, struct fixture *f)
 /* The test may end before it takes the second one. */
 TEST(a_job_that_came_twice_may_be_left, struct fixture *f)
 {
-    assert_jobs(f, "aa", "aaA", TRIAL_TWICE, "jobs added to queue a: 3 instead of 2");
+    assert_jobs(f, "aa", "aaA", TRIAL_ADDED_TWICE, "jobs added to queue a: 3 instead of 2");
     assert_jobs(f, "aa", "aAA", TRIAL_LOST,
                 "jobs added to queue a: 3 instead of 2; jobs that nobody took from queue a: 1");
 }
@@ -128,7 +128,7 @@ static void assert_sent_again(struct fixture *f, const char *now, const char *us
 {
     const struct value a = lines(f, now), b = lines(f, usual);
 
-    assert_int_equal(verdict_is_sent_again(&a, &b, STEP), expected);
+    assert_int_equal(verdict_was_resent(&a, &b, STEP), expected);
 }
 
 TEST(a_request_that_always_comes_twice_is_not_sent_again, struct fixture *f)
@@ -148,7 +148,7 @@ static const char *talk(struct fixture *f, const char *said, const char *step, b
     const struct value transcript = lines(f, said);
 
     buffer_fini(&f->text);
-    verdict_add_talk(&f->text, &transcript, step, shows_others);
+    verdict_add_transcript(&f->text, &transcript, step, shows_others);
     return f->text.data;
 }
 
@@ -241,16 +241,16 @@ TEST(a_line_is_usual_or_new_or_has_another_number)
                  {"took 9ms", true, false},       {"at last", true, false},
                  {"first only", true, false},     {"handled", false, true},
                  {"took 9ms more", false, true},  {"of 3", false, true}};
-    struct usual_output usual = {0};
+    struct baseline_output usual = {0};
 
-    usual_output_add(&usual, bytes_of("first only\nhandled 3 of 3\ntook 1ms\n"));
-    usual_output_add(&usual, bytes_of("handled 3 of 3\ntook 2ms\nat last\n"));
-    usual_output_add(&usual, bytes_of("handled 3 of 3\ntook 3ms\n"));
+    baseline_output_add(&usual, bytes_of("first only\nhandled 3 of 3\ntook 1ms\n"));
+    baseline_output_add(&usual, bytes_of("handled 3 of 3\ntook 2ms\nat last\n"));
+    baseline_output_add(&usual, bytes_of("handled 3 of 3\ntook 3ms\n"));
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        assert_int_equal(verdict_is_usual(bytes_of(cases[i].line), &usual), cases[i].is_usual);
+        assert_int_equal(verdict_is_in_baseline(bytes_of(cases[i].line), &usual), cases[i].is_usual);
         assert_int_equal(verdict_is_new(bytes_of(cases[i].line), &usual), cases[i].is_new);
     }
-    usual_output_fini(&usual);
+    baseline_output_fini(&usual);
 }
 
 RUN_TESTS

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 /* A connection to the control port. */
-struct asker {
+struct control_conn {
     struct list_node in_list;
     struct conn conn;
     int64_t asked_us; /* when its question has come; 0: there is none */
@@ -208,12 +208,12 @@ static bool answer(struct proxy *proxy, struct bytes question, int64_t asked_us,
 
 /* ---- Connections ---- */
 
-static void close_asker(struct control *control, struct asker *asker)
+static void close_asker(struct control *control, struct control_conn *conn)
 {
-    conn_close(&asker->conn);
-    list_remove(&asker->in_list);
-    free(asker);
-    control->asker_count--;
+    conn_close(&conn->conn);
+    list_remove(&conn->in_list);
+    free(conn);
+    control->conn_count--;
 }
 
 size_t control_wants(const struct control *control, struct disq_ready *ready)
@@ -221,8 +221,8 @@ size_t control_wants(const struct control *control, struct disq_ready *ready)
     size_t count = 0;
 
     ready[count++] = (struct disq_ready){.handle = control->listener, .events = DISQ_READABLE};
-    LIST_FOR_EACH (struct asker, asker, &control->askers, in_list)
-        ready[count++] = conn_wants(&asker->conn);
+    LIST_FOR_EACH (struct control_conn, conn, &control->conns, in_list)
+        ready[count++] = conn_wants(&conn->conn);
     return count;
 }
 
@@ -231,14 +231,14 @@ void control_read(struct control *control, const struct disq_env *env)
     int fd;
 
     while ((fd = accept4(control->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0) {
-        struct asker *asker = xcalloc(1, sizeof(*asker));
+        struct control_conn *conn = xcalloc(1, sizeof(*conn));
 
-        asker->conn = (struct conn){.env = env, .state = CONN_OPEN, .handle = fd};
-        list_append(&control->askers, &asker->in_list);
-        control->asker_count++;
+        conn->conn = (struct conn){.env = env, .state = CONN_OPEN, .handle = fd};
+        list_append(&control->conns, &conn->in_list);
+        control->conn_count++;
     }
-    LIST_FOR_EACH (struct asker, asker, &control->askers, in_list)
-        conn_process(&asker->conn);
+    LIST_FOR_EACH (struct control_conn, conn, &control->conns, in_list)
+        conn_process(&conn->conn);
 }
 
 void control_answer(struct proxy *proxy)
@@ -246,20 +246,20 @@ void control_answer(struct proxy *proxy)
     struct redis_request request = {0};
     struct buffer out = {0};
 
-    LIST_FOR_EACH_SAFE (struct asker, asker, &proxy->control.askers, in_list) {
-        ssize_t size = redis_request_read(&request, buffer_bytes(&asker->conn.in));
+    LIST_FOR_EACH_SAFE (struct control_conn, conn, &proxy->control.conns, in_list) {
+        ssize_t size = redis_request_read(&request, buffer_bytes(&conn->conn.in));
 
         out.size = 0;
-        if (size > 0 && asker->asked_us == 0)
-            asker->asked_us = real_now_us();
-        if (size > 0 && (request.argc == 0 || answer(proxy, request.argv[0], asker->asked_us, &out))) {
-            conn_write(&asker->conn, buffer_bytes(&out));
-            conn_send(&asker->conn);
-            buffer_consume(&asker->conn.in, (size_t)size);
-            asker->asked_us = 0;
+        if (size > 0 && conn->asked_us == 0)
+            conn->asked_us = real_now_us();
+        if (size > 0 && (request.argc == 0 || answer(proxy, request.argv[0], conn->asked_us, &out))) {
+            conn_write(&conn->conn, buffer_bytes(&out));
+            conn_send(&conn->conn);
+            buffer_consume(&conn->conn.in, (size_t)size);
+            conn->asked_us = 0;
         }
-        if (size < 0 || asker->conn.state != CONN_OPEN)
-            close_asker(&proxy->control, asker);
+        if (size < 0 || conn->conn.state != CONN_OPEN)
+            close_asker(&proxy->control, conn);
     }
     redis_request_fini(&request);
     buffer_fini(&out);
@@ -267,7 +267,7 @@ void control_answer(struct proxy *proxy)
 
 void control_fini(struct control *control)
 {
-    LIST_FOR_EACH_SAFE (struct asker, asker, &control->askers, in_list)
-        close_asker(control, asker);
+    LIST_FOR_EACH_SAFE (struct control_conn, conn, &control->conns, in_list)
+        close_asker(control, conn);
     close(control->listener);
 }

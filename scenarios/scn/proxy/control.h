@@ -27,11 +27,11 @@ struct proxy;
 
 struct control {
     int listener;
-    struct list_node askers; /* the connections */
-    size_t asker_count;
+    struct list_node conns; /* the connections */
+    size_t conn_count;
 };
 
-/* Stores what to wait for, at most asker_count + 1 items. Returns how many. */
+/* Stores what to wait for, at most conn_count + 1 items. Returns how many. */
 size_t control_wants(const struct control *control, struct disq_ready *ready);
 
 /* Reads what has arrived. */

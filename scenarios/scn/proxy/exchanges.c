@@ -238,8 +238,9 @@ static bool had_effect(const struct exchanges *all, size_t at)
 {
     const struct action *action = all->list[at]->action;
 
-    if (action == NULL || action->sign != SIGN_CONNECTS)
-        return action != NULL && (action->sign == SIGN_REFUSAL ? all->has_refused : all->list[at]->is_over);
+    if (action == NULL || action->hit_condition != HIT_ON_CONNECT)
+        return action != NULL &&
+               (action->hit_condition == HIT_ON_REFUSAL ? all->has_refused : all->list[at]->is_over);
     for (size_t i = at + 1; i < all->count; i++)
         if (all->list[i]->sender.opened_after > at)
             return true;
@@ -284,7 +285,7 @@ static bool is_about_library(const struct exchange *exchange)
 }
 
 /* True if the client has sent the same request before, and got the same reply, as it waits for something. */
-static bool is_repeated(const struct exchanges *all, size_t at)
+static bool reproduced(const struct exchanges *all, size_t at)
 {
     const struct exchange *exchange = all->list[at], *before;
 
@@ -309,7 +310,7 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
         const struct action *action = exchange->action;
 
         if (!had_effect(all, i) &&
-            (is_about_library(exchange) || (all->is_for_fixture && is_repeated(all, i))))
+            (is_about_library(exchange) || (all->is_for_fixture && reproduced(all, i))))
             continue;
         if (exchange->at_us - last_us > GAP_US) {
             buffer_add_text(&text, "# after ");
@@ -322,7 +323,9 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
         buffer_printf(&text, "A.%" PRIu64 "> %.*s\n  ", exchange->sender.connection,
                       BYTES_ARG(exchange->request));
         if (exchange->reply.size > 0)
-            buffer_printf(&text, "%s%.*s", action != NULL && action->margin != NULL ? action->margin : "",
+            buffer_printf(&text, "%s%.*s",
+                          action != NULL && action->transcript_prefix != NULL ? action->transcript_prefix
+                                                                              : "",
                           BYTES_ARG(exchange->reply));
         else
             buffer_add_text(&text, action != NULL && action->ending != NULL ? action->ending : "no reply");

@@ -66,7 +66,7 @@ void link_release(struct proxy *proxy, struct link *link)
  * either. */
 static bool may_break(const struct proxy *proxy)
 {
-    return proxy->is_calm || real_now_us() - proxy->struck_at_us > BUSY_US;
+    return proxy->is_calm || real_now_us() - proxy->injected_at_us > BUSY_US;
 }
 
 /* The kernel drops what clients send to connect while another connection waits to be accepted. */
@@ -176,7 +176,7 @@ static void end_unseen(struct proxy *proxy, struct link *link)
         exchange->action->instead[0] != '\0')
         return;
     exchange->is_over = true;
-    proxy->struck_at_us = real_now_us();
+    proxy->injected_at_us = real_now_us();
     exchange->action->on_reply(proxy, link, exchange, bytes_of(""));
 }
 
@@ -261,7 +261,7 @@ static void take_reply(struct proxy *proxy, struct link *link, struct bytes repl
             link_release(proxy, link);
         check_addresses(proxy, exchange, buffer_bytes(&version2));
         if (exchange->action != NULL && exchange->action->on_reply != NULL) {
-            proxy->struck_at_us = real_now_us();
+            proxy->injected_at_us = real_now_us();
             exchange->action->on_reply(proxy, link, exchange, reply);
         } else {
             link_reply(link, reply);
@@ -362,7 +362,7 @@ static void restart_server(struct proxy *proxy)
             pass_replies(proxy, link);
         link_reset(link);
     }
-    program_fini(&proxy->server.process);
+    subprocess_fini(&proxy->server.process);
     proxy->restart = NO_RESTART;
     proxy->restart_at_us = real_now_us() + (has_data ? proxy->restart_lasts_us : 0);
 }
@@ -405,7 +405,7 @@ void proxy_crash(struct proxy *proxy)
 {
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
         link_reset(link);
-    program_fini(&proxy->server.process);
+    subprocess_fini(&proxy->server.process);
     proxy->restart_at_us = INT64_MAX;
     proxy_open_or_close(proxy);
 }
@@ -487,7 +487,7 @@ void proxy_run(struct proxy *proxy, const sigset_t *ends)
     struct disq_ready *ready = NULL;
 
     while (!has_input(signals)) {
-        size_t count = 2 * proxy->link_count + proxy->control.asker_count + LISTENERS;
+        size_t count = 2 * proxy->link_count + proxy->control.conn_count + LISTENERS;
 
         ready = xrealloc(ready, count * sizeof(*ready));
         wait_for_input(proxy, signals, ready);
@@ -523,7 +523,7 @@ void proxy_init(struct proxy *proxy, const char *spawn)
     real_server_init(&proxy->server, spawn);
     proxy->listener = bind_free_port(proxy->address);
     list_init(&proxy->links);
-    list_init(&proxy->control.askers);
+    list_init(&proxy->control.conns);
 }
 
 void proxy_fini(struct proxy *proxy)

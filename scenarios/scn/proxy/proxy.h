@@ -74,7 +74,7 @@ struct proxy {
     int64_t restart_at_us;      /* when the server that is down starts; 0: it is up */
     int64_t heard_at_us;        /* when clients or the server were last heard */
     bool is_calm;               /* that is a while ago */
-    int64_t struck_at_us;       /* when the last fault struck */
+    int64_t injected_at_us;     /* when the last fault struck */
     struct list_node links;
     uint64_t link_count;
     struct client_processes clients;

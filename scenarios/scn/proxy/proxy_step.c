@@ -122,22 +122,22 @@ static void reply_error(struct proxy *proxy, struct link *link, struct exchange 
 /* ---- The table ---- */
 
 static const struct action actions[] = {
-    {"refuse A for ", refuse, .sign = SIGN_CONNECTS},
-    {"ignore A for ", ignore, .sign = SIGN_CONNECTS},
+    {"refuse A for ", refuse, .hit_condition = HIT_ON_CONNECT},
+    {"ignore A for ", ignore, .hit_condition = HIT_ON_CONNECT},
     {"hang", .on_reply = hang, .instead = "", .drops_rest = true},
     {"close", .on_reply = end, .instead = "", .drops_rest = true, .ending = "closed"},
-    {"execute-then reset", .on_reply = reset, .drops_rest = true, .margin = "lost: "},
-    {"execute-then close", .on_reply = end, .drops_rest = true, .margin = "lost: "},
-    {"truncate 3", .on_reply = truncate_reply, .drops_rest = true, .margin = "truncated: "},
-    {"late", .on_reply = keep, .margin = "late: "},
-    {"delay ", .on_reply = delay, .margin = "late: "},
-    {"restart", .on_reply = restart, .drops_rest = true, .margin = "lost: "},
-    {"restart for ", .on_reply = restart, .drops_rest = true, .margin = "lost: "},
-    {"read-only", demote, .sign = SIGN_REFUSAL},
-    {"oom", fill, .sign = SIGN_REFUSAL},
-    {"lose-write", remember, forget, .margin = "write lost: "},
+    {"execute-then reset", .on_reply = reset, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"execute-then close", .on_reply = end, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"truncate 3", .on_reply = truncate_reply, .drops_rest = true, .transcript_prefix = "truncated: "},
+    {"late", .on_reply = keep, .transcript_prefix = "late: "},
+    {"delay ", .on_reply = delay, .transcript_prefix = "late: "},
+    {"restart", .on_reply = restart, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"restart for ", .on_reply = restart, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"read-only", demote, .hit_condition = HIT_ON_REFUSAL},
+    {"oom", fill, .hit_condition = HIT_ON_REFUSAL},
+    {"lose-write", remember, forget, .transcript_prefix = "write lost: "},
     {"execute-then kill", .on_reply = kill_client, .drops_rest = true, .hits_workers = true,
-     .margin = "killed before: "},
+     .transcript_prefix = "killed before: "},
 };
 
 /* `restart for 10s` without a request */
@@ -208,7 +208,7 @@ static const struct action *find_in_table(struct bytes text, struct proxy_step *
         return &any_time;
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
         if (is_name(text, actions[i].name, &step->lasts_us) &&
-            (step->needs_request || actions[i].sign == SIGN_CONNECTS))
+            (step->needs_request || actions[i].hit_condition == HIT_ON_CONNECT))
             return &actions[i];
     return NULL;
 }

@@ -19,10 +19,10 @@ struct proxy;
 struct proxy_step;
 
 /* When the conversation shows that an action has had an effect. */
-enum action_sign {
-    SIGN_OVER,     /* the request has its reply, or will never have one */
-    SIGN_CONNECTS, /* somebody has connected since */
-    SIGN_REFUSAL,  /* the server has refused a request since */
+enum hit_condition {
+    HIT_ON_COMPLETION, /* the request has its reply, or will never have one */
+    HIT_ON_CONNECT,    /* somebody has connected since */
+    HIT_ON_REFUSAL,    /* the server has refused a request since */
 };
 
 /* What the proxy does with the request that is hit, and with its reply. */
@@ -42,9 +42,9 @@ struct action {
     bool drops_rest;   /* the server gets nothing that the client sends after the request, even if the client
                         * has sent it already. So it does not depend on time what takes effect */
     bool hits_workers; /* it hits only requests of workers: processes that another client has started */
-    enum action_sign sign;
-    const char *margin; /* stands before the reply in the transcript, such as "lost: "; or NULL */
-    const char *ending; /* stands there if there is no reply; NULL: "no reply" */
+    enum hit_condition hit_condition;
+    const char *transcript_prefix; /* stands before the reply in the transcript, such as "lost: "; or NULL */
+    const char *ending;            /* stands there if there is no reply; NULL: "no reply" */
 };
 
 struct proxy_step {

@@ -67,7 +67,7 @@ void real_server_init(struct real_server *server, const char *spawn)
     server->port_holder = bind_free_port(server->address);
 }
 
-struct value real_server_ask(struct real_server *server, const char *command, const struct bytes *last)
+struct value real_server_query(struct real_server *server, const char *command, const struct bytes *last)
 {
     struct bytes words = bytes_of(command);
     struct buffer request = {0};
@@ -88,7 +88,7 @@ struct value real_server_ask(struct real_server *server, const char *command, co
 /* An error is an answer too, unless the server still loads its data. */
 static bool answers_ping(struct real_server *server)
 {
-    struct value reply = real_server_ask(server, "PING", NULL);
+    struct value reply = real_server_query(server, "PING", NULL);
 
     return reply.kind != VALUE_FAILURE && !(reply.kind == VALUE_ERROR && bytes_begin(reply.text, "LOADING"));
 }
@@ -111,7 +111,7 @@ static bool fail(struct real_server *server, const char *what, struct buffer *er
  * the disque-server of mockd has no folder. */
 static bool is_own_and_empty(struct real_server *server, struct buffer *error)
 {
-    struct value reply = real_server_ask(server, "CONFIG GET dir", NULL);
+    struct value reply = real_server_query(server, "CONFIG GET dir", NULL);
     char own[PATH_MAX] = ""; /* the server's folder, without symbolic links, as the server says it */
 
     getcwd(own, sizeof(own));
@@ -122,7 +122,7 @@ static bool is_own_and_empty(struct real_server *server, struct buffer *error)
         return false;
     }
     if (!is_refusal(&reply))
-        reply = real_server_ask(server, "DBSIZE", NULL);
+        reply = real_server_query(server, "DBSIZE", NULL);
     if (is_refusal(&reply))
         buffer_printf(error, "the server of --spawn must answer without a password, and says: %.*s",
                       BYTES_ARG(reply.text));
@@ -145,13 +145,13 @@ bool real_server_start(struct real_server *server, struct buffer *error)
     vars_bind(&places, bytes_of("port"), bytes_of(strchr(server->address, ':') + 1));
     rc = chdir(server->folder) != 0 ? errno : 0;
     if (rc == 0)
-        rc = program_start(&server->process, program_fill_in(&places, argv, &arena), false);
+        rc = subprocess_start(&server->process, subprocess_expand(&places, argv, &arena), false);
     vars_fini(&places);
     arena_fini(&arena);
     if (rc != 0)
         return fail(server, strerror(rc), error);
     while (!answers_ping(server)) {
-        if (program_has_ended(&server->process))
+        if (subprocess_has_exited(&server->process))
             return fail(server, "has ended", error);
         if (real_now_us() > deadline_us)
             return fail(server, "does not answer PING at {port}, which must be a port without TLS", error);
@@ -162,8 +162,8 @@ bool real_server_start(struct real_server *server, struct buffer *error)
 
 bool real_server_renew(struct real_server *server, struct buffer *error)
 {
-    program_fini(&server->process);
-    program_fini(&server->demoted);
+    subprocess_fini(&server->process);
+    subprocess_fini(&server->demoted);
     remove_folder(server);
     strcpy(server->folder, "/tmp/scn-sweep-XXXXXX");
     if (mkdtemp(server->folder) == NULL) {
@@ -176,7 +176,7 @@ bool real_server_renew(struct real_server *server, struct buffer *error)
 
 void real_server_save(struct real_server *server, struct buffer *error)
 {
-    struct value reply = real_server_ask(server, "SAVE", NULL);
+    struct value reply = real_server_query(server, "SAVE", NULL);
 
     if (is_refusal(&reply) && error->size == 0)
         buffer_printf(error, "the server of --spawn does not SAVE its data: %.*s", BYTES_ARG(reply.text));
@@ -184,11 +184,11 @@ void real_server_save(struct real_server *server, struct buffer *error)
 
 void real_server_fail_over(struct real_server *server, struct buffer *error)
 {
-    if (real_server_ask(server, "REPLICAOF 127.0.0.1 1", NULL).kind != VALUE_STATUS)
+    if (real_server_query(server, "REPLICAOF 127.0.0.1 1", NULL).kind != VALUE_STATUS)
         return;
     real_server_save(server, error);
     server->demoted = server->process;
-    server->process = (struct program){0};
+    server->process = (struct subprocess){0};
     close(server->port_holder);
     server->port_holder = bind_free_port(server->address);
     real_server_start(server, error);
@@ -198,7 +198,7 @@ void real_server_fail_over(struct real_server *server, struct buffer *error)
 
 static void set_memory(struct real_server *server, const char *command, struct buffer *error)
 {
-    struct value reply = real_server_ask(server, command, NULL);
+    struct value reply = real_server_query(server, command, NULL);
 
     if (reply.kind != VALUE_STATUS && error->size == 0)
         buffer_printf(error, "the server of --spawn refuses %s: %.*s", command, BYTES_ARG(reply.text));
@@ -218,7 +218,7 @@ void real_server_give_memory(struct real_server *server, struct buffer *error)
 bool real_server_has_changed(struct real_server *server)
 {
     static const char field[] = "rdb_changes_since_last_save:";
-    struct value reply = real_server_ask(server, "INFO persistence", NULL);
+    struct value reply = real_server_query(server, "INFO persistence", NULL);
     const char *at = reply.kind == VALUE_BULK ? strstr(reply.text.data, field) : NULL;
 
     return at != NULL && atoi(at + strlen(field)) > 0;
@@ -227,7 +227,7 @@ bool real_server_has_changed(struct real_server *server)
 bool real_server_blocks(struct real_server *server, int socket)
 {
     struct sockaddr_in own = {0};
-    struct value reply = real_server_ask(server, "CLIENT LIST", NULL);
+    struct value reply = real_server_query(server, "CLIENT LIST", NULL);
     const char *line, *flags;
     char address[32];
 
@@ -240,14 +240,14 @@ bool real_server_blocks(struct real_server *server, int socket)
 
 bool real_server_has_log(struct real_server *server)
 {
-    struct value reply = real_server_ask(server, "CONFIG GET appendonly", NULL);
+    struct value reply = real_server_query(server, "CONFIG GET appendonly", NULL);
 
     return reply.count == 2 && bytes_is(reply.items[1].text, "yes");
 }
 
 bool real_server_can_write(struct real_server *server, struct bytes command)
 {
-    struct value reply = real_server_ask(server, "COMMAND INFO", &command);
+    struct value reply = real_server_query(server, "COMMAND INFO", &command);
     const struct value *flags =
         reply.count == 1 && reply.items[0].count > 2 ? &reply.items[0].items[2] : NULL;
 
@@ -262,15 +262,15 @@ bool real_server_can_write(struct real_server *server, struct bytes command)
 void real_server_drain(struct real_server *server)
 {
     if (server->process.supervisor > 0)
-        program_has_ended(&server->process);
+        subprocess_has_exited(&server->process);
     if (server->demoted.supervisor > 0)
-        program_has_ended(&server->demoted);
+        subprocess_has_exited(&server->demoted);
 }
 
 void real_server_fini(struct real_server *server)
 {
-    program_fini(&server->process);
-    program_fini(&server->demoted);
+    subprocess_fini(&server->process);
+    subprocess_fini(&server->demoted);
     remove_folder(server);
     arena_fini(&server->arena);
     close(server->port_holder);

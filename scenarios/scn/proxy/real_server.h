@@ -12,12 +12,12 @@
 struct real_server {
     const char *spawn; /* the command; {port} in it stands for the port */
     struct disq_env env;
-    int port_holder;        /* a socket that is bound to the port, so that nobody else gets it */
-    char address[32];       /* 127.0.0.1:PORT */
-    char folder[64];        /* the folder in which it runs; "": there is none yet */
-    struct program process; /* program_fini kills it as a power failure would: it saves nothing */
-    struct program demoted; /* the process before real_server_fail_over */
-    struct arena arena;     /* keeps its last reply */
+    int port_holder;           /* a socket that is bound to the port, so that nobody else gets it */
+    char address[32];          /* 127.0.0.1:PORT */
+    char folder[64];           /* the folder in which it runs; "": there is none yet */
+    struct subprocess process; /* subprocess_fini kills it as a power failure would: it saves nothing */
+    struct subprocess demoted; /* the process before real_server_fail_over */
+    struct arena arena;        /* keeps its last reply */
 };
 
 /* Binds a free port of 127.0.0.1. Returns a socket that does not listen yet, and stores the address. */
@@ -30,7 +30,7 @@ void real_server_init(struct real_server *server, const char *spawn);
  * appends the reason to `error`. A server that has other data is an error too. */
 bool real_server_renew(struct real_server *server, struct buffer *error);
 
-/* Starts it after program_fini, with what it has left in its folder. */
+/* Starts it after subprocess_fini, with what it has left in its folder. */
 bool real_server_start(struct real_server *server, struct buffer *error);
 
 /* Tells it to save its data in its folder. Appends the reason to `error` if it refuses. */
@@ -45,7 +45,7 @@ void real_server_drain(struct real_server *server);
 
 /* Sends a command, whose words have one blank between them, on a connection of its own, and waits for the
  * reply. It is valid until the next one. `last` is one more argument, or NULL. */
-struct value real_server_ask(struct real_server *server, const char *command, const struct bytes *last);
+struct value real_server_query(struct real_server *server, const char *command, const struct bytes *last);
 
 /* Kills it and removes its folder. */
 void real_server_fini(struct real_server *server);

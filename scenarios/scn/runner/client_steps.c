@@ -89,7 +89,7 @@ static bool collect(struct run *run, const struct step *step)
     struct run_client *client = &run->clients[step->client];
     struct value result;
 
-    if (!run_wait(run, run->patience_us, client_is_done, client)) {
+    if (!run_wait(run, run->reply_timeout_us, client_is_done, client)) {
         COUNTED(disq_cancel(client->handle));
         call_finish(run, client);
         return step->expect.kind == EXPECT_NOTHING || run_error(run, step, "the call does not end");

@@ -29,9 +29,9 @@ bool client_is_readable(void *client)
     return conn_is_readable(&((struct run_client *)client)->conn);
 }
 
-int64_t client_patience_us(const struct run *run, const struct step *step)
+int64_t client_reply_timeout_us(const struct run *run, const struct step *step)
 {
-    return step->duration_us > 0 ? earlier(step->duration_us, run->patience_us) : run->patience_us;
+    return step->duration_us > 0 ? earlier(step->duration_us, run->reply_timeout_us) : run->reply_timeout_us;
 }
 
 /* True if the node says twice that it is the same microsecond, as `mockd --clock manual` does. */
@@ -57,7 +57,7 @@ static const char *describe(struct run *run, const struct run_client *client, co
     buffer_add_text(&text, conn_state_text(conn));
     if (conn->state == CONN_OPEN) {
         buffer_add_text(&text, " in ");
-        text_add_duration(&text, client_patience_us(run, step));
+        text_add_duration(&text, client_reply_timeout_us(run, step));
         if (has_stopped_clock(run, run->scenario->clients[client - run->clients].node))
             buffer_add_text(&text, ": the time of this node stands still");
     }

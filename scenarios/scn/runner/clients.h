@@ -18,7 +18,7 @@ bool client_is_done(void *client);
 bool client_is_readable(void *client);
 
 /* How long the step waits for a reply. */
-int64_t client_patience_us(const struct run *run, const struct step *step);
+int64_t client_reply_timeout_us(const struct run *run, const struct step *step);
 
 /* Fails the run at this step, and reports what the client has got, or what happened instead. Returns false.
  */

@@ -93,7 +93,7 @@ static bool expect(struct run *run, const struct step *step)
         run_wait(run, probe_us, client_is_done, client);
         return client_fail(run, client, step, "nothing");
     default:
-        run_wait(run, run->patience_us, client_is_done, client);
+        run_wait(run, run->reply_timeout_us, client_is_done, client);
         return !run->has_failed && check_result(run, step);
     }
 }
@@ -119,7 +119,7 @@ static bool send_within(struct run *run, const struct step *step)
 
     for (;;) {
         struct conn *conn = use(run, step);
-        int64_t left_us = end_us - run_now_us(run), patience_us = client_patience_us(run, step);
+        int64_t left_us = end_us - run_now_us(run), patience_us = client_reply_timeout_us(run, step);
         struct value value;
 
         if (left_us < patience_us)

@@ -150,7 +150,7 @@ static bool prepare_target(struct suite *suite)
 static int run_all(struct suite *suite)
 {
     const struct options *options = suite->options;
-    int64_t begin_us = real_now_us();
+    int64_t start_us = real_now_us();
     struct report *report = &suite->report;
     struct output log = {0}, html = {0};
     const char *problem;
@@ -166,7 +166,7 @@ static int run_all(struct suite *suite)
     if (prepare_target(suite))
         for (size_t i = 0; i < suite->count; i++)
             run_or_skip(suite, suite->scenarios[i]);
-    report_end(report, real_now_us() - begin_us);
+    report_end(report, real_now_us() - start_us);
     code =
         report->counts[RESULT_FAILED] > 0 || report->counts[RESULT_PASSED] == 0 ? EXIT_FAILED : EXIT_PASSED;
     if (report->counts[RESULT_SKIPPED] == suite->count)

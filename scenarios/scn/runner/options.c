@@ -43,7 +43,7 @@ bool option_read_duration(const char *value, void *field)
 }
 
 /* Creates the folder, so that what is found after hours can be written. */
-bool option_read_folder(const char *value, void *field)
+bool option_read_dir(const char *value, void *field)
 {
     *(const char **)field = value;
     return (mkdir(value, 0777) == 0 || errno == EEXIST) && access(value, W_OK | X_OK) == 0;

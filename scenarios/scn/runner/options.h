@@ -47,7 +47,7 @@ bool option_read_number(const char *value, void *field);    /* uint64_t, above 0
 bool option_read_jobs(const char *value, void *field);      /* uint64_t, from 1 to JOBS_MAX */
 bool option_read_faults(const char *value, void *field);    /* uint64_t, 1 or 2 */
 bool option_read_duration(const char *value, void *field);  /* int64_t, in us, above 0 */
-bool option_read_folder(const char *value, void *field);    /* const char *; creates the folder */
+bool option_read_dir(const char *value, void *field);       /* const char *; creates the folder */
 bool option_read_html(const char *value, void *field);      /* const char *, where a report can be written */
 bool option_read_junit(const char *value, void *field);     /* bool: junit, or plain */
 bool option_read_transport(const char *value, void *field); /* bool: libevent, or memory */

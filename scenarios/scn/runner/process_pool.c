@@ -15,8 +15,8 @@
 enum { WATCH_S = 60, LOOK_EVERY_MS = 10 };
 
 /* The processes share it. */
-struct crew {
-    const struct processes *processes;
+struct pool_state {
+    const struct process_pool *processes;
     uint64_t from, to;
     uint64_t next;              /* the number that is tried next */
     uint64_t tried;             /* how many were tried */
@@ -34,43 +34,43 @@ void *shared_new(size_t size)
     return shared;
 }
 
-uint64_t processes_default(void)
+uint64_t process_pool_default_size(void)
 {
     long count = sysconf(_SC_NPROCESSORS_ONLN);
 
     return count < 1 ? 1 : count > JOBS_MAX ? JOBS_MAX : (uint64_t)count;
 }
 
-void processes_watch(void)
+void process_pool_watch(void)
 {
     alarm(WATCH_S);
 }
 
-static bool is_over(const struct crew *crew)
+static bool is_over(const struct pool_state *state)
 {
-    int64_t over_at_us = crew->processes->over_at_us;
+    int64_t over_at_us = state->processes->over_at_us;
 
-    return crew->is_over || (over_at_us > 0 && real_now_us() >= over_at_us);
+    return state->is_over || (over_at_us > 0 && real_now_us() >= over_at_us);
 }
 
 /* Tries numbers until there are none left, until one fails, or until the parent has ended. */
-static _Noreturn void try_numbers(struct crew *crew, int index, pid_t parent)
+static _Noreturn void try_numbers(struct pool_state *state, int index, pid_t parent)
 {
-    while (!is_over(crew) && getppid() == parent) {
-        uint64_t number = __atomic_fetch_add(&crew->next, 1, __ATOMIC_RELAXED);
+    while (!is_over(state) && getppid() == parent) {
+        uint64_t number = __atomic_fetch_add(&state->next, 1, __ATOMIC_RELAXED);
 
-        if (number > crew->to || number < crew->from)
+        if (number > state->to || number < state->from)
             break;
-        processes_watch();
-        crew->numbers[index] = number;
-        __atomic_fetch_add(&crew->tried, 1, __ATOMIC_RELAXED);
-        if (!crew->processes->try(crew->processes->ctx, number))
+        process_pool_watch();
+        state->numbers[index] = number;
+        __atomic_fetch_add(&state->tried, 1, __ATOMIC_RELAXED);
+        if (!state->processes->try(state->processes->ctx, number))
             exit(1);
     }
     exit(0);
 }
 
-static bool start_process(struct crew *crew, int index)
+static bool start_process(struct pool_state *state, int index)
 {
     pid_t parent = getpid(), child;
 
@@ -79,63 +79,63 @@ static bool start_process(struct crew *crew, int index)
     if (child == 0) {
         if (freopen("/dev/null", "w", stderr) == NULL) /* what a crash says is read when it is repeated */
             _exit(0);
-        try_numbers(crew, index, parent);
+        try_numbers(state, index, parent);
     }
-    crew->pids[index] = child > 0 ? child : 0;
+    state->pids[index] = child > 0 ? child : 0;
     if (child < 0)
         fprintf(stderr, "scn: cannot start a process: %s\n", strerror(errno));
     return child > 0;
 }
 
 /* Waits until a process ends, or for a short time. Returns its index, or -1. */
-static int wait_for_process(const struct crew *crew, int *status)
+static int wait_for_process(const struct pool_state *state, int *status)
 {
     pid_t child = waitpid(-1, status, WNOHANG);
 
     if (child == 0)
         poll(NULL, 0, LOOK_EVERY_MS);
-    for (int i = 0; i < (int)crew->processes->count && child > 0; i++)
-        if (crew->pids[i] == child)
+    for (int i = 0; i < (int)state->processes->count && child > 0; i++)
+        if (state->pids[i] == child)
             return i;
     return -1;
 }
 
 /* Returns false if no process can be started. */
-static bool run_crew(struct crew *crew)
+static bool run_crew(struct pool_state *state)
 {
-    const struct processes *processes = crew->processes;
+    const struct process_pool *processes = state->processes;
     int running = 0, status;
 
     for (int i = 0; i < (int)processes->count; i++)
-        running += start_process(crew, i);
+        running += start_process(state, i);
     if (running == 0)
         return false;
     while (running > 0) {
-        int index = wait_for_process(crew, &status);
+        int index = wait_for_process(state, &status);
         uint64_t number;
 
-        processes->on_progress(processes->ctx, crew->tried);
+        processes->on_progress(processes->ctx, state->tried);
         if (index < 0)
             continue;
         running--;
         if (status == 0)
             continue;
-        number = crew->numbers[index];
-        crew->is_over |= processes->ends_early;
-        if (!is_over(crew))
-            running += start_process(crew, index);
+        number = state->numbers[index];
+        state->is_over |= processes->ends_early;
+        if (!is_over(state))
+            running += start_process(state, index);
         processes->on_failure(processes->ctx, number);
     }
     return true;
 }
 
-int64_t processes_run(const struct processes *processes, uint64_t from, uint64_t to)
+int64_t process_pool_run(const struct process_pool *processes, uint64_t from, uint64_t to)
 {
-    struct crew *crew = shared_new(sizeof(*crew));
+    struct pool_state *state = shared_new(sizeof(*state));
     int64_t tried;
 
-    *crew = (struct crew){.processes = processes, .from = from, .to = to, .next = from};
-    tried = run_crew(crew) ? (int64_t)crew->tried : -1;
-    munmap(crew, sizeof(*crew));
+    *state = (struct pool_state){.processes = processes, .from = from, .to = to, .next = from};
+    tried = run_crew(state) ? (int64_t)state->tried : -1;
+    munmap(state, sizeof(*state));
     return tried;
 }

@@ -8,7 +8,7 @@
 
 /* Processes that try numbers, one after the other. One that fails or crashes ends, and another one goes on
  * with the next number. */
-struct processes {
+struct process_pool {
     uint64_t count;     /* how many processes there are, at most JOBS_MAX */
     int64_t over_at_us; /* the real time at which it is over; 0: when all numbers were tried */
     bool ends_early;    /* it is over at the first failure */
@@ -25,16 +25,16 @@ struct processes {
 };
 
 /* Tries the numbers from `from` to `to`. Returns how many it has tried, or -1 if there can be no process. */
-int64_t processes_run(const struct processes *processes, uint64_t from, uint64_t to);
+int64_t process_pool_run(const struct process_pool *processes, uint64_t from, uint64_t to);
 
 /* Ends this process after a minute of real time, which only an endless loop takes. Each call begins a new
  * minute. */
-void processes_watch(void);
+void process_pool_watch(void);
 
 /* Memory that is shared with all processes that begin later, zeroed. munmap frees it. */
 void *shared_new(size_t size);
 
 /* As many as there are processors. */
-uint64_t processes_default(void);
+uint64_t process_pool_default_size(void);
 
 #endif

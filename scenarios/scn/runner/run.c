@@ -290,7 +290,8 @@ void run_begin(struct run *run, const struct scenario *scenario, struct target *
 {
     run->scenario = scenario;
     run->target = target;
-    run->patience_us = scenario->patience_us >= 0 ? scenario->patience_us : target->patience_us;
+    run->reply_timeout_us =
+        scenario->reply_timeout_us >= 0 ? scenario->reply_timeout_us : target->reply_timeout_us;
     run->start_us = run_now_us(run);
     run->real_start_us = real_now_us();
     run->clients = xcalloc(scenario->client_count, sizeof(*run->clients));

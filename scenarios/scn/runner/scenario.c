@@ -318,7 +318,7 @@ struct scenario *parse_scenario(const char *path, const void *bytes, size_t size
         source = (struct bytes){source.data + 3, size - 3};
     scenario->source = arena_copy(&scenario->arena, source);
     scenario->path = arena_copy(&scenario->arena, bytes_of(path)).data;
-    scenario->patience_us = -1;
+    scenario->reply_timeout_us = -1;
     rest = scenario->source;
     for (int line = 1; rest.size > 0 && ok; line++)
         ok = take_line(&parser, bytes_cut(&rest, '\n'), line);

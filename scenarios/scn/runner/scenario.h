@@ -49,7 +49,7 @@ struct scenario {
     struct bytes source;          /* the whole file */
     struct bytes title;           /* the first comment, or empty */
     struct mockd_options cluster; /* seed 0: the file does not give one */
-    int64_t patience_us;          /* the longest wait for a reply; -1: the file does not say */
+    int64_t reply_timeout_us;     /* the longest wait for a reply; -1: the file does not say */
     bool allow_unfinished;        /* faults may be unused and background clients running when it ends */
     struct step *steps;
     size_t step_count;

@@ -46,7 +46,7 @@ static bool take_own_options(struct parser *parser)
         struct bytes text = word_literal(&words->list[i]), name = bytes_cut(&text, '=');
 
         if (bytes_is(name, "reply_timeout")) {
-            if (!cursor_duration(&parser->cursor, text, &scenario->patience_us))
+            if (!cursor_duration(&parser->cursor, text, &scenario->reply_timeout_us))
                 return false;
         } else if (bytes_is(name, "allow_unfinished")) {
             scenario->allow_unfinished = bytes_is(text, "yes");

@@ -74,7 +74,7 @@ static void end_children(const sigset_t *signals, bool is_killed)
     }
 }
 
-int program_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
+int subprocess_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
@@ -102,9 +102,9 @@ int program_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
 
 /* Runs the program to its end, or to a SIGTERM. All signals are blocked: SIGINT, SIGHUP and SIGQUIT, which a
  * terminal sends to this process too, end scn, and then SIGTERM comes. */
-static struct ending supervise(char *const *argv, int output_fd, pid_t parent)
+static struct exit_info supervise(char *const *argv, int output_fd, pid_t parent)
 {
-    struct ending ending = {0};
+    struct exit_info ending = {0};
     bool is_killed = false;
     sigset_t signals;
     pid_t pid;
@@ -116,7 +116,7 @@ static struct ending supervise(char *const *argv, int output_fd, pid_t parent)
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent)
         return ending;
-    ending.error = program_spawn(argv, output_fd, output_fd, &pid);
+    ending.error = subprocess_spawn(argv, output_fd, output_fd, &pid);
     if (ending.error != 0)
         return ending;
     while (!is_killed && waitpid(pid, &ending.status, WNOHANG) == 0)
@@ -144,7 +144,7 @@ static void close_inherited(int kept)
 
 /* ---- The program ---- */
 
-int program_start(struct program *program, char *const *argv, bool shows_output)
+int subprocess_start(struct subprocess *program, char *const *argv, bool shows_output)
 {
     int outputs[2] = {-1, -1};
     sigset_t all, earlier;
@@ -152,11 +152,11 @@ int program_start(struct program *program, char *const *argv, bool shows_output)
 
     if (!shows_output && pipe2(outputs, O_CLOEXEC) != 0)
         return errno;
-    if (program->ending == NULL)
-        program->ending = shared_new(sizeof(*program->ending));
-    *program->ending = (struct ending){.error = ECHILD}; /* if the supervisor is killed */
+    if (program->exit_info == NULL)
+        program->exit_info = shared_new(sizeof(*program->exit_info));
+    *program->exit_info = (struct exit_info){.error = ECHILD}; /* if the supervisor is killed */
     fflush(NULL);
-    sigfillset(&all); /* else program_kill could end the supervisor before it is ready */
+    sigfillset(&all); /* else subprocess_kill could end the supervisor before it is ready */
     sigprocmask(SIG_BLOCK, &all, &earlier);
     program->supervisor = fork();
     if (program->supervisor != 0)
@@ -165,8 +165,8 @@ int program_start(struct program *program, char *const *argv, bool shows_output)
         return errno;
     if (program->supervisor == 0) {
         close_inherited(outputs[1]);
-        *program->ending = supervise(argv, outputs[1], parent);
-        program->ending->is_over = true;
+        *program->exit_info = supervise(argv, outputs[1], parent);
+        program->exit_info->is_over = true;
         exit(0);
     }
     if (!shows_output) {
@@ -178,7 +178,7 @@ int program_start(struct program *program, char *const *argv, bool shows_output)
     return 0;
 }
 
-static void read_output(struct program *program)
+static void read_output(struct subprocess *program)
 {
     ssize_t size;
 
@@ -190,10 +190,10 @@ static void read_output(struct program *program)
     }
 }
 
-bool program_has_ended(struct program *program)
+bool subprocess_has_exited(struct subprocess *program)
 {
     read_output(program);
-    if (!program->ending->is_over && waitpid(program->supervisor, NULL, WNOHANG) == 0)
+    if (!program->exit_info->is_over && waitpid(program->supervisor, NULL, WNOHANG) == 0)
         return false;
     waitpid(program->supervisor, NULL, 0); /* only once it has ended, all is written */
     read_output(program);
@@ -203,7 +203,7 @@ bool program_has_ended(struct program *program)
     return true;
 }
 
-static void observe_thread(int process, int thread, struct activity *activity)
+static void observe_thread(int process, int thread, struct cpu_usage *activity)
 {
     FILE *stat = open_thread_file(process, thread, "stat");
     FILE *children = open_thread_file(process, thread, "children");
@@ -217,14 +217,14 @@ static void observe_thread(int process, int thread, struct activity *activity)
         activity->ran_us += (int64_t)(user + system) * 1000000 / sysconf(_SC_CLK_TCK);
     }
     while (children != NULL && fscanf(children, "%d", &child) == 1)
-        program_observe(child, activity);
+        subprocess_observe(child, activity);
     if (stat != NULL)
         fclose(stat);
     if (children != NULL)
         fclose(children);
 }
 
-void program_observe(pid_t process, struct activity *activity)
+void subprocess_observe(pid_t process, struct cpu_usage *activity)
 {
     char path[64];
     struct dirent *thread;
@@ -239,21 +239,21 @@ void program_observe(pid_t process, struct activity *activity)
         closedir(threads);
 }
 
-void program_kill(const struct program *program)
+void subprocess_kill(const struct subprocess *program)
 {
     kill(program->supervisor, SIGTERM);
 }
 
-void program_fini(struct program *program)
+void subprocess_fini(struct subprocess *program)
 {
     if (program->supervisor > 0) {
-        program_kill(program);
+        subprocess_kill(program);
         waitid(P_PID, (id_t)program->supervisor, &(siginfo_t){0}, WEXITED | WNOWAIT);
-        program_has_ended(program);
+        subprocess_has_exited(program);
     }
-    if (program->ending != NULL)
-        munmap(program->ending, sizeof(*program->ending));
-    program->ending = NULL;
+    if (program->exit_info != NULL)
+        munmap(program->exit_info, sizeof(*program->exit_info));
+    program->exit_info = NULL;
     buffer_fini(&program->output);
 }
 
@@ -277,7 +277,7 @@ static char *fill_in(const struct vars *places, const char *word, struct arena *
     return (char *)arena_take(arena, &out).data;
 }
 
-char **program_fill_in(const struct vars *places, char *const *argv, struct arena *arena)
+char **subprocess_expand(const struct vars *places, char *const *argv, struct arena *arena)
 {
     size_t count = 0;
     char **filled;

@@ -19,10 +19,10 @@ struct target {
     struct disq_env env; /* connects to the nodes, and has the cluster's clock */
     struct target_node *nodes;
     int node_count;
-    int64_t probe_us;     /* after this time without a byte, a command counts as blocked */
-    int64_t patience_us;  /* the longest wait for a reply */
-    bool confuses_resets; /* CONN_RESET and CONN_CLOSED cannot be told apart */
-    struct mockd *mock;   /* the simulated cluster, or NULL */
+    int64_t probe_us;         /* after this time without a byte, a command counts as blocked */
+    int64_t reply_timeout_us; /* the longest wait for a reply */
+    bool confuses_resets;     /* CONN_RESET and CONN_CLOSED cannot be told apart */
+    struct mockd *mock;       /* the simulated cluster, or NULL */
     /* True if a signal has come that ends scn once the target is freed; NULL: signals end it at once. */
     bool (*is_interrupted)(const struct target *target);
     void *impl; /* the lab of `mock`, or the real cluster */

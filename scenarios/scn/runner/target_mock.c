@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE_US   60000000
+#define TIMEOUT_US    60000000
 #define LINK_DELAY_US 1000
 
 static void free_target(struct target *target)
@@ -38,7 +38,7 @@ struct target *target_mock_new(const struct mockd_options *options, bool is_on_s
         .confuses_resets = is_on_sockets, /* a pair of sockets cannot be reset */
         .impl = lab,
         .free = free_target,
-        .patience_us = PATIENCE_US,
+        .reply_timeout_us = TIMEOUT_US,
         .probe_us =
             link_us > 0 ? 2 * link_us : 0, /* a command that asks another node must not count as blocked */
         .node_count = mockd_node_count(lab->cluster),

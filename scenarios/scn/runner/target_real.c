@@ -18,14 +18,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROBE_US    150000
-#define PATIENCE_US 15000000
-#define ASK_US      5000000  /* how long one reply may take while the cluster is prepared */
-#define START_US    30000000 /* how long a new cluster may take to be ready */
-#define STOP_US     5000000  /* how long it may take to end after SIGTERM, before SIGKILL */
-#define POLL_US     20000
-#define SCAN_US     30000000 /* how long it may take to list all jobs of a node */
-#define SIGNAL_US   100000   /* how often a run that waits looks for a signal */
+#define PROBE_US   150000
+#define TIMEOUT_US 15000000
+#define ASK_US     5000000  /* how long one reply may take while the cluster is prepared */
+#define START_US   30000000 /* how long a new cluster may take to be ready */
+#define STOP_US    5000000  /* how long it may take to end after SIGTERM, before SIGKILL */
+#define POLL_US    20000
+#define SCAN_US    30000000 /* how long it may take to list all jobs of a node */
+#define SIGNAL_US  100000   /* how often a run that waits looks for a signal */
 
 enum {
     SHOWN_MAX = 200, /* bytes of a wrong reply */
@@ -270,7 +270,7 @@ static struct target *new_target(const char *addresses)
     real->env = target->env;
     target->free = free_target;
     target->probe_us = PROBE_US;
-    target->patience_us = PATIENCE_US;
+    target->reply_timeout_us = TIMEOUT_US;
     target->confuses_resets = true; /* TCP sends a reset if a socket is closed before everything was read */
     target->node_count = target_count_addresses(addresses);
     target->nodes = xcalloc((size_t)target->node_count, sizeof(*target->nodes));

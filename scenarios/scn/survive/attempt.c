@@ -28,16 +28,16 @@ struct seen_job {
 
 struct attempt {
     struct run run; /* must be the first: the runner passes it to the functions below */
-    const struct subject *subject;
-    const struct strike *strikes;
+    const struct test_scenario *subject;
+    const struct injection *injections;
     size_t strike_count;
-    struct moments *moments; /* NULL: nobody wants them, or the cluster was repaired */
-    char **script;           /* what happens, as a scenario; NULL: nobody wants it */
-    bool has_value;          /* the present step has got a reply or a result */
-    struct moment now;       /* the present step, and since when it runs */
-    int depth;               /* how many `repeat` the present step is in */
-    uint32_t begun, dead;    /* clients, as bit masks */
-    struct seen_job *jobs;   /* in the order in which clients saw them */
+    struct injection_points *points; /* NULL: nobody wants them, or the cluster was repaired */
+    char **script;                   /* what happens, as a scenario; NULL: nobody wants it */
+    bool has_value;                  /* the present step has got a reply or a result */
+    struct injection_point now;      /* the present step, and since when it runs */
+    int depth;                       /* how many `repeat` the present step is in */
+    uint32_t begun, dead;            /* clients, as bit masks */
+    struct seen_job *jobs;           /* in the order in which clients saw them */
     size_t job_count;
     uint64_t deliveries;          /* how often jobs were delivered */
     const struct step **commands; /* the last command of each client */
@@ -52,7 +52,7 @@ static int client_of(const struct step *step)
 
 static uint32_t bit_of(int client)
 {
-    return client >= 0 && client < STRIKE_CLIENTS_MAX ? UINT32_C(1) << client : 0;
+    return client >= 0 && client < INJECTION_CLIENTS_MAX ? UINT32_C(1) << client : 0;
 }
 
 /* The next step that reads the reply of a blocked command. Every blocked command has one. */
@@ -118,7 +118,7 @@ static struct seen_job *see_job(struct attempt *attempt, struct bytes id)
 
 static void note_added(struct attempt *attempt, const struct step *command, const struct value *value)
 {
-    int64_t *retry_us = &attempt->subject->learned->retry_us;
+    int64_t *retry_us = &attempt->subject->baseline->retry_us;
     struct mockd_job seen;
 
     if (value->text.size != DISQ_ID_SIZE)
@@ -168,7 +168,7 @@ static void note_unended_work(struct attempt *attempt, int client)
  * any client got. */
 static void note_acked(struct attempt *attempt, const struct step *command, const struct value *value)
 {
-    uint32_t *given_to = &attempt->subject->learned->given_to[command - attempt->subject->scenario->steps];
+    uint32_t *given_to = &attempt->subject->baseline->given_to[command - attempt->subject->scenario->steps];
     uint32_t client = bit_of(client_of(command));
 
     if (value->kind != VALUE_INTEGER)
@@ -210,7 +210,7 @@ static bool ends_jobs(const struct step *step)
  * if it cannot send the step: a word is missing, or all jobs of a command that takes several. */
 static bool find_words(struct attempt *attempt, const struct step *step, struct words *known)
 {
-    uint32_t given_to = attempt->subject->learned->given_to[step - attempt->subject->scenario->steps];
+    uint32_t given_to = attempt->subject->baseline->given_to[step - attempt->subject->scenario->steps];
     bool takes_jobs = ends_jobs(step) || is_command(step, "NACK") || is_command(step, "ENQUEUE") ||
                       is_command(step, "DEQUEUE");
 
@@ -275,7 +275,7 @@ static void send_step(struct attempt *attempt, const struct step *step)
 {
     struct run *run = &attempt->run;
     int client = client_of(step);
-    int64_t begin_us = run_now_us(run);
+    int64_t start_us = run_now_us(run);
 
     if (client >= 0 && !(step->kind->flags & STEP_COLLECTS))
         attempt->commands[client] = step;
@@ -288,7 +288,7 @@ static void send_step(struct attempt *attempt, const struct step *step)
             bind_names(&run->vars, &step->expect.pattern, NULL);
         if (step->kind->subject == STEP_NODE)
             client_close(&run->clients[client]);
-        else if (client >= 0 && run_now_us(run) > begin_us) /* otherwise there was no call */
+        else if (client >= 0 && run_now_us(run) > start_us) /* otherwise there was no call */
             note_unended_work(attempt, client);
     }
     run->has_failed = run->is_stuck;
@@ -320,13 +320,13 @@ static void collect_early(struct attempt *attempt)
 }
 
 /* A client that is dead sends nothing more. */
-static void die(struct attempt *attempt, const struct strike *strike)
+static void die(struct attempt *attempt, const struct injection *injection)
 {
-    struct run_client *client = &attempt->run.clients[strike->client];
+    struct run_client *client = &attempt->run.clients[injection->client];
 
-    attempt->dead |= bit_of(strike->client);
+    attempt->dead |= bit_of(injection->client);
     if (client->call != NULL)
-        note_unended_work(attempt, strike->client);
+        note_unended_work(attempt, injection->client);
     client_close(client);
 }
 
@@ -344,18 +344,18 @@ static void apply_step(struct mockd *cluster, const char *line)
 static void strike(struct attempt *attempt, int step)
 {
     for (size_t i = 0; i < attempt->strike_count; i++) {
-        const struct strike *strike = &attempt->strikes[i];
+        const struct injection *injection = &attempt->injections[i];
         struct buffer line = {0};
 
-        if (strike->step != step)
+        if (injection->step != step)
             continue;
         run_wait(&attempt->run, 0, NULL, NULL);
         collect_early(attempt); /* what has come before the fault */
-        if (strike->client >= 0) {
-            die(attempt, strike);
+        if (injection->client >= 0) {
+            die(attempt, injection);
             continue;
         }
-        strike_write(strike, attempt->subject->scenario->cluster.nodes, &line);
+        injection_format(injection, attempt->subject->scenario->cluster.nodes, &line);
         apply_step(attempt->run.target->mock, line.data);
         buffer_fini(&line);
     }
@@ -373,13 +373,13 @@ static void begin_step(struct attempt *attempt, int index)
     const struct line_kind *kind = scenario->steps[index].kind;
 
     attempt->now =
-        (struct moment){.what = STRIKE_CLIENT,
-                        .step = index,
-                        .at_us = since_start_us(&attempt->run),
-                        .is_command = kind->subject != STEP_BARE || scenario->steps[index].end != 0,
-                        .clients = attempt->begun & ~attempt->dead};
-    if (attempt->moments != NULL)
-        moments_add(attempt->moments, &attempt->now);
+        (struct injection_point){.what = TARGET_CLIENT,
+                                 .step = index,
+                                 .at_us = since_start_us(&attempt->run),
+                                 .is_command = kind->subject != STEP_BARE || scenario->steps[index].end != 0,
+                                 .clients = attempt->begun & ~attempt->dead};
+    if (attempt->points != NULL)
+        injection_points_add(attempt->points, &attempt->now);
     strike(attempt, index);
 }
 
@@ -415,20 +415,20 @@ static bool run_step(struct run *run, const struct step *step)
 }
 
 /* A job that is never acknowledged counts as done while the client that has it lives. */
-static enum fate worst_fate(const struct attempt *attempt)
+static enum job_outcome worst_fate(const struct attempt *attempt)
 {
-    enum fate worst = FATE_NOT_ADDED;
+    enum job_outcome worst = JOB_OUTCOME_NOT_ADDED;
 
     for (size_t i = 0; i < attempt->job_count; i++) {
         const struct seen_job *job = &attempt->jobs[i];
         bool is_done = job->is_done || (!attempt->subject->has_done && is_held(attempt, job));
-        enum fate fate = job->is_answered && !is_done ? FATE_LOST
-                         : job->came_after_ack        ? FATE_ACKED
-                         : job->deliveries > 1        ? FATE_TWICE
-                         : job->is_answered           ? FATE_ONCE
-                                                      : FATE_NOT_ADDED;
+        enum job_outcome outcome = job->is_answered && !is_done ? JOB_OUTCOME_LOST
+                                   : job->came_after_ack        ? JOB_OUTCOME_AFTER_ACK
+                                   : job->deliveries > 1        ? JOB_OUTCOME_DUPLICATE
+                                   : job->is_answered           ? JOB_OUTCOME_ONCE
+                                                                : JOB_OUTCOME_NOT_ADDED;
 
-        worst = fate > worst ? fate : worst;
+        worst = outcome > worst ? outcome : worst;
     }
     return worst;
 }
@@ -502,16 +502,16 @@ static void repair(struct attempt *attempt)
 static void on_event(void *ctx, const char *line)
 {
     struct attempt *attempt = ctx;
-    struct moment now = attempt->now;
+    struct injection_point now = attempt->now;
     struct mockd_event event;
 
-    if (attempt->moments == NULL || attempt->run.scenario == NULL)
+    if (attempt->points == NULL || attempt->run.scenario == NULL)
         return;
-    now.what = STRIKE_NODE;
+    now.what = TARGET_NODE;
     now.after_us = since_start_us(&attempt->run) - now.at_us;
     now.at_us += now.after_us;
     mockd_inspect_event(attempt->run.target->mock, &event);
-    moments_add_event(attempt->moments, &event, now);
+    injection_points_add_event(attempt->points, &event, now);
 }
 
 static void write_script(struct attempt *attempt)
@@ -526,7 +526,7 @@ static void write_script(struct attempt *attempt)
 static void run_all(struct attempt *attempt)
 {
     struct run *run = &attempt->run;
-    enum fate fate;
+    enum job_outcome outcome;
 
     run_steps(run, 0, attempt->subject->end);
     run_wait(run, 0, NULL, NULL);
@@ -535,48 +535,49 @@ static void run_all(struct attempt *attempt)
     take_out(attempt);
     /* Faults strike and end before the cluster is repaired. */
     for (size_t i = 0; i < attempt->strike_count; i++) {
-        const struct strike *strike = &attempt->strikes[i];
-        int64_t left_us = strike->at_us - since_start_us(run);
+        const struct injection *injection = &attempt->injections[i];
+        int64_t left_us = injection->at_us - since_start_us(run);
 
-        if (strike->lasts_us < INT64_MAX)
-            left_us += strike->lasts_us;
-        else if (strike->after_us == 0)
+        if (injection->lasts_us < INT64_MAX)
+            left_us += injection->lasts_us;
+        else if (injection->after_us == 0)
             continue;
         if (left_us < 0)
             continue;
         run_wait(run, left_us + 1, NULL, NULL);
         take_out(attempt);
     }
-    attempt->moments = NULL;
+    attempt->points = NULL;
     write_script(attempt);
     if (attempt->strike_count == 0)
         return;
-    fate = worst_fate(attempt);
+    outcome = worst_fate(attempt);
     repair(attempt);
     take_out(attempt);
-    if (worst_fate(attempt) == FATE_LOST)
+    if (worst_fate(attempt) == JOB_OUTCOME_LOST)
         run_steps(run, attempt->subject->end + 1, attempt->subject->end + 2); /* shows that no job is left */
-    if (worst_fate(attempt) != fate || fate == FATE_LOST) /* what came after the repair matters */
+    if (worst_fate(attempt) != outcome ||
+        outcome == JOB_OUTCOME_LOST) /* what came after the repair matters */
         write_script(attempt);
 }
 
-enum fate attempt(const struct subject *subject, const struct strike *strikes, size_t count,
-                  struct moments *moments, char **script)
+enum job_outcome attempt(const struct test_scenario *subject, const struct injection *injections,
+                         size_t count, struct injection_points *points, char **script)
 {
     const struct scenario *scenario = subject->scenario;
     struct attempt attempt = {.run = {.run_step = run_step, .take_value = take_value},
                               .subject = subject,
-                              .strikes = strikes,
+                              .injections = injections,
                               .strike_count = count,
-                              .moments = moments,
+                              .points = points,
                               .script = script};
     struct mockd_options options = scenario->cluster;
     struct target *target;
-    enum fate fate;
+    enum job_outcome outcome;
 
     options.check_delivery = false;
     options.record |= script != NULL; /* `expect` needs it too */
-    options.on_event = moments != NULL ? on_event : NULL;
+    options.on_event = points != NULL ? on_event : NULL;
     options.event_ctx = &attempt;
     target = target_mock_new(&options, false, &(struct buffer){0});
     attempt.commands = xcalloc(scenario->client_count, sizeof(*attempt.commands));
@@ -585,8 +586,8 @@ enum fate attempt(const struct subject *subject, const struct strike *strikes, s
     run_fini(&attempt.run);
     attempt.run.scenario = NULL;
     target_free(target);
-    fate = worst_fate(&attempt);
+    outcome = worst_fate(&attempt);
     free(attempt.commands);
     free(attempt.jobs);
-    return fate;
+    return outcome;
 }

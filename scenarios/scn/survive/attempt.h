@@ -11,20 +11,20 @@
 #include "scenarios/scn/survive/test_scenario.h"
 
 /* What became of a job; the worst of all jobs is that of a run. */
-enum fate {
-    FATE_NOT_ADDED, /* no ADDJOB has replied with an ID */
-    FATE_ONCE,
-    FATE_TWICE, /* it was delivered more than once */
-    FATE_ACKED, /* it was delivered after its ACKJOB had replied */
-    FATE_LOST,  /* ADDJOB had replied, but it was never delivered, or never done */
-    FATE_COUNT,
+enum job_outcome {
+    JOB_OUTCOME_NOT_ADDED, /* no ADDJOB has replied with an ID */
+    JOB_OUTCOME_ONCE,
+    JOB_OUTCOME_DUPLICATE, /* it was delivered more than once */
+    JOB_OUTCOME_AFTER_ACK, /* it was delivered after its ACKJOB had replied */
+    JOB_OUTCOME_LOST,      /* ADDJOB had replied, but it was never delivered, or never done */
+    JOB_OUTCOME_COUNT,
 };
 
 /* Runs the scenario with these faults. `moments` gets what happens. *script, which was NULL or is freed,
  * becomes the same as a scenario that passes: see mockd_transcript. The caller frees it. Both may be NULL.
  * Without faults, subject->learned gets what the others need. */
-enum fate attempt(const struct subject *subject, const struct strike *strikes, size_t count,
-                  struct moments *moments, char **script);
+enum job_outcome attempt(const struct test_scenario *subject, const struct injection *injections,
+                         size_t count, struct injection_points *points, char **script);
 
 /* True if the step sends this command, or makes the library send it. */
 bool is_command(const struct step *step, const char *name);

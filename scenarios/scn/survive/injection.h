@@ -7,27 +7,27 @@
 #include "scenarios/scn/runner/scenario.h"
 
 /* What a fault strikes. */
-enum strike_target {
-    STRIKE_NODE,    /* each node, at each moment */
-    STRIKE_MESSAGE, /* each message between nodes, when it is sent */
-    STRIKE_REQUEST, /* the connection of each request */
-    STRIKE_CLIENT,  /* each client, between two of its steps */
+enum injection_target {
+    TARGET_NODE,    /* each node, at each moment */
+    TARGET_MESSAGE, /* each message between nodes, when it is sent */
+    TARGET_REQUEST, /* the connection of each request */
+    TARGET_CLIENT,  /* each client, between two of its steps */
 };
 
-struct strike_kind {
+struct injection_kind {
     const char *name;  /* its name in --only */
     const char *title; /* "a node crashes" */
-    enum strike_target target;
+    enum injection_target target;
     const char *step; /* the step that strikes the node %s */
     bool lasts;       /* it is tried for each of struct durations */
 };
 
-enum { STRIKE_KIND_COUNT = 9 };
-extern const struct strike_kind strike_kinds[STRIKE_KIND_COUNT];
+enum { INJECTION_KIND_COUNT = 9 };
+extern const struct injection_kind injection_kinds[INJECTION_KIND_COUNT];
 
 /* A fault at a moment. */
-struct strike {
-    int kind;         /* index in strike_kinds */
+struct injection {
+    int kind;         /* index in injection_kinds */
     int step;         /* it strikes before this step of the scenario, by index; */
     int64_t after_us; /* or, if this is not 0, so much later */
     int64_t at_us;    /* since the scenario began */
@@ -36,44 +36,45 @@ struct strike {
     char line[80];    /* the step that causes it, such as "crash A", without its duration and other nodes */
 };
 
-enum { STRIKE_CLIENTS_MAX = 32 }; /* others never die */
+enum { INJECTION_CLIENTS_MAX = 32 }; /* others never die */
 
 /* Writes the line that a scenario with so many nodes needs before the step. */
-void strike_write(const struct strike *strike, int nodes, struct buffer *line);
+void injection_format(const struct injection *injection, int nodes, struct buffer *line);
 
 /* True if `second` strikes later. Of two faults at the same moment, the first by name comes first. */
-bool strike_follows(const struct strike *first, const struct strike *second);
+bool injection_follows(const struct injection *first, const struct injection *second);
 
-struct strikes {
-    struct arena arena;  /* of the list; free it with arena_fini */
-    struct strike *list; /* the earliest first */
+struct injection_list {
+    struct arena arena;     /* of the list; free it with arena_fini */
+    struct injection *list; /* the earliest first */
     size_t count;
-    size_t moments[STRIKE_CLIENT + 1]; /* by enum strike_target: at how many moments faults strike */
+    size_t points[TARGET_CLIENT + 1]; /* by enum injection_target: at how many moments faults strike */
 };
 
 /* Something that has happened in a run. */
-struct moment {
-    enum strike_target what; /* STRIKE_NODE: any event. STRIKE_CLIENT: a step begins */
-    int step;                /* the step of the scenario that was running */
-    int64_t after_us;        /* since that step began */
-    int64_t at_us;           /* since the scenario began */
-    char from[8], to[8];     /* nodes */
-    char type[12];           /* the type of the message */
-    unsigned count;          /* it is the N-th such message of this instant, or request of this step */
-    bool is_command;         /* STRIKE_CLIENT: the step sends something */
-    unsigned clients;        /* STRIKE_CLIENT: those that have begun, as a bit mask */
+struct injection_point {
+    enum injection_target what; /* TARGET_NODE: any event. TARGET_CLIENT: a step begins */
+    int step;                   /* the step of the scenario that was running */
+    int64_t after_us;           /* since that step began */
+    int64_t at_us;              /* since the scenario began */
+    char from[8], to[8];        /* nodes */
+    char type[12];              /* the type of the message */
+    unsigned count;             /* it is the N-th such message of this instant, or request of this step */
+    bool is_command;            /* TARGET_CLIENT: the step sends something */
+    unsigned clients;           /* TARGET_CLIENT: those that have begun, as a bit mask */
 };
 
-struct moments {
+struct injection_points {
     struct arena arena; /* of the list; free it with arena_fini */
-    struct moment *list;
+    struct injection_point *list;
     size_t count;
 };
 
 /* Adds an event, unless nothing depends on it. `now` has the step and the times. */
-void moments_add_event(struct moments *moments, const struct mockd_event *event, struct moment now);
+void injection_points_add_event(struct injection_points *points, const struct mockd_event *event,
+                                struct injection_point now);
 
-void moments_add(struct moments *moments, const struct moment *moment);
+void injection_points_add(struct injection_points *points, const struct injection_point *point);
 
 /* How long faults last that end. */
 struct durations {
@@ -86,10 +87,11 @@ void durations_add(struct durations *durations, int64_t duration_us);
 
 /* The durations of this fault that make a difference. Nothing changes between two moments of a run in which
  * it lasts long: so it ends just before each of them, and just after. */
-struct durations durations_new(const struct strike *strike, const struct moments *moments);
+struct durations durations_new(const struct injection *injection, const struct injection_points *points);
 
 /* All faults of the kinds in the bit mask, at all moments. One that ends is there once for each duration. */
-struct strikes strikes_new(const struct moments *moments, const struct scenario *scenario,
-                           const struct durations *durations, unsigned kinds);
+struct injection_list injection_list_new(const struct injection_points *points,
+                                         const struct scenario *scenario, const struct durations *durations,
+                                         unsigned kinds);
 
 #endif

@@ -7,7 +7,7 @@
 #include "scenarios/scn/survive/survive.h"
 
 /* The names of fates and kinds, NULL after the last. */
-const char *fate_name(int index);
+const char *job_outcome_name(int index);
 const char *kind_name(int index);
 
 /* Prints the results, and writes a case of each bad one to the folder of --output-dir. Returns false if there

@@ -38,7 +38,7 @@ static bool read_kinds(const char *value, void *field)
 
 static bool read_fates(const char *value, void *field)
 {
-    return read_names(value, fate_name, field);
+    return read_names(value, job_outcome_name, field);
 }
 
 static bool read_durations(const char *value, void *field)
@@ -60,7 +60,7 @@ static const struct cli_option table[] = {
     {"--durations", "DURATION,...", "durations such as 500ms,3s", "how long faults last (all that makes a difference)", read_durations, offsetof(struct survive_options, durations)},
     {"--budget",    "DURATION",    "a duration such as 5m",             "stop after this time", option_read_duration, offsetof(struct survive_options, budget_us)},
     {"--jobs",   "N",           "a number from 1 to 1024",           "run so many processes (one for each processor)", option_read_jobs, offsetof(struct survive_options, jobs)},
-    {"--output-dir",   "DIR",      "a folder to write to",              "write a case of each bad result to this folder", option_read_folder, offsetof(struct survive_options, output_dir)},
+    {"--output-dir",   "DIR",      "a folder to write to",              "write a case of each bad result to this folder", option_read_dir, offsetof(struct survive_options, output_dir)},
     {"--html",   "FILE",        OPTION_HTML,                         "write a report that draws these cases", option_read_html, offsetof(struct survive_options, html)},
     {"--help",   NULL,          NULL,                                "print this help", NULL, offsetof(struct survive_options, shows_help)},
     {0},
@@ -80,8 +80,8 @@ static int print_help(void)
          "Options:\n");
     cli_print_options(&cli, stdout);
     puts("\nKinds of faults:\n");
-    for (int i = 0; i < STRIKE_KIND_COUNT; i++)
-        printf("  %-13s %s\n", strike_kinds[i].name, strike_kinds[i].title);
+    for (int i = 0; i < INJECTION_KIND_COUNT; i++)
+        printf("  %-13s %s\n", injection_kinds[i].name, injection_kinds[i].title);
     return 0;
 }
 
@@ -104,55 +104,55 @@ static bool read_options(struct survive_options *options, char **argv)
 /* ---- The search ---- */
 
 /* `number` has the index of the first fault, from 1 on, and the place in its struct cases. */
-static void count(struct row *row, enum fate fate, uint64_t number)
+static void count(struct row *row, enum job_outcome outcome, uint64_t number)
 {
-    uint64_t first = __atomic_load_n(&row->first[fate], __ATOMIC_RELAXED);
+    uint64_t first = __atomic_load_n(&row->first[outcome], __ATOMIC_RELAXED);
 
-    __atomic_fetch_add(&row->count[fate], 1, __ATOMIC_RELAXED);
+    __atomic_fetch_add(&row->count[outcome], 1, __ATOMIC_RELAXED);
     while ((first == 0 || number < first) &&
-           !__atomic_compare_exchange_n(&row->first[fate], &first, number, false, __ATOMIC_RELAXED,
+           !__atomic_compare_exchange_n(&row->first[outcome], &first, number, false, __ATOMIC_RELAXED,
                                         __ATOMIC_RELAXED))
         ;
 }
 
 /* The faults that can follow the first one: they strike at the moments of the run that it has changed.
  * Without a first one, all faults. */
-static struct strikes find_strikes(const struct search *search, const struct strike *first,
-                                   const struct durations *durations)
+static struct injection_list find_strikes(const struct search *search, const struct injection *first,
+                                          const struct durations *durations)
 {
-    struct moments moments = {0};
-    struct strikes strikes;
+    struct injection_points points = {0};
+    struct injection_list injections;
     size_t kept = 0;
 
-    attempt(&search->subject, first, first != NULL, &moments, NULL);
-    strikes = strikes_new(&moments, search->subject.scenario, durations, search->options.kinds);
-    arena_fini(&moments.arena);
-    for (size_t i = 0; i < strikes.count; i++)
-        if (first == NULL || strike_follows(first, &strikes.list[i]))
-            strikes.list[kept++] = strikes.list[i];
-    strikes.count = kept;
-    return strikes;
+    attempt(&search->subject, first, first != NULL, &points, NULL);
+    injections = injection_list_new(&points, search->subject.scenario, durations, search->options.kinds);
+    arena_fini(&points.arena);
+    for (size_t i = 0; i < injections.count; i++)
+        if (first == NULL || injection_follows(first, &injections.list[i]))
+            injections.list[kept++] = injections.list[i];
+    injections.count = kept;
+    return injections;
 }
 
-static struct durations find_durations(const struct search *search, const struct strike *strike)
+static struct durations find_durations(const struct search *search, const struct injection *injection)
 {
-    struct moments moments = {0};
+    struct injection_points points = {0};
     struct durations durations;
 
-    attempt(&search->subject, strike, 1, &moments, NULL);
-    durations = durations_new(strike, &moments);
-    arena_fini(&moments.arena);
+    attempt(&search->subject, injection, 1, &points, NULL);
+    durations = durations_new(injection, &points);
+    arena_fini(&points.arena);
     return durations;
 }
 
 /* The cases that begin with the same fault, each with one fault or two. */
 struct cases {
     struct arena arena; /* of the list; free it with arena_fini */
-    struct strike (*list)[2];
+    struct injection (*list)[2];
     size_t count;
 };
 
-static void add_case(struct cases *cases, const struct strike *first, const struct strike *second)
+static void add_case(struct cases *cases, const struct injection *first, const struct injection *second)
 {
     cases->list = arena_grow(&cases->arena, cases->list, cases->count, sizeof(*cases->list));
     cases->list[cases->count][0] = *first;
@@ -163,7 +163,7 @@ static void add_case(struct cases *cases, const struct strike *first, const stru
 
 static struct cases find_cases(const struct search *search, uint64_t index, bool are_pairs)
 {
-    struct strike first = search->strikes.list[index];
+    struct injection first = search->injections.list[index];
     struct durations own = {0};
     const struct durations *given = &search->options.durations, *durations = &own;
     struct cases cases = {0};
@@ -175,7 +175,7 @@ static struct cases find_cases(const struct search *search, uint64_t index, bool
     else
         own = find_durations(search, &first);
     for (size_t i = 0; i < durations->count; i++) {
-        struct strikes seconds = {0};
+        struct injection_list seconds = {0};
 
         first.lasts_us = durations->list_us[i];
         if (are_pairs)
@@ -190,12 +190,12 @@ static struct cases find_cases(const struct search *search, uint64_t index, bool
     return cases;
 }
 
-static int row_of(const struct strike pair[2], bool is_pair)
+static int row_of(const struct injection pair[2], bool is_pair)
 {
     int kind = pair[0].kind, other = pair[1].kind;
     int low = other < kind ? other : kind; /* they may strike in whatever order */
 
-    return is_pair ? PAIRS + low * STRIKE_KIND_COUNT + other + kind - low : kind;
+    return is_pair ? PAIRS + low * INJECTION_KIND_COUNT + other + kind - low : kind;
 }
 
 static bool try(void *ctx, uint64_t index)
@@ -204,7 +204,7 @@ static bool try(void *ctx, uint64_t index)
     struct cases cases = find_cases(search, index, search->has_pairs);
 
     for (size_t i = 0; i < cases.count; i++) {
-        processes_watch();
+        process_pool_watch();
         count(&search->rows[row_of(cases.list[i], search->has_pairs)],
               attempt(&search->subject, cases.list[i], search->has_pairs ? 2 : 1, NULL, NULL),
               (index + 1) << 32 | i);
@@ -221,16 +221,16 @@ static void on_crash(void *ctx, uint64_t index)
     if (search->has_crashed)
         return;
     search->has_crashed = true;
-    strike_write(&search->strikes.list[index], search->subject.scenario->cluster.nodes, &line);
+    injection_format(&search->injections.list[index], search->subject.scenario->cluster.nodes, &line);
     fprintf(stderr, "scn survive: the simulation crashes after `%s`\n", line.data);
     buffer_fini(&line);
 }
 
 void search_add_progress(const struct search *search, uint64_t tried, int64_t now_us, struct buffer *out)
 {
-    int64_t passed_us = now_us - search->run_us, left = (int64_t)(search->strikes.count - tried);
+    int64_t passed_us = now_us - search->run_us, left = (int64_t)(search->injections.count - tried);
 
-    buffer_printf(out, "%" PRIu64 " of %zu faults, ", tried, search->strikes.count);
+    buffer_printf(out, "%" PRIu64 " of %zu faults, ", tried, search->injections.count);
     text_add_duration(out, passed_us * left / (int64_t)tried / 1000000 * 1000000);
     buffer_add_text(out, " left");
 }
@@ -251,36 +251,36 @@ static void show_progress(void *ctx, uint64_t tried)
 static bool search_run(struct search *search)
 {
     int64_t duration_us = search->options.budget_us;
-    struct processes processes = {.count = search->options.jobs,
-                                  .over_at_us = duration_us > 0 ? search->begin_us + duration_us : 0,
-                                  .ctx = search,
-                                  .try = try,
-                                  .on_failure = on_crash,
-                                  .on_progress = show_progress};
+    struct process_pool processes = {.count = search->options.jobs,
+                                     .over_at_us = duration_us > 0 ? search->start_us + duration_us : 0,
+                                     .ctx = search,
+                                     .try = try,
+                                     .on_failure = on_crash,
+                                     .on_progress = show_progress};
     int64_t tried = 0;
 
     search->run_us = real_now_us();
-    if (search->strikes.count > 0)
-        tried = processes_run(&processes, 0, search->strikes.count - 1);
+    if (search->injections.count > 0)
+        tried = process_pool_run(&processes, 0, search->injections.count - 1);
     if (isatty(STDERR_FILENO))
         fprintf(stderr, "\r%60s\r", "");
     search->tried = tried > 0 ? (uint64_t)tried : 0;
     return tried >= 0;
 }
 
-static void print_strikes(const struct strikes *strikes, const struct subject *subject)
+static void print_strikes(const struct injection_list *injections, const struct test_scenario *subject)
 {
-    const size_t *moments = strikes->moments;
+    const size_t *points = injections->points;
     int nodes = subject->scenario->cluster.nodes;
 
     printf("%d node%s, %zu moments, %zu messages, %zu requests: %zu faults.\n\n", nodes,
-           nodes == 1 ? "" : "s", moments[STRIKE_NODE] + moments[STRIKE_CLIENT], moments[STRIKE_MESSAGE],
-           moments[STRIKE_REQUEST], strikes->count);
+           nodes == 1 ? "" : "s", points[TARGET_NODE] + points[TARGET_CLIENT], points[TARGET_MESSAGE],
+           points[TARGET_REQUEST], injections->count);
 }
 
-size_t search_case(const struct search *search, int row, enum fate fate, struct strike pair[2])
+size_t search_case(const struct search *search, int row, enum job_outcome outcome, struct injection pair[2])
 {
-    uint64_t number = row >= 0 ? search->rows[row].first[fate] : 0;
+    uint64_t number = row >= 0 ? search->rows[row].first[outcome] : 0;
     struct cases cases;
 
     if (number == 0)
@@ -298,18 +298,18 @@ static int search_all(struct search *search)
     struct durations longest = {0};
     bool ok;
 
-    search->calm = attempt(&search->subject, NULL, 0, NULL, NULL);
+    search->baseline_outcome = attempt(&search->subject, NULL, 0, NULL, NULL);
     durations_add(&longest, search->subject.long_us);
-    search->strikes = find_strikes(search, NULL, &longest);
+    search->injections = find_strikes(search, NULL, &longest);
     arena_fini(&longest.arena);
     if (search->options.durations.count == 0) {
         search->finds_durations = true;
         durations_add(&search->options.durations, search->subject.short_us);
         durations_add(&search->options.durations, search->subject.long_us);
     }
-    print_strikes(&search->strikes, &search->subject);
+    print_strikes(&search->injections, &search->subject);
     ok = search_run(search);
-    if (ok && search->options.max_faults == 2 && search->tried == search->strikes.count) {
+    if (ok && search->options.max_faults == 2 && search->tried == search->injections.count) {
         search->has_pairs = true;
         ok = search_run(search);
     }
@@ -324,15 +324,15 @@ static int survive_file(struct search *search)
     int code = EXIT_INVALID;
 
     search->rows = shared_new(ROW_COUNT * sizeof(*search->rows));
-    if (subject_init(&search->subject, search->options.file, &error))
+    if (test_scenario_init(&search->subject, search->options.file, &error))
         code = search_all(search);
     else {
         text_print(buffer_bytes(&error), stderr);
         fputs(error.data[error.size - 1] == '\n' ? "" : "\n", stderr);
     }
     buffer_fini(&error);
-    arena_fini(&search->strikes.arena);
-    subject_fini(&search->subject);
+    arena_fini(&search->injections.arena);
+    test_scenario_fini(&search->subject);
     munmap(search->rows, ROW_COUNT * sizeof(*search->rows));
     return code;
 }
@@ -340,9 +340,9 @@ static int survive_file(struct search *search)
 int survive(char **argv, int (*run)(const struct options *options))
 {
     struct search search = {
-        .options = {.max_faults = 1, .kinds = UINT32_MAX, .jobs = processes_default()},
+        .options = {.max_faults = 1, .kinds = UINT32_MAX, .jobs = process_pool_default_size()},
         .run = run,
-        .begin_us = real_now_us(),
+        .start_us = real_now_us(),
     };
     int code = EXIT_INVALID;
 

@@ -10,7 +10,7 @@
 #include "scenarios/scn/survive/attempt.h"
 
 /* A row of the table for each kind, and for each pair of kinds. */
-enum { PAIRS = STRIKE_KIND_COUNT, ROW_COUNT = PAIRS + STRIKE_KIND_COUNT * STRIKE_KIND_COUNT };
+enum { PAIRS = INJECTION_KIND_COUNT, ROW_COUNT = PAIRS + INJECTION_KIND_COUNT * INJECTION_KIND_COUNT };
 
 /* The command line. */
 struct survive_options {
@@ -27,27 +27,28 @@ struct survive_options {
 };
 
 struct row {
-    uint64_t count[FATE_COUNT];
-    uint64_t first[FATE_COUNT]; /* the first case, for search_case. 0: none */
+    uint64_t count[JOB_OUTCOME_COUNT];
+    uint64_t first[JOB_OUTCOME_COUNT]; /* the first case, for search_case. 0: none */
 };
 
 struct search {
     struct survive_options options;
     int (*run)(const struct options *options); /* as `scn run` does, for --html */
-    int64_t begin_us;
-    struct subject subject;
-    struct strikes strikes; /* of the run without faults; each that ends with its longest duration */
-    struct row *rows;       /* ROW_COUNT of them, shared with the processes */
-    enum fate calm;         /* without a fault */
-    bool finds_durations;   /* of faults that strike alone, by durations_new. The options are for pairs */
-    bool has_pairs;         /* they are being tried */
+    int64_t start_us;
+    struct test_scenario subject;
+    struct injection_list
+        injections;   /* of the run without faults; each that ends with its longest duration */
+    struct row *rows; /* ROW_COUNT of them, shared with the processes */
+    enum job_outcome baseline_outcome; /* without a fault */
+    bool finds_durations; /* of faults that strike alone, by durations_new. The options are for pairs */
+    bool has_pairs;       /* they are being tried */
     uint64_t tried; /* how many of `strikes` were tried; with has_pairs, each with all that can follow it */
     int64_t run_us; /* when the first of them was tried */
     bool has_crashed;
 };
 
 /* The faults of the first case with this result. Returns how many there are: none if `row` is -1. */
-size_t search_case(const struct search *search, int row, enum fate fate, struct strike pair[2]);
+size_t search_case(const struct search *search, int row, enum job_outcome outcome, struct injection pair[2]);
 
 /* Appends how many of the present faults were tried, at least 1, and how long the others will take if each
  * takes as long: "3 of 12 faults, 9.000 s left". */

@@ -48,14 +48,14 @@ bool scenario_passes(const char *text)
     return passes;
 }
 
-bool subject_init(struct subject *subject, const char *path, struct buffer *error)
+bool test_scenario_init(struct test_scenario *subject, const char *path, struct buffer *error)
 {
     struct scenario *scenario = load_scenario(path);
     struct buffer text = {0};
     bool adds_jobs = false;
     int64_t retry_us;
 
-    *subject = (struct subject){.end = scenario->step_count};
+    *subject = (struct test_scenario){.end = scenario->step_count};
     buffer_add_bytes(error, buffer_bytes(&scenario->error));
     buffer_add_bytes(&text, scenario->source);
     for (size_t i = 0; i < scenario->step_count && error->size == 0; i++) {
@@ -75,21 +75,22 @@ bool subject_init(struct subject *subject, const char *path, struct buffer *erro
     buffer_fini(&text);
     if (error->size > 0)
         return false;
-    subject->learned = xcalloc(1, sizeof(struct learned) + subject->scenario->step_count * sizeof(uint32_t));
-    if (attempt(subject, NULL, 0, NULL, NULL) == FATE_LOST)
+    subject->baseline =
+        xcalloc(1, sizeof(struct baseline) + subject->scenario->step_count * sizeof(uint32_t));
+    if (attempt(subject, NULL, 0, NULL, NULL) == JOB_OUTCOME_LOST)
         buffer_printf(
             error,
             "%s: a job is lost without a fault: a step deletes it, its queue is paused, a client in the "
             "background\ntakes it, its TTL is over, or the node needs a password",
             path);
-    retry_us = subject->learned->retry_us;
+    retry_us = subject->baseline->retry_us;
     subject->short_us = (retry_us > 0 ? retry_us : SECOND_US) / 2;
     subject->long_us = retry_us + NODE_TIMEOUT_US + SECOND_US;
     return error->size == 0;
 }
 
-void subject_fini(struct subject *subject)
+void test_scenario_fini(struct test_scenario *subject)
 {
     scenario_free(subject->scenario);
-    free(subject->learned);
+    free(subject->baseline);
 }

@@ -14,7 +14,7 @@ struct entry {
 /* The name of a result, as in --allow. */
 static const char *word_of(int result)
 {
-    return result == TRIAL_TWICE ? "added-twice" : trial_result_name(result);
+    return result == TRIAL_ADDED_TWICE ? "added-twice" : trial_result_name(result);
 }
 
 static bool is_blank_line(struct bytes line)
@@ -72,8 +72,8 @@ static size_t accept(const struct plan *plan, const struct entry *entry)
     return count;
 }
 
-bool known_accept(const struct plan *plan, struct bytes entries, char separator, const char *where,
-                  struct buffer *error)
+bool allow_list_apply(const struct plan *plan, struct bytes entries, char separator, const char *where,
+                      struct buffer *error)
 {
     for (int number = 1; entries.size > 0; number++) {
         struct bytes line = bytes_cut(&entries, separator);
@@ -93,7 +93,7 @@ bool known_accept(const struct plan *plan, struct bytes entries, char separator,
     return true;
 }
 
-void known_update(const struct plan *plan, struct buffer *entries, bool keeps_all)
+void allow_list_update(const struct plan *plan, struct buffer *entries, bool keeps_all)
 {
     struct buffer kept = {0};
     struct bytes rest = buffer_bytes(entries);

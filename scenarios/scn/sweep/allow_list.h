@@ -13,10 +13,10 @@
 /* Marks the failed trials that an entry names. `separator` is between the entries. Returns false and an error
  * if one makes no sense; `where` is the option or the file. It may be called before the trials are run, to
  * check the entries. */
-bool known_accept(const struct plan *plan, struct bytes entries, char separator, const char *where,
-                  struct buffer *error);
+bool allow_list_apply(const struct plan *plan, struct bytes entries, char separator, const char *where,
+                      struct buffer *error);
 
 /* Adds the failures that the entries do not name. Drops entries that name no failure, unless `keeps_all`. */
-void known_update(const struct plan *plan, struct buffer *entries, bool keeps_all);
+void allow_list_update(const struct plan *plan, struct buffer *entries, bool keeps_all);
 
 #endif

@@ -68,7 +68,7 @@ static struct bytes first_line(struct bytes text)
 }
 
 /* Returns the last message in a line that is new; or that has another number, if `is_strict`. */
-static struct bytes find_message(struct bytes output, const struct usual_output *usual, bool is_strict)
+static struct bytes find_message(struct bytes output, const struct baseline_output *usual, bool is_strict)
 {
     struct bytes after = {output.data + output.size, 0};
 
@@ -80,14 +80,14 @@ static struct bytes find_message(struct bytes output, const struct usual_output 
 
         output.size = end != NULL ? start - 1 : 0;
         if ((is_heading || has_message(line)) &&
-            (is_strict ? !verdict_is_usual(line, usual) : verdict_is_new(line, usual)))
+            (is_strict ? !verdict_is_in_baseline(line, usual) : verdict_is_new(line, usual)))
             return is_heading && bytes_trim(after).size > 0 ? first_line(after) : message_of(line);
         after = (struct bytes){line.data, after.size + (size_t)(after.data - line.data)};
     }
     return bytes_of("");
 }
 
-struct bytes cause_find_error(struct bytes output, const struct usual_output *usual)
+struct bytes cause_find_error(struct bytes output, const struct baseline_output *usual)
 {
     struct bytes error = find_message(output, usual, false);
 
@@ -117,12 +117,12 @@ void cause_write(struct trial *trial, struct bytes error)
         return;
     }
     if (trial->result > TRIAL_FAILED) /* the jobs tell, not the test */
-        verdict_add_pattern(&trial->cause, buffer_bytes(&trial->why));
+        verdict_add_pattern(&trial->cause, buffer_bytes(&trial->failure_summary));
     if (error.size > 0 && is_broken_connection(error))
         buffer_add_text(&trial->cause, "connection");
     else
         verdict_add_pattern(&trial->cause, error);
     if (is_assertion && !is_broken_connection(error))
         buffer_add_bytes(&trial->cause, is_silent ? bytes_of("no reply") : trial->victim);
-    buffer_add_text(&trial->cause, trial->is_sent_again ? " sent again" : "");
+    buffer_add_text(&trial->cause, trial->was_resent ? " sent again" : "");
 }

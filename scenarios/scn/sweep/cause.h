@@ -11,7 +11,7 @@
  * the message of an exception rather than its stack. If all lines are like those without a fault, it is one
  * with another number, such as "handled 2 of 3". It is empty if the test has printed nothing else than usual.
  */
-struct bytes cause_find_error(struct bytes output, const struct usual_output *usual);
+struct bytes cause_find_error(struct bytes output, const struct baseline_output *usual);
 
 /* Sets trial->cause. `error` is the result of cause_find_error. */
 void cause_write(struct trial *trial, struct bytes error);

@@ -30,7 +30,7 @@ static const struct {
     [TRIAL_HUNG] = {"hung", NULL},
     [TRIAL_RACE] = {"race", NULL},
     [TRIAL_FAILED] = {"failed", NULL},
-    [TRIAL_TWICE] = {"added twice", NULL},
+    [TRIAL_ADDED_TWICE] = {"added twice", NULL},
     [TRIAL_LOST] = {"lost", NULL},
 };
 
@@ -121,7 +121,7 @@ static void compare_with_earlier(struct tallies *seen, struct request *request)
     request->previous = previous != NULL ? previous->command : bytes_of("");
     request->earlier = command->count++;
     request->earlier_of_workers = same != NULL ? same->earlier_of_workers + (same->depth > 0) : 0;
-    request->is_new_place =
+    request->is_new_point =
         tallies_get(seen, "place %d %s %s", request->depth, request->command.data, request->previous.data)
             ->count++ == 0;
     request->is_new_connection =
@@ -136,7 +136,7 @@ enum { DEPTHS = 16, USEFULNESS_MAX = 3 + DEPTHS };
 static int usefulness(struct tallies *seen, const struct request *request)
 {
     if (tallies_get(seen, "sender %d %s", request->depth, request->command.data)->count++ > 0)
-        return request->is_new_place;
+        return request->is_new_point;
     return request->depth == 0 ? USEFULNESS_MAX : 2 + (request->depth < DEPTHS ? request->depth : DEPTHS);
 }
 
@@ -286,7 +286,7 @@ static struct fault place_fault(const struct plan *plan, const struct fault_kind
 
 static bool is_greeting(const struct request *request)
 {
-    return bytes_have_word(bytes_of(GREETINGS), ',', request->command.data);
+    return bytes_have_word(bytes_of(SETUP_COMMANDS), ',', request->command.data);
 }
 
 static bool is_worth_its_time(const struct plan *plan, enum fault_site site, const struct request *request)
@@ -346,10 +346,10 @@ struct coverage plan_measure_coverage(const struct plan *plan)
         const struct request *request = &plan->requests[i];
         bool is_hit;
 
-        if (!request->is_new_place || is_greeting(request) || !can_be_hit(plan, request))
+        if (!request->is_new_point || is_greeting(request) || !can_be_hit(plan, request))
             continue;
         is_hit = was_hit(plan, request);
-        coverage.places++;
+        coverage.points++;
         coverage.hit += is_hit;
         if (!is_hit && (coverage.missed == NULL || request->rank < coverage.missed->rank))
             coverage.missed = request;
@@ -507,7 +507,7 @@ void plan_make(struct plan *plan)
 bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial)
 {
     for (const struct trial *other = trial; other > plan->trials;) /* backwards: a match is usually close */
-        if (trials_are_akin(--other, trial))
+        if (trials_are_same_kind(--other, trial))
             return false;
     return true;
 }
@@ -520,14 +520,14 @@ const struct trial *plan_find_step(const struct plan *plan, const char *step)
     return NULL;
 }
 
-bool plan_leaves_out(const struct plan *plan, const struct trial *trial)
+bool plan_skips(const struct plan *plan, const struct trial *trial)
 {
     const struct trial *first = trial_is_open_ended(trial) ? trial->first_open_ended : trial;
 
     return first != trial && first->result == TRIAL_HUNG;
 }
 
-struct trial trial_again(const struct trial *trial)
+struct trial trial_rerun(const struct trial *trial)
 {
     return (struct trial){.fault = trial->fault,
                           .command = trial->command,
@@ -541,11 +541,11 @@ struct trial trial_again(const struct trial *trial)
 
 void trial_reset(struct trial *trial)
 {
-    buffer_fini(&trial->why);
+    buffer_fini(&trial->failure_summary);
     buffer_fini(&trial->output);
     buffer_fini(&trial->cause);
-    buffer_fini(&trial->reasons);
-    buffer_fini(&trial->talk);
+    buffer_fini(&trial->job_diagnoses);
+    buffer_fini(&trial->transcript);
     buffer_fini(&trial->excerpt);
     buffer_fini(&trial->printed);
 }
@@ -554,8 +554,8 @@ void plan_fini(struct plan *plan)
 {
     for (size_t i = 0; i < plan->count; i++) {
         trial_reset(&plan->trials[i]);
-        if (plan->trials[i].again != NULL)
-            trial_reset(plan->trials[i].again);
+        if (plan->trials[i].rerun != NULL)
+            trial_reset(plan->trials[i].rerun);
     }
     arena_fini(&plan->arena);
 }

@@ -9,7 +9,7 @@
 #include "scenarios/scn/sweep/fault.h"
 
 /* Clients send these when they connect. With a real server only the first of each is struck. */
-#define GREETINGS "HELLO,AUTH,CLIENT,INFO,SELECT,COMMAND,PING,SCRIPT,EVALSHA"
+#define SETUP_COMMANDS "HELLO,AUTH,CLIENT,INFO,SELECT,COMMAND,PING,SCRIPT,EVALSHA"
 
 /* A request of the test, in a run without a fault. */
 struct request {
@@ -26,7 +26,7 @@ struct request {
     int depth;              /* 0: the test sends it; else a worker, see client_processes_depth */
     bool can_write;         /* the command can change data, and is not only queued by MULTI */
     struct bytes previous;  /* the command before it on its connection; empty: it is the first */
-    bool is_new_place;      /* nobody at this depth has sent the same two commands before */
+    bool is_new_point;      /* nobody at this depth has sent the same two commands before */
     bool is_new_connection; /* no earlier connection at this depth started with this command */
     uint64_t rank;          /* how many requests with the same command are more useful to hit than this one */
 };
@@ -41,7 +41,7 @@ enum trial_result {
     TRIAL_HUNG,         /* it did nothing for too long */
     TRIAL_RACE,         /* alone, it failed only sometimes */
     TRIAL_FAILED,       /* the test says so */
-    TRIAL_TWICE,        /* the test is content, but a job was added twice */
+    TRIAL_ADDED_TWICE,  /* the test is content, but a job was added twice */
     TRIAL_LOST,         /* the test is content, but a job was not added, or not delivered */
     TRIAL_RESULT_COUNT,
 };
@@ -55,30 +55,30 @@ struct trial {
     const char *step;              /* the fault in words, see fault_print; or "" */
     const struct request *request; /* which the fault hits, or the first on the connection; or NULL */
     struct bytes victim;           /* the command of that request */
-    int64_t patience_us;           /* the run is hung if it does nothing new for so long */
+    int64_t timeout_us;            /* the run is hung if it does nothing new for so long */
     /* The first trial with an open-ended fault at `victim`, or NULL. If this trial's fault is open-ended, the
      * first one with the same fault. */
     const struct trial *first_open_ended;
 
     /* After the run: */
     enum trial_result result;
-    struct buffer why;         /* it did not pass: "exit status 1" */
-    struct buffer output;      /* what the test has printed, but does not print without a fault */
-    struct buffer cause;       /* what went wrong: failures with the same cause look alike */
-    const struct trial *group; /* the first failure that looks like this one */
-    struct buffer reasons;     /* what happened to the jobs */
-    struct buffer talk;        /* what clients and nodes said when the fault struck, as a scenario */
-    struct buffer excerpt;     /* for the page: the same in more detail, see verdict_add_excerpt */
-    struct buffer printed;     /* for the page: the end of what the test has printed */
-    int64_t took_us;           /* from before the start of its server to the end of the test */
-    bool has_begun;
-    bool is_repeated;      /* alone, it had this result too */
-    bool is_announced;     /* it was printed when it was found */
-    struct trial *again;   /* its repetition, until that is over; or NULL */
-    struct trial *repeats; /* the trial of which it is the repetition; or NULL */
-    int passed_again;      /* how many repetitions have passed */
-    bool is_sent_again;    /* the test has sent the request again that the fault has hit */
-    bool is_accepted;      /* it did not pass, but --allow or the file of --allow-file names it */
+    struct buffer failure_summary; /* it did not pass: "exit status 1" */
+    struct buffer output;          /* what the test has printed, but does not print without a fault */
+    struct buffer cause;           /* what went wrong: failures with the same cause look alike */
+    const struct trial *group;     /* the first failure that looks like this one */
+    struct buffer job_diagnoses;   /* what happened to the jobs */
+    struct buffer transcript;      /* what clients and nodes said when the fault struck, as a scenario */
+    struct buffer excerpt;         /* for the page: the same in more detail, see verdict_add_excerpt */
+    struct buffer printed;         /* for the page: the end of what the test has printed */
+    int64_t took_us;               /* from before the start of its server to the end of the test */
+    bool started;
+    bool reproduced;        /* alone, it had this result too */
+    bool is_announced;      /* it was printed when it was found */
+    struct trial *rerun;    /* its repetition, until that is over; or NULL */
+    struct trial *original; /* the trial of which it is the repetition; or NULL */
+    int passed_on_rerun;    /* how many repetitions have passed */
+    bool was_resent;        /* the test has sent the request again that the fault has hit */
+    bool is_accepted;       /* it did not pass, but --allow or the file of --allow-file names it */
 };
 
 static inline bool trial_has_failed(const struct trial *trial)
@@ -106,14 +106,14 @@ static inline bool trial_hit_request(const struct trial *trial)
 }
 
 /* True if they have the same fault at the same command, whichever number it has. */
-static inline bool trials_are_akin(const struct trial *a, const struct trial *b)
+static inline bool trials_are_same_kind(const struct trial *a, const struct trial *b)
 {
     return a->fault.kind == b->fault.kind && bytes_equal(a->command, b->command);
 }
 
 /* What a sweep has hit. A place is a command, who sends it, and the command before it on the connection. */
 struct coverage {
-    size_t places;
+    size_t points;
     size_t hit;
     const struct request *missed; /* the most useful place that was not hit; or NULL */
     uint64_t occurrence;          /* --quick hits `missed` with this seed */
@@ -161,10 +161,10 @@ struct coverage plan_measure_coverage(const struct plan *plan);
 const struct trial *plan_find_step(const struct plan *plan, const char *step);
 
 /* True if `trial` can be skipped: an earlier trial hung on the same open-ended fault and command. */
-bool plan_leaves_out(const struct plan *plan, const struct trial *trial);
+bool plan_skips(const struct plan *plan, const struct trial *trial);
 
 /* Returns the same trial, which was not run yet. */
-struct trial trial_again(const struct trial *trial);
+struct trial trial_rerun(const struct trial *trial);
 
 /* Frees the texts that a run has left. */
 void trial_reset(struct trial *trial);

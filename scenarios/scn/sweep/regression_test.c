@@ -61,7 +61,7 @@ static void write_for_pytest(struct buffer *out, const char *title, struct bytes
                          "    assert fault.hits(), " NOT_TRIGGERED "\n");
 }
 
-void kept_test_write(struct buffer *out, const char *title, const char *step, char *const *argv)
+void regression_test_write(struct buffer *out, const char *title, const char *step, char *const *argv)
 {
     const char *slash = strrchr(argv[0], '/');
     struct bytes fault = bytes_of(step);

@@ -8,6 +8,6 @@
  * Node, else for pytest. `title` is like "reply-lost at BLPOP 1", and `step` is for proxy_step_read. Appends
  * nothing if that needs no request: a test that only starts while connections are refused is not worth
  * keeping. */
-void kept_test_write(struct buffer *out, const char *title, const char *step, char *const *argv);
+void regression_test_write(struct buffer *out, const char *title, const char *step, char *const *argv);
 
 #endif

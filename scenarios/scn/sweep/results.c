@@ -14,8 +14,9 @@ bool results_accept_known(struct sweep *sweep)
     const struct sweep_options *options = &sweep->options;
 
     return (options->allow == NULL ||
-            known_accept(&sweep->plan, bytes_of(options->allow), ',', "--allow", &sweep->error)) &&
-           known_accept(&sweep->plan, buffer_bytes(&sweep->known), '\n', options->allow_file, &sweep->error);
+            allow_list_apply(&sweep->plan, bytes_of(options->allow), ',', "--allow", &sweep->error)) &&
+           allow_list_apply(&sweep->plan, buffer_bytes(&sweep->known), '\n', options->allow_file,
+                            &sweep->error);
 }
 
 /* True if the test has waited for ever for a reply, as it did at another command: its client has no time
@@ -146,7 +147,7 @@ static void add_table(struct buffer *out, const struct plan *plan)
 
 static bool is_alike(const struct trial *a, const struct trial *b)
 {
-    return a->result == b->result && (!trial_has_failed(a) || trials_are_akin(a, b) ||
+    return a->result == b->result && (!trial_has_failed(a) || trials_are_same_kind(a, b) ||
                                       bytes_equal(buffer_bytes(&a->cause), buffer_bytes(&b->cause)));
 }
 
@@ -167,8 +168,8 @@ static int compare_failures(const void *a, const void *b)
 
     if (one->result != two->result)
         return one->result > two->result ? -1 : 1;
-    if (one->is_sent_again != two->is_sent_again)
-        return one->is_sent_again ? -1 : 1;
+    if (one->was_resent != two->was_resent)
+        return one->was_resent ? -1 : 1;
     return one < two ? -1 : 1;
 }
 
@@ -237,9 +238,9 @@ void results_add_address(struct buffer *out, const struct trial *trial)
 
 void results_add_why(struct buffer *out, const struct trial *trial)
 {
-    buffer_add_bytes(out, buffer_bytes(&trial->why));
-    if (trial->is_sent_again)
-        buffer_printf(out, "%sthe same %.*s was sent again", trial->why.size > 0 ? "; " : "",
+    buffer_add_bytes(out, buffer_bytes(&trial->failure_summary));
+    if (trial->was_resent)
+        buffer_printf(out, "%sthe same %.*s was sent again", trial->failure_summary.size > 0 ? "; " : "",
                       BYTES_ARG(trial->victim));
 }
 
@@ -252,7 +253,7 @@ void results_add_regression_test(struct buffer *out, const struct sweep *sweep, 
     for (size_t i = 0; i < plan->request_count && kills_worker; i++)
         if (plan->requests[i].depth == 0 && command_is(plan->requests[i].command, trial->command))
             return;
-    kept_test_write(out, trial->title, trial->step, sweep->argv);
+    regression_test_write(out, trial->title, trial->step, sweep->argv);
 }
 
 static void add_kept_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
@@ -271,12 +272,12 @@ static void add_example(struct buffer *out, const struct sweep *sweep, const str
     if (trial->output.size > 0)
         buffer_printf(out, "\n\n    After %s the test printed:", trial->title);
     text_add_lines(out, buffer_bytes(&trial->output), OUTPUT_LINES, "\n        ");
-    if (trial->reasons.size > 0)
+    if (trial->job_diagnoses.size > 0)
         buffer_printf(out, "\n\n    After %s:", trial->title);
-    text_add_lines(out, buffer_bytes(&trial->reasons), OUTPUT_LINES, "\n        ");
+    text_add_lines(out, buffer_bytes(&trial->job_diagnoses), OUTPUT_LINES, "\n        ");
     buffer_printf(out, "\n\n    What was said at %s:%s", trial->title,
-                  trial->talk.size == 0 ? " nothing" : "");
-    text_add_lines(out, buffer_bytes(&trial->talk), SIZE_MAX, "\n        ");
+                  trial->transcript.size == 0 ? " nothing" : "");
+    text_add_lines(out, buffer_bytes(&trial->transcript), SIZE_MAX, "\n        ");
     buffer_add_text(out, "\n\n    ");
     results_add_command(out, sweep, trial);
     buffer_add_char(out, '\n');
@@ -294,7 +295,8 @@ static void add_group(struct buffer *out, const struct sweep *sweep, const struc
         const struct trial *trial = &plan->trials[i];
 
         count += trial->group == group;
-        is_same &= trial->group != group || bytes_equal(buffer_bytes(&trial->why), buffer_bytes(&group->why));
+        is_same &= trial->group != group ||
+                   bytes_equal(buffer_bytes(&trial->failure_summary), buffer_bytes(&group->failure_summary));
     }
     buffer_printf(out, "\n✗ %s in %zu run%s%s: ", trial_result_name((int)group->result), count,
                   count == 1 ? "" : "s", is_same ? "" : ", for example");
@@ -339,7 +341,7 @@ void results_add_omissions(struct buffer *out, const struct sweep *sweep)
     if (missed == NULL)
         return;
     buffer_printf(out, "%zu of %zu different places were hit. Not hit: %.*s %" PRIu64, coverage.hit,
-                  coverage.places, BYTES_ARG(missed->command), missed->earlier + 1);
+                  coverage.points, BYTES_ARG(missed->command), missed->earlier + 1);
     if (missed->previous.size > 0)
         buffer_printf(out, " behind %.*s", BYTES_ARG(missed->previous));
     buffer_printf(out, "; try --quick --occurrence %" PRIu64 "\n", coverage.occurrence);
@@ -356,7 +358,7 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
     }
     count = plan->count - counts[TRIAL_SKIPPED] - counts[TRIAL_CANCELLED];
     buffer_printf(out, "\n%zu run%s in ", count, count == 1 ? "" : "s");
-    text_add_duration(out, real_now_us() - sweep->begin_us);
+    text_add_duration(out, real_now_us() - sweep->start_us);
     buffer_printf(out, ": %zu passed", counts[TRIAL_PASSED]);
     for (int result = TRIAL_RESULT_COUNT - 1; result > TRIAL_PASSED; result--)
         if (counts[result] > 0 || result == TRIAL_FAILED)
@@ -403,7 +405,7 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
         if (!plan_is_first_of_kind(plan, trial))
             continue;
         for (const struct trial *other = trial; other < plan->trials + plan->count; other++) {
-            if (!trials_are_akin(other, trial))
+            if (!trials_are_same_kind(other, trial))
                 continue;
             took_us += other->took_us;
             if (is_new(other) && (worst == NULL || other->result > worst->result))
@@ -420,7 +422,7 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
             }
             add_example(&why, sweep, worst);
         } else if (outcome == RESULT_SKIPPED) {
-            buffer_add_text(&why, trial->is_accepted   ? trial->why.data
+            buffer_add_text(&why, trial->is_accepted   ? trial->failure_summary.data
                                   : is_likewise(trial) ? trial->group->title
                                                        : trial_result_name((int)trial->result));
         }
@@ -428,5 +430,5 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
         buffer_fini(&title);
         buffer_fini(&why);
     }
-    junit_print(&cases, real_now_us() - sweep->begin_us, out);
+    junit_print(&cases, real_now_us() - sweep->start_us, out);
 }

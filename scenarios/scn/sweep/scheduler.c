@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 /* How long a run without a fault may take: it may compile something first. */
-#define CLEAN_PATIENCE_US 60000000
-#define PATIENCE_US       10000000 /* how long other runs may do nothing new; their usual duration is added */
-#define REAL_PATIENCE_US  20000000 /* likewise with a real server, for the whole run */
-#define MARGIN_US         3000000  /* added to twice the duration of a run in which no reply came */
+#define CLEAN_TIMEOUT_US 60000000
+#define TIMEOUT_US       10000000 /* how long other runs may do nothing new; their usual duration is added */
+#define REAL_TIMEOUT_US  20000000 /* likewise with a real server, for the whole run */
+#define MARGIN_US        3000000  /* added to twice the duration of a run in which no reply came */
 
 enum {
     LOOK_EVERY_MS = 10, /* whether a test has ended */
@@ -25,18 +25,18 @@ enum {
 static int64_t patience_us(const struct sweep *sweep, const struct trial *trial)
 {
     const struct trial *silent = trial->first_open_ended;
-    int64_t usual_us = PATIENCE_US + sweep->usual_us, learned_us;
+    int64_t baseline_us = TIMEOUT_US + sweep->baseline_us, learned_us;
 
     if (sweep->options.timeout_us > 0)
         return sweep->options.timeout_us;
-    if (sweep->usual_us == 0)
-        return CLEAN_PATIENCE_US;
+    if (sweep->baseline_us == 0)
+        return CLEAN_TIMEOUT_US;
     if (sweep->plan.is_real)
-        return REAL_PATIENCE_US + 2 * sweep->usual_us;
+        return REAL_TIMEOUT_US + 2 * sweep->baseline_us;
     if (silent == NULL || silent->result == TRIAL_SKIPPED || silent->result == TRIAL_HUNG)
-        return usual_us;
+        return baseline_us;
     learned_us = 2 * silent->took_us + MARGIN_US;
-    return learned_us < usual_us ? learned_us : usual_us;
+    return learned_us < baseline_us ? learned_us : baseline_us;
 }
 
 /* True once so much of --budget is over, in percent. */
@@ -44,22 +44,22 @@ static bool has_spent(const struct sweep *sweep, int percent)
 {
     int64_t budget_us = sweep->options.budget_us;
 
-    return budget_us > 0 && real_now_us() - sweep->begin_us >= budget_us / 100 * percent;
+    return budget_us > 0 && real_now_us() - sweep->start_us >= budget_us / 100 * percent;
 }
 
-bool runs_are_stopped(const struct sweep *sweep)
+bool scheduler_is_stopped(const struct sweep *sweep)
 {
     return signals_have_come(&sweep->held_signals) || has_spent(sweep, 100);
 }
 
-bool runs_do_one(struct sweep *sweep, struct trial *trial)
+bool scheduler_run_one(struct sweep *sweep, struct trial *trial)
 {
     struct slot *slot = &sweep->slots[0];
 
-    trial->patience_us = patience_us(sweep, trial);
-    if (!slot_begin(sweep, slot, trial))
+    trial->timeout_us = patience_us(sweep, trial);
+    if (!slot_start(sweep, slot, trial))
         return false;
-    while (!slot_is_done(sweep, slot) && !runs_are_stopped(sweep))
+    while (!slot_is_done(sweep, slot) && !scheduler_is_stopped(sweep))
         poll(NULL, 0, LOOK_EVERY_MS);
     return sweep->error.size == 0 && slot->trial == NULL;
 }
@@ -69,11 +69,11 @@ bool runs_do_one(struct sweep *sweep, struct trial *trial)
 static void show_progress(const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
-    int64_t real_us = real_now_us() - sweep->begin_us;
+    int64_t real_us = real_now_us() - sweep->start_us;
     size_t left = 0;
 
     for (size_t i = 0; i < plan->count; i++)
-        left += plan->trials[i].result == TRIAL_SKIPPED && !plan_leaves_out(plan, &plan->trials[i]);
+        left += plan->trials[i].result == TRIAL_SKIPPED && !plan_skips(plan, &plan->trials[i]);
     if (isatty(STDERR_FILENO))
         fputs("\r\033[K", stderr);
     if (isatty(STDERR_FILENO) && left > 0)
@@ -118,7 +118,7 @@ static void announce_failure(struct sweep *sweep, struct trial *trial)
  * that changes data takes effect, and its client does not know, or the server forgets it. Of the rest first
  * the runs that may wait for long, as the last of them ends the sweep, unless --budget does. In a simulated
  * cluster time is short, and the first run without a reply may show that others are not needed. */
-static int urgency(const struct sweep *sweep, const struct trial *trial)
+static int priority(const struct sweep *sweep, const struct trial *trial)
 {
     const struct plan *plan = &sweep->plan;
     const struct fault_kind *kind = trial->fault.kind;
@@ -140,7 +140,7 @@ static int urgency(const struct sweep *sweep, const struct trial *trial)
  * connection at the same command mostly show the same failure. */
 static bool comes_before(const struct sweep *sweep, const struct trial *trial, const struct trial *other)
 {
-    int more = urgency(sweep, trial) - urgency(sweep, other);
+    int more = priority(sweep, trial) - priority(sweep, other);
 
     return more > 0 || (more == 0 && sweep->plan.is_real && trial->fault.kind < other->fault.kind);
 }
@@ -155,7 +155,7 @@ static struct trial *next_trial(const struct sweep *sweep)
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
         const struct trial *first = trial_is_open_ended(trial) ? trial->first_open_ended : trial;
 
-        if (!trial->has_begun && !plan_leaves_out(plan, trial) &&
+        if (!trial->started && !plan_skips(plan, trial) &&
             (first == trial || first->result != TRIAL_SKIPPED) &&
             (next == NULL || comes_before(sweep, trial, next)))
             next = trial;
@@ -171,18 +171,18 @@ static struct trial *find_unconfirmed(const struct plan *plan, const struct tria
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
         if (trial->group != group || (!trial_has_failed(trial) && trial->result != TRIAL_UNSUPERVISED))
             continue;
-        if (trial->is_repeated || (trial->again != NULL && trial->again->has_begun))
+        if (trial->reproduced || (trial->rerun != NULL && trial->rerun->started))
             return NULL;
-        found = found == NULL || trial->again != NULL ? trial : found;
+        found = found == NULL || trial->rerun != NULL ? trial : found;
     }
     return found;
 }
 
 static void renew_repetition(struct trial *trial)
 {
-    trial_reset(trial->again);
-    *trial->again = trial_again(trial);
-    trial->again->repeats = trial;
+    trial_reset(trial->rerun);
+    *trial->rerun = trial_rerun(trial);
+    trial->rerun->original = trial;
 }
 
 /* Returns the next repetition, or NULL. Tests that hang are repeated soon, as that takes long, and other runs
@@ -195,11 +195,11 @@ static struct trial *next_repetition(struct plan *plan, bool is_end)
 
         if (trial == NULL || (trial->result != TRIAL_HUNG && !is_end))
             continue;
-        if (trial->again == NULL) {
-            trial->again = arena_new(&plan->arena, 1, sizeof(*trial->again));
+        if (trial->rerun == NULL) {
+            trial->rerun = arena_new(&plan->arena, 1, sizeof(*trial->rerun));
             renew_repetition(trial);
         }
-        return trial->again;
+        return trial->rerun;
     }
     return NULL;
 }
@@ -214,7 +214,7 @@ static bool begin_next(struct sweep *sweep)
     for (size_t k = 0; k < sweep->slot_count; k++) {
         bool is_busy = slot_is_busy(sweep, &sweep->slots[k]);
 
-        if (is_busy && sweep->slots[k].trial->repeats != NULL)
+        if (is_busy && sweep->slots[k].trial->original != NULL)
             return false;
         busy += is_busy;
     }
@@ -230,9 +230,9 @@ static bool begin_next(struct sweep *sweep)
                           !server_start(&sweep->slots[i].server, sweep->options.spawn, &sweep->error)))
         return false;
     sweep->slot_count += i == sweep->slot_count;
-    trial->has_begun = true;
-    trial->patience_us = patience_us(sweep, trial);
-    return slot_begin(sweep, &sweep->slots[i], trial);
+    trial->started = true;
+    trial->timeout_us = patience_us(sweep, trial);
+    return slot_start(sweep, &sweep->slots[i], trial);
 }
 
 /* ---- What comes of a run ---- */
@@ -241,26 +241,27 @@ static bool begin_next(struct sweep *sweep)
  * then is a race in the program, which loses jobs on the quietest machine. */
 static void end_repetition(struct sweep *sweep, struct trial *trial)
 {
-    struct trial again = *trial->again;
+    struct trial again = *trial->rerun;
     bool has_passed = trial_has_failed(trial) && !trial_has_failed(&again);
-    int passed = trial->passed_again + has_passed;
+    int passed = trial->passed_on_rerun + has_passed;
 
     if (has_passed && passed <= REPEATS_MAX) {
-        trial->passed_again = passed;
+        trial->passed_on_rerun = passed;
         renew_repetition(trial);
         return;
     }
     again.is_announced = trial->is_announced && again.result == trial->result &&
                          bytes_equal(buffer_bytes(&again.cause), buffer_bytes(&trial->cause));
-    again.is_repeated = true;
-    again.repeats = NULL;
+    again.reproduced = true;
+    again.original = NULL;
     if (has_passed) {
         again.result = TRIAL_FLAKY;
         if (trial->is_announced)
             announce(sweep, &again, "~");
     } else if (passed > 0) {
-        buffer_printf(&again.why, "; a race: alone, it passed %d time%s with this fault, then failed again",
-                      passed, passed == 1 ? "" : "s");
+        buffer_printf(&again.failure_summary,
+                      "; a race: alone, it passed %d time%s with this fault, then failed again", passed,
+                      passed == 1 ? "" : "s");
         again.result = TRIAL_RACE;
     }
     trial_reset(trial);
@@ -269,8 +270,8 @@ static void end_repetition(struct sweep *sweep, struct trial *trial)
 
 static void end_run(struct sweep *sweep, struct trial *trial)
 {
-    if (trial->repeats != NULL) {
-        trial = trial->repeats;
+    if (trial->original != NULL) {
+        trial = trial->original;
         end_repetition(sweep, trial);
     }
     results_accept_known(sweep);
@@ -286,19 +287,19 @@ static bool has_unconfirmed(const struct plan *plan)
         bool is_confirmed = !trial_has_failed(&plan->trials[i]) || plan->trials[i].is_accepted;
 
         for (size_t k = 0; k < plan->count && !is_confirmed; k++)
-            is_confirmed = plan->trials[k].group == plan->trials[i].group && plan->trials[k].is_repeated;
+            is_confirmed = plan->trials[k].group == plan->trials[i].group && plan->trials[k].reproduced;
         if (!is_confirmed)
             return true;
     }
     return false;
 }
 
-void runs_do_all(struct sweep *sweep)
+void scheduler_run_all(struct sweep *sweep)
 {
     struct plan *plan = &sweep->plan;
     bool is_running = true;
 
-    while (is_running && sweep->error.size == 0 && !runs_are_stopped(sweep)) {
+    while (is_running && sweep->error.size == 0 && !scheduler_is_stopped(sweep)) {
         if (begin_next(sweep))
             continue;
         poll(NULL, 0, LOOK_EVERY_MS);
@@ -312,7 +313,7 @@ void runs_do_all(struct sweep *sweep)
         }
     }
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++)
-        if (trial->result == TRIAL_SKIPPED && !plan_leaves_out(plan, trial))
+        if (trial->result == TRIAL_SKIPPED && !plan_skips(plan, trial))
             trial->result = TRIAL_CANCELLED;
     sweep->is_unconfirmed = has_unconfirmed(plan);
 }

@@ -11,13 +11,13 @@
 #include "scenarios/scn/sweep/sweep.h"
 
 /* True once a signal has come, or the time of --budget is over. */
-bool runs_are_stopped(const struct sweep *sweep);
+bool scheduler_is_stopped(const struct sweep *sweep);
 
 /* Runs a single trial. Returns false if the sweep was stopped meanwhile, or sets sweep->error. */
-bool runs_do_one(struct sweep *sweep, struct trial *trial);
+bool scheduler_run_one(struct sweep *sweep, struct trial *trial);
 
 /* Runs the trials of the plan, and prints each new kind of failure when it is found. Those that a stop has
  * prevented are TRIAL_CANCELLED then. May set sweep->error. */
-void runs_do_all(struct sweep *sweep);
+void scheduler_run_all(struct sweep *sweep);
 
 #endif

@@ -41,7 +41,8 @@ static bool start_mockd(struct server *server)
     FILE *output;
 
     find_mockd(path, sizeof(path));
-    rc = pipe2(ends, O_CLOEXEC) == 0 ? program_spawn(argv, ends[1], STDERR_FILENO, &server->process) : errno;
+    rc = pipe2(ends, O_CLOEXEC) == 0 ? subprocess_spawn(argv, ends[1], STDERR_FILENO, &server->process)
+                                     : errno;
     if (rc != 0) {
         buffer_printf(server->error, "cannot run mockd, which must be beside scn or in the PATH: %s",
                       strerror(rc));
@@ -83,13 +84,13 @@ void server_stop(struct server *server)
     }
     buffer_fini(&server->nodes);
     buffer_fini(&server->names);
-    vars_fini(&server->places);
+    vars_fini(&server->placeholders);
     *server = (struct server){0};
 }
 
 /* ---- The control port of mockd, or of the proxy ---- */
 
-bool server_ask(struct server *server, const char *line, struct arena *arena, struct value *reply)
+bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply)
 {
     struct buffer request = {0};
     bool has_reply;
@@ -111,7 +112,7 @@ bool server_ask(struct server *server, const char *line, struct arena *arena, st
 
 static void read_nodes(struct server *server, const struct value *reply)
 {
-    vars_fini(&server->places);
+    vars_fini(&server->placeholders);
     server->nodes.size = server->names.size = 0;
     for (size_t i = 0; i < reply->count; i++) {
         const struct value *node = &reply->items[i];
@@ -119,15 +120,15 @@ static void read_nodes(struct server *server, const struct value *reply)
 
         snprintf(name, sizeof(name), "port%zu", i + 1);
         snprintf(port, sizeof(port), "%" PRId64, value_field(node, "port")->integer);
-        vars_bind(&server->places, bytes_of(name), bytes_of(port));
+        vars_bind(&server->placeholders, bytes_of(name), bytes_of(port));
         if (i == 0)
-            vars_bind(&server->places, bytes_of("port"), bytes_of(port));
+            vars_bind(&server->placeholders, bytes_of("port"), bytes_of(port));
         buffer_printf(&server->nodes, "%s%.*s:%s", i > 0 ? "," : "",
                       BYTES_ARG(value_field(node, "host")->text), port);
         buffer_printf(&server->names, "%s%.*s", i > 0 ? " " : "", BYTES_ARG(value_field(node, "name")->text));
     }
-    vars_bind(&server->places, bytes_of("nodes"), buffer_bytes(&server->nodes));
-    vars_bind(&server->places, bytes_of("control"), bytes_of(server->control));
+    vars_bind(&server->placeholders, bytes_of("nodes"), buffer_bytes(&server->nodes));
+    vars_bind(&server->placeholders, bytes_of("control"), bytes_of(server->control));
 }
 
 bool server_new_cluster(struct server *server, const char *options, const char *step)
@@ -139,8 +140,8 @@ bool server_new_cluster(struct server *server, const char *options, const char *
 
     buffer_printf(&line, "new %s%s%s", options, step[0] != '\0' ? " then " : "", step);
     /* Else clients would still be told the addresses that the last test has set by `announce`. */
-    ok = server_ask(server, "announce none", &arena, &reply) &&
-         server_ask(server, line.data, &arena, &reply) && server_ask(server, "nodes", &arena, &reply);
+    ok = server_query(server, "announce none", &arena, &reply) &&
+         server_query(server, line.data, &arena, &reply) && server_query(server, "nodes", &arena, &reply);
     if (ok)
         read_nodes(server, &reply);
     buffer_fini(&line);

@@ -46,22 +46,22 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
         snprintf(url, sizeof(url), "redis://%s", slot->server.nodes.data);
         setenv("REDIS_URL", url, true);
     }
-    rc = program_start(&slot->test, program_fill_in(&slot->server.places, sweep->argv, &arena),
-                       sweep->shows_all);
+    rc = subprocess_start(&slot->test, subprocess_expand(&slot->server.placeholders, sweep->argv, &arena),
+                          sweep->shows_all);
     if (rc != 0)
         buffer_printf(&sweep->error, "cannot start another process: %s", strerror(rc));
     arena_fini(&arena);
     return rc == 0;
 }
 
-bool slot_begin(struct sweep *sweep, struct slot *slot, struct trial *trial)
+bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial)
 {
     int64_t now = real_now_us();
 
     *slot = (struct slot){.server = slot->server,
                           .test = slot->test,
                           .trial = trial,
-                          .begin_us = now,
+                          .start_us = now,
                           .checked_us = now,
                           .worked_at_us = now};
     if (!server_new_cluster(&slot->server, sweep->options.cluster, trial->step) || !start_test(sweep, slot))
@@ -143,12 +143,15 @@ static void judge_cluster(struct sweep *sweep, struct slot *slot, struct arena *
     struct value jobs, requests, reply = {0};
     bool kills_worker = trial->fault.kind != NULL && (trial->fault.kind->where & WORKERS) != 0;
 
-    if (!server_ask(server, "jobs", arena, &jobs) || !server_ask(server, "requests", arena, &requests))
+    if (!server_query(server, "jobs", arena, &jobs) || !server_query(server, "requests", arena, &requests))
         return;
-    if (sweep->is_steady) /* what is wrong with the jobs explains the result, unless the test has failed */
-        result = verdict_of_jobs(&sweep->jobs, &jobs, trial->why.size == 0 ? &trial->why : &trial->reasons);
-    if (trial->reasons.size > 0)
-        buffer_add_char(&trial->reasons, '\n');
+    if (sweep->has_stable_baseline) /* what is wrong with the jobs explains the result, unless the test has
+                                       failed */
+        result = verdict_of_jobs(&sweep->jobs, &jobs,
+                                 trial->failure_summary.size == 0 ? &trial->failure_summary
+                                                                  : &trial->job_diagnoses);
+    if (trial->job_diagnoses.size > 0)
+        buffer_add_char(&trial->job_diagnoses, '\n');
     if (requests.kind != VALUE_NIL_ARRAY && !was_hit(&requests, trial) && result == TRIAL_PASSED)
         result = TRIAL_MISSED;
     if (trial->result == TRIAL_PASSED)
@@ -159,18 +162,19 @@ static void judge_cluster(struct sweep *sweep, struct slot *slot, struct arena *
         trial->result = TRIAL_MISSED;
     if (!trial_has_failed(trial) && !sweep->shows_all && sweep->options.html == NULL)
         return;
-    if (server_ask(server, "transcript", arena, &reply)) {
-        verdict_add_talk(&trial->talk, &reply, sweep->shows_all ? NULL : trial->step, !sweep->plan.is_real);
+    if (server_query(server, "transcript", arena, &reply)) {
+        verdict_add_transcript(&trial->transcript, &reply, sweep->shows_all ? NULL : trial->step,
+                               !sweep->plan.is_real);
         if (sweep->options.html != NULL)
             verdict_add_excerpt(&trial->excerpt, &reply, trial->step,
                                 trial_has_failed(trial) ? SAID_AFTER_FAILURE : SAID_AFTER);
     }
     /* The next worker is meant to ask for a job too, and each connection begins with the same greetings. */
-    trial->is_sent_again = trial->step[0] != '\0' && !kills_worker &&
-                           !bytes_have_word(bytes_of(GREETINGS), ',', trial->victim.data) &&
-                           verdict_is_sent_again(&reply, &sweep->talk, trial->step);
-    if (server_ask(server, "why", arena, &reply))
-        verdict_add_reasons(&trial->reasons, &reply, &jobs);
+    trial->was_resent = trial->step[0] != '\0' && !kills_worker &&
+                        !bytes_have_word(bytes_of(SETUP_COMMANDS), ',', trial->victim.data) &&
+                        verdict_was_resent(&reply, &sweep->transcript, trial->step);
+    if (server_query(server, "why", arena, &reply))
+        verdict_add_reasons(&trial->job_diagnoses, &reply, &jobs);
 }
 
 /* Says what is wrong in the words of the test, and what was wrong in the conversation. */
@@ -179,27 +183,27 @@ static void explain(struct sweep *sweep, struct trial *trial, struct bytes outpu
     struct bytes error = cause_find_error(output, &sweep->output);
 
     if (trial->result == TRIAL_FAILED && error.size > 0 && trial->step[0] != '\0') {
-        trial->why.size = 0;
-        text_add_printable(&trial->why, error);
+        trial->failure_summary.size = 0;
+        text_add_printable(&trial->failure_summary, error);
     }
     cause_write(trial, error);
 }
 
 static void end_trial(struct sweep *sweep, struct slot *slot)
 {
-    const struct ending *ending = slot->test.ending;
+    const struct exit_info *ending = slot->test.exit_info;
     struct trial *trial = slot->trial;
     struct bytes output = buffer_bytes(&slot->test.output);
     struct arena arena = {0};
 
     if (ending->error != 0)
         buffer_printf(&sweep->error, "cannot run %s: %s", sweep->argv[0], strerror(ending->error));
-    trial->took_us = real_now_us() - slot->begin_us;
+    trial->took_us = real_now_us() - slot->start_us;
     verdict_add_new_lines(&trial->output, output, &sweep->output);
     if (sweep->options.html != NULL)
         buffer_add_bytes(&trial->printed,
                          bytes_after(output, output.size > PRINTED_MAX ? output.size - PRINTED_MAX : 0));
-    trial->result = judge_ending(slot, ending->status, &trial->why);
+    trial->result = judge_ending(slot, ending->status, &trial->failure_summary);
     judge_cluster(sweep, slot, &arena);
     arena_fini(&arena);
     if (trial_has_failed(trial))
@@ -216,14 +220,14 @@ static void advance(struct slot *slot, int64_t duration_us)
     char line[48];
 
     snprintf(line, sizeof(line), "advance %" PRId64 "ms", duration_us / 1000);
-    server_ask(&slot->server, line, &arena, &reply);
+    server_query(&slot->server, line, &arena, &reply);
     arena_fini(&arena);
 }
 
-/* For how long the test had run when it was last checked, without held_up_us. */
-static int64_t own_us(const struct slot *slot)
+/* For how long the test had run when it was last checked, without stalled_us. */
+static int64_t effective_us(const struct slot *slot)
 {
-    return slot->checked_us - slot->begin_us - slot->held_up_us;
+    return slot->checked_us - slot->start_us - slot->stalled_us;
 }
 
 /* Grows when the test does anything new: it prints, or sends a command that is not idle. */
@@ -233,7 +237,7 @@ static uint64_t measure_progress(struct slot *slot)
     struct value requests = {0};
     struct arena arena = {0};
 
-    server_ask(&slot->server, "requests", &arena, &requests);
+    server_query(&slot->server, "requests", &arena, &requests);
     for (size_t i = 0; i < requests.count; i++) {
         struct bytes command = value_field(&requests.items[i], "command")->text;
 
@@ -243,7 +247,7 @@ static uint64_t measure_progress(struct slot *slot)
     slot->is_asking = requests.count > slot->request_count;
     slot->request_count = requests.count;
     if (slot->connect_us == 0 && requests.count > 0)
-        slot->connect_us = own_us(slot);
+        slot->connect_us = effective_us(slot);
     arena_fini(&arena);
     return progress;
 }
@@ -253,15 +257,15 @@ static uint64_t measure_progress(struct slot *slot)
  * time. */
 static void measure_delay(struct slot *slot)
 {
-    struct activity activity = {0};
+    struct cpu_usage activity = {0};
     int64_t now = real_now_us(), passed_us = now - slot->checked_us, counts_us;
 
-    program_observe(slot->test.supervisor, &activity);
-    program_observe(slot->server.process, &activity);
+    subprocess_observe(slot->test.supervisor, &activity);
+    subprocess_observe(slot->server.process, &activity);
     counts_us = activity.is_ready ? activity.ran_us - slot->ran_us : 2 * CHECK_US;
     counts_us = counts_us > 0 ? counts_us : 0; /* threads that have ended are missing */
     if (counts_us < passed_us && !slot->is_asking)
-        slot->held_up_us += passed_us - counts_us;
+        slot->stalled_us += passed_us - counts_us;
     if (activity.is_ready || activity.ran_us - slot->ran_us > passed_us / 5)
         slot->worked_at_us = now;
     slot->ran_us = activity.ran_us;
@@ -275,8 +279,8 @@ static void measure_delay(struct slot *slot)
 static void let_time_pass(struct slot *slot)
 {
     uint64_t progress = measure_progress(slot);
-    int64_t own = own_us(slot), half_us = slot->trial->patience_us / 2;
-    int64_t real_us = slot->checked_us - slot->begin_us; /* in which the test sleeps */
+    int64_t own = effective_us(slot), half_us = slot->trial->timeout_us / 2;
+    int64_t real_us = slot->checked_us - slot->start_us; /* in which the test sleeps */
 
     if (trial_refuses_clients(slot->trial) && slot->passed_us == 0)
         slot->passed_us = real_us; /* that time was for the test to start */
@@ -299,16 +303,16 @@ bool slot_is_busy(const struct sweep *sweep, const struct slot *slot)
 
     if (slot->trial == NULL || (is_real && sweep->options.jobs == 1))
         return slot->trial != NULL;
-    if (is_real && slot->trial->repeats == NULL && own_us(slot) > sweep->usual_us / 2 &&
+    if (is_real && slot->trial->original == NULL && effective_us(slot) > sweep->baseline_us / 2 &&
         slot->checked_us - slot->worked_at_us > IDLE_US)
         return false;
-    return own_us(slot) - slot->progress_us < 2 * sweep->usual_us + WAITING_US;
+    return effective_us(slot) - slot->progress_us < 2 * sweep->baseline_us + WAITING_US;
 }
 
 /* True if the test has run for so long that it may wait for time to pass. */
-static bool is_slow(const struct slot *slot, int64_t usual_us)
+static bool is_slow(const struct slot *slot, int64_t baseline_us)
 {
-    return own_us(slot) > 2 * usual_us + SLOW_US;
+    return effective_us(slot) > 2 * baseline_us + SLOW_US;
 }
 
 /* True if time has to pass in the cluster. Nobody sees that a client was refused, so a node refuses
@@ -316,42 +320,42 @@ static bool is_slow(const struct slot *slot, int64_t usual_us)
 static bool needs_time(const struct sweep *sweep, const struct slot *slot)
 {
     if (trial_refuses_clients(slot->trial))
-        return own_us(slot) > 2 * sweep->connect_us;
-    return slot->server.spawn == NULL && is_slow(slot, sweep->usual_us);
+        return effective_us(slot) > 2 * sweep->connect_us;
+    return slot->server.spawn == NULL && is_slow(slot, sweep->baseline_us);
 }
 
 /* True if the test has done nothing new for too long. That is known only once the run is slow, see
  * let_time_pass; a run without a fault has the time that it was given for everything, and so has one with a
  * real server. On a busy machine that gets some more, but not for ever: its failure is confirmed alone. */
-static bool is_late(const struct slot *slot, int64_t usual_us)
+static bool is_late(const struct slot *slot, int64_t baseline_us)
 {
-    int64_t ran_us = own_us(slot), patience_us = slot->trial->patience_us;
+    int64_t ran_us = effective_us(slot), patience_us = slot->trial->timeout_us;
 
     if (slot->server.spawn != NULL)
-        return ran_us > patience_us || slot->checked_us - slot->begin_us > BUSY_FACTOR * patience_us;
-    if (usual_us > 0 && ran_us > 10 * usual_us + ENDLESS_US)
+        return ran_us > patience_us || slot->checked_us - slot->start_us > BUSY_FACTOR * patience_us;
+    if (baseline_us > 0 && ran_us > 10 * baseline_us + ENDLESS_US)
         return true;
-    return is_slow(slot, usual_us) && ran_us - slot->progress_us > patience_us;
+    return is_slow(slot, baseline_us) && ran_us - slot->progress_us > patience_us;
 }
 
 bool slot_is_done(struct sweep *sweep, struct slot *slot)
 {
-    if (program_has_ended(&slot->test)) {
+    if (subprocess_has_exited(&slot->test)) {
         end_trial(sweep, slot);
         return true;
     }
     if (slot->is_late || real_now_us() - slot->checked_us < CHECK_US)
         return false;
     measure_delay(slot);
-    if (sweep->usual_us == 0)
+    if (sweep->baseline_us == 0)
         measure_progress(slot);
     else if (needs_time(sweep, slot))
         let_time_pass(slot);
-    slot->is_endless = sweep->usual_us > 0 &&
-                       (slot->has_flooded ||
-                        (slot->server.spawn != NULL && slot->ran_us > 5 * sweep->usual_ran_us + COMPUTES_US));
-    slot->is_late = slot->is_endless || is_late(slot, sweep->usual_us);
+    slot->is_endless = sweep->baseline_us > 0 &&
+                       (slot->has_flooded || (slot->server.spawn != NULL &&
+                                              slot->ran_us > 5 * sweep->baseline_cpu_us + COMPUTES_US));
+    slot->is_late = slot->is_endless || is_late(slot, sweep->baseline_us);
     if (slot->is_late)
-        program_kill(&slot->test);
+        subprocess_kill(&slot->test);
     return false;
 }

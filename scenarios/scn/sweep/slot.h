@@ -11,15 +11,15 @@
 
 struct slot {
     struct server server;
-    struct program test;
+    struct subprocess test;
     struct trial *trial; /* the trial that it runs; NULL: none */
-    int64_t begin_us;
+    int64_t start_us;
     int64_t passed_us;    /* how far the cluster's time was advanced, see let_time_pass */
-    int64_t checked_us;   /* when held_up_us was last measured */
+    int64_t checked_us;   /* when stalled_us was last measured */
     int64_t ran_us;       /* see struct activity */
     int64_t worked_at_us; /* when the test or its server last used a processor for a while */
-    int64_t held_up_us;   /* for how long the machine was busy with something else */
-    int64_t progress_us;  /* how long it had run when it last did anything new, without held_up_us */
+    int64_t stalled_us;   /* for how long the machine was busy with something else */
+    int64_t progress_us;  /* how long it had run when it last did anything new, without stalled_us */
     uint64_t progress;    /* see measure_progress */
     size_t request_count; /* how many requests the test had sent */
     int64_t connect_us;   /* how long the test had run when its first request was seen; 0: it has sent none
@@ -32,7 +32,7 @@ struct slot {
 };
 
 /* Begins to run a trial. Returns false and sets sweep->error if that cannot be done. */
-bool slot_begin(struct sweep *sweep, struct slot *slot, struct trial *trial);
+bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial);
 
 /* True if it runs a trial that has done something new lately; with a real server, one that uses a processor.
  * With a real server and `--jobs 1`, any trial: none may disturb another. */

@@ -25,7 +25,7 @@
 
 /* Runs the test without a fault. Returns how long it took; or 0, and sets sweep->error, if there is
  * nothing to sweep. */
-static int64_t run_clean(struct sweep *sweep, struct value *jobs)
+static int64_t run_baseline(struct sweep *sweep, struct value *jobs)
 {
     struct trial clean = {.title = "", .step = ""};
     struct plan *plan = &sweep->plan;
@@ -34,14 +34,14 @@ static int64_t run_clean(struct sweep *sweep, struct value *jobs)
     const char *name = sweep->argv[0];
     struct value requests, write_commands = {0};
 
-    if (runs_do_one(sweep, &clean) && server_ask(server, "requests", &plan->arena, &requests) &&
-        (!plan->is_real || (server_ask(server, "write-commands", &plan->arena, &write_commands) &&
-                            server_ask(server, "unsupported", &plan->arena, &plan->unsupported))) &&
-        server_ask(server, "jobs", &plan->arena, jobs) &&
-        server_ask(server, "transcript", &plan->arena, &sweep->talk)) {
+    if (scheduler_run_one(sweep, &clean) && server_query(server, "requests", &plan->arena, &requests) &&
+        (!plan->is_real || (server_query(server, "write-commands", &plan->arena, &write_commands) &&
+                            server_query(server, "unsupported", &plan->arena, &plan->unsupported))) &&
+        server_query(server, "jobs", &plan->arena, jobs) &&
+        server_query(server, "transcript", &plan->arena, &sweep->transcript)) {
         plan_read_requests(plan, &requests, &write_commands);
         if (trial_has_failed(&clean)) {
-            buffer_printf(error, "%s fails without any fault: %s%s", name, clean.why.data,
+            buffer_printf(error, "%s fails without any fault: %s%s", name, clean.failure_summary.data,
                           clean.result == TRIAL_HUNG ? "; it must end by itself" : "");
             text_add_lines(error, buffer_bytes(&clean.output), OUTPUT_LINES, "\n  ");
         }
@@ -60,9 +60,9 @@ static int64_t run_clean(struct sweep *sweep, struct value *jobs)
         if (error->size > 0 && !trial_has_failed(&clean))
             text_add_lines(error, buffer_bytes(&clean.output), OUTPUT_LINES, "\n  ");
     }
-    usual_output_add(&sweep->output, buffer_bytes(&sweep->slots[0].test.output));
+    baseline_output_add(&sweep->output, buffer_bytes(&sweep->slots[0].test.output));
     trial_reset(&clean);
-    return error->size == 0 && !runs_are_stopped(sweep) ? clean.took_us : 0;
+    return error->size == 0 && !scheduler_is_stopped(sweep) ? clean.took_us : 0;
 }
 
 static void note(const char *text)
@@ -78,15 +78,15 @@ static bool measure_without_fault(struct sweep *sweep)
     const struct slot *slot = &sweep->slots[0];
     struct value jobs;
     struct buffer difference = {0};
-    int64_t took_us = run_clean(sweep, &jobs) > 0 ? run_clean(sweep, &sweep->jobs) : 0;
+    int64_t took_us = run_baseline(sweep, &jobs) > 0 ? run_baseline(sweep, &sweep->jobs) : 0;
 
     if (took_us == 0)
         return false;
-    sweep->usual_us = took_us - slot->held_up_us;
-    sweep->usual_ran_us = slot->ran_us;
-    sweep->connect_us = slot->connect_us > 0 ? slot->connect_us : sweep->usual_us;
-    sweep->is_steady = verdict_of_jobs(&jobs, &sweep->jobs, &difference) == TRIAL_PASSED;
-    if (!sweep->is_steady)
+    sweep->baseline_us = took_us - slot->stalled_us;
+    sweep->baseline_cpu_us = slot->ran_us;
+    sweep->connect_us = slot->connect_us > 0 ? slot->connect_us : sweep->baseline_us;
+    sweep->has_stable_baseline = verdict_of_jobs(&jobs, &sweep->jobs, &difference) == TRIAL_PASSED;
+    if (!sweep->has_stable_baseline)
         note("two runs without a fault have handled different numbers of jobs: jobs that are lost or added "
              "twice will go unnoticed");
     buffer_fini(&difference);
@@ -124,8 +124,8 @@ static int report_sweep(struct sweep *sweep)
     if (options->updates) {
         sweep->known.size = 0;
         file_read(options->allow_file, &sweep->known);
-        known_update(&sweep->plan, &sweep->known,
-                     options->is_quick || options->only[0] != '\0' || runs_are_stopped(sweep));
+        allow_list_update(&sweep->plan, &sweep->known,
+                          options->is_quick || options->only[0] != '\0' || scheduler_is_stopped(sweep));
         write_file(sweep, options->allow_file, &known, &sweep->known);
     }
     count = results_count_new(&sweep->plan);
@@ -167,7 +167,7 @@ static int sweep_faults(struct sweep *sweep)
     plan_make(plan);
     if (plan->count == 0)
         buffer_printf(&sweep->error, "no fault fits --only %s", plan->only);
-    runs_do_all(sweep);
+    scheduler_run_all(sweep);
     return sweep->error.size > 0 ? EXIT_INVALID : report_sweep(sweep);
 }
 
@@ -180,7 +180,7 @@ static bool save_run(struct sweep *sweep)
 
     buffer_add_text(&line, "save ");
     word_print(bytes_of(sweep->options.save), &line);
-    ok = server_ask(&sweep->slots[0].server, line.data, &sweep->plan.arena, &reply);
+    ok = server_query(&sweep->slots[0].server, line.data, &sweep->plan.arena, &reply);
     buffer_fini(&line);
     return ok;
 }
@@ -219,7 +219,7 @@ static bool list_untriggered(struct sweep *sweep, struct buffer *out)
     struct bytes steps = buffer_bytes(&sweep->options.fault);
     struct value requests;
 
-    if (!server_ask(&sweep->slots[0].server, "requests", &sweep->plan.arena, &requests))
+    if (!server_query(&sweep->slots[0].server, "requests", &sweep->plan.arena, &requests))
         return false;
     while (steps.size > 0 && requests.kind != VALUE_NIL_ARRAY) {
         struct bytes step = proxy_step_next(&steps);
@@ -254,7 +254,7 @@ static int repeat_trial(struct sweep *sweep)
     else if (sweep->plan.is_real && proxy_step_read(proxy_step_next(&steps), &step, &sweep->error))
         trial.fault = (struct fault){.kind = fault_find(step.action->name), .command = step.command};
     sweep->shows_all = true;
-    if (runs_do_one(sweep, &trial) && (options->save == NULL || save_run(sweep)) &&
+    if (scheduler_run_one(sweep, &trial) && (options->save == NULL || save_run(sweep)) &&
         list_untriggered(sweep, &untriggered)) {
         struct buffer why = {0};
 
@@ -262,9 +262,9 @@ static int repeat_trial(struct sweep *sweep)
         if (untriggered.size > 0 && trial.result == TRIAL_PASSED)
             trial.result = TRIAL_MISSED;
         code = trial_has_failed(&trial) || untriggered.size > 0 ? EXIT_FAILED : EXIT_PASSED;
-        printf("\n%s\n%s\n%s%s%s%s\n", buffer_bytes(&trial.talk).data, buffer_bytes(&trial.reasons).data,
-               buffer_bytes(&untriggered).data, trial_result_name((int)trial.result),
-               why.size > 0 ? ": " : "", buffer_bytes(&why).data);
+        printf("\n%s\n%s\n%s%s%s%s\n", buffer_bytes(&trial.transcript).data,
+               buffer_bytes(&trial.job_diagnoses).data, buffer_bytes(&untriggered).data,
+               trial_result_name((int)trial.result), why.size > 0 ? ": " : "", buffer_bytes(&why).data);
         buffer_fini(&why);
     }
     buffer_fini(&untriggered);
@@ -391,7 +391,7 @@ static int run_sweep(struct sweep *sweep)
     struct bytes steps = buffer_bytes(&options->fault);
     struct proxy_step step;
 
-    sweep->begin_us = real_now_us();
+    sweep->start_us = real_now_us();
     signals_hold(&sweep->held_signals);
     sweep->slots = xcalloc(SLOTS_PER_JOB * options->jobs, sizeof(*sweep->slots));
     sweep->plan.only = options->only;
@@ -404,19 +404,19 @@ static int run_sweep(struct sweep *sweep)
         if (measure_without_fault(sweep)) {
             sweep->plan.nodes = sweep->slots[0].server.names.data;
             code = options->fault.size > 0 ? repeat_trial(sweep) : sweep_faults(sweep);
-        } else if (runs_are_stopped(sweep) && sweep->error.size == 0) {
+        } else if (scheduler_is_stopped(sweep) && sweep->error.size == 0) {
             note("the sweep was stopped before it had tried a fault");
         }
     }
     if (sweep->error.size > 0)
         note(sweep->error.data);
     for (size_t i = 0; i < sweep->slot_count; i++) {
-        program_fini(&sweep->slots[i].test);
+        subprocess_fini(&sweep->slots[i].test);
         server_stop(&sweep->slots[i].server);
     }
     free(sweep->slots);
     plan_fini(&sweep->plan);
-    usual_output_fini(&sweep->output);
+    baseline_output_fini(&sweep->output);
     buffer_fini(&sweep->known);
     fflush(stdout);
     sigprocmask(SIG_UNBLOCK, &sweep->held_signals, NULL); /* one that has come ends scn now */
@@ -425,9 +425,10 @@ static int run_sweep(struct sweep *sweep)
 
 int sweep(char **argv)
 {
-    struct sweep sweep = {
-        .options = {
-            .cluster = DEFAULT_CLUSTER, .only = "", .occurrence = 1, .jobs = 2 * processes_default()}};
+    struct sweep sweep = {.options = {.cluster = DEFAULT_CLUSTER,
+                                      .only = "",
+                                      .occurrence = 1,
+                                      .jobs = 2 * process_pool_default_size()}};
     int code = EXIT_INVALID;
 
     if (read_sweep_options(&sweep, argv))

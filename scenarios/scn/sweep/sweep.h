@@ -46,7 +46,7 @@ struct sweep {
     struct slot *slots;
     size_t slot_count;
     struct plan plan;
-    int64_t begin_us;
+    int64_t start_us;
     sigset_t held_signals; /* they would end scn, and wait until the report is written */
     bool is_unconfirmed;   /* it was stopped before all failures were repeated alone */
     bool has_announced;    /* failures were printed when they were found */
@@ -55,13 +55,13 @@ struct sweep {
     struct buffer error;   /* why the sweep cannot go on, or empty */
 
     /* What is known of a run without a fault; all zero at first. */
-    int64_t usual_us;     /* how long a run takes */
-    int64_t usual_ran_us; /* for how long it uses processors, with its server */
-    int64_t connect_us;   /* how long a run takes until it sends the first request */
-    struct value jobs;    /* the control port's reply to `jobs`; in the plan's arena */
-    struct value talk;    /* likewise to `transcript`; in the plan's arena */
-    struct usual_output output;
-    bool is_steady; /* as many jobs are added and delivered each time */
+    int64_t baseline_us;     /* how long a run takes */
+    int64_t baseline_cpu_us; /* for how long it uses processors, with its server */
+    int64_t connect_us;      /* how long a run takes until it sends the first request */
+    struct value jobs;       /* the control port's reply to `jobs`; in the plan's arena */
+    struct value transcript; /* likewise to `transcript`; in the plan's arena */
+    struct baseline_output output;
+    bool has_stable_baseline; /* as many jobs are added and delivered each time */
 };
 
 #endif

@@ -24,12 +24,12 @@ static void write_head(FILE *out, const struct sweep *sweep)
         text_add_shell_word(&test, *word);
     }
     results_add_omissions(&omissions, sweep);
-    fprintf(out, "{\"took_us\": %" PRId64, real_now_us() - sweep->begin_us);
+    fprintf(out, "{\"took_us\": %" PRId64, real_now_us() - sweep->start_us);
     html_report_member(out, "test", buffer_bytes(&test));
     html_report_member(out, "spawn", bytes_of(sweep->options.spawn != NULL ? sweep->options.spawn : ""));
     html_report_member(out, "only", bytes_of(sweep->plan.only));
     html_report_member(out, "omissions", buffer_bytes(&omissions));
-    html_report_member(out, "greetings", bytes_of(GREETINGS));
+    html_report_member(out, "greetings", bytes_of(SETUP_COMMANDS));
     html_report_member(out, "hitPrefix", bytes_of(HIT_BY));
     html_report_member(out, "target", bytes_of(TARGET));
     buffer_fini(&test);
@@ -111,14 +111,14 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     fprintf(out, "{\"fault\": \"%s\", \"number\": %" PRIu64 ", \"result\": \"%s\", \"took_us\": %" PRId64,
             trial->fault.kind->name, trial->number, trial_result_name((int)trial->result), trial->took_us);
     write_flag(out, "isKnown", trial->is_accepted);
-    write_flag(out, "isSentAgain", trial->is_sent_again);
+    write_flag(out, "isSentAgain", trial->was_resent);
     if (trial->group != NULL)
         fprintf(out, ", \"group\": %td", trial->group - sweep->plan.trials);
     html_report_member(out, "address", buffer_bytes(&address));
     html_report_member(out, "command", trial->command);
     html_report_member(out, "victim", trial->victim);
-    html_report_member(out, "why", buffer_bytes(&trial->why));
-    html_report_member(out, "reasons", buffer_bytes(&trial->reasons));
+    html_report_member(out, "why", buffer_bytes(&trial->failure_summary));
+    html_report_member(out, "reasons", buffer_bytes(&trial->job_diagnoses));
     html_report_member(out, "news", buffer_bytes(&trial->output));
     html_report_member(out, "printed", buffer_bytes(&trial->printed));
     html_report_member(out, "said", buffer_bytes(&trial->excerpt));

@@ -46,7 +46,7 @@ static enum trial_result judge_queue(const struct value *usual, const struct val
     if (left > 0)
         buffer_printf(why, "%sjobs that nobody took from queue %.*s: %" PRId64, why->size > 0 ? "; " : "",
                       BYTES_ARG(queue), left);
-    return added < expected || left > 0 ? TRIAL_LOST : added > expected ? TRIAL_TWICE : TRIAL_PASSED;
+    return added < expected || left > 0 ? TRIAL_LOST : added > expected ? TRIAL_ADDED_TWICE : TRIAL_PASSED;
 }
 
 enum trial_result verdict_of_jobs(const struct value *usual, const struct value *now, struct buffer *why)
@@ -111,7 +111,7 @@ static bool has_pattern(const struct buffer *patterns, struct bytes line)
     return has;
 }
 
-void usual_output_add(struct usual_output *usual, struct bytes output)
+void baseline_output_add(struct baseline_output *usual, struct bytes output)
 {
     struct buffer constant = {0};
     bool is_first = usual->patterns.size == 0;
@@ -136,19 +136,19 @@ void usual_output_add(struct usual_output *usual, struct bytes output)
     usual->constant = constant;
 }
 
-void usual_output_fini(struct usual_output *usual)
+void baseline_output_fini(struct baseline_output *usual)
 {
     buffer_fini(&usual->patterns);
     buffer_fini(&usual->constant);
     buffer_fini(&usual->changing);
 }
 
-bool verdict_is_new(struct bytes line, const struct usual_output *usual)
+bool verdict_is_new(struct bytes line, const struct baseline_output *usual)
 {
     return !has_pattern(&usual->patterns, line);
 }
 
-bool verdict_is_usual(struct bytes line, const struct usual_output *usual)
+bool verdict_is_in_baseline(struct bytes line, const struct baseline_output *usual)
 {
     return has_line(&usual->constant, line) || has_pattern(&usual->changing, line);
 }
@@ -166,12 +166,12 @@ static bool is_trace(struct bytes line)
     return bytes_match(line, TRACE, error);
 }
 
-void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct usual_output *usual)
+void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *usual)
 {
     while (output.size > 0) {
         struct bytes line = bytes_cut(&output, '\n');
 
-        if (bytes_trim(line).size == 0 || is_trace(line) || verdict_is_usual(line, usual))
+        if (bytes_trim(line).size == 0 || is_trace(line) || verdict_is_in_baseline(line, usual))
             continue;
         text_add_printable(out, line);
         buffer_add_char(out, '\n');
@@ -336,7 +336,7 @@ static size_t find_repetition(const struct value *transcript, size_t fault)
     return find_request(transcript, fault + 2, request_in(&transcript->items[fault + 1]));
 }
 
-bool verdict_is_sent_again(const struct value *transcript, const struct value *usual, const char *step)
+bool verdict_was_resent(const struct value *transcript, const struct value *usual, const char *step)
 {
     size_t again = find_repetition(transcript, find_fault(transcript, step));
     struct bytes request = again < transcript->count ? request_in(&transcript->items[again]) : bytes_of("");
@@ -379,7 +379,8 @@ static void add_left_out(struct buffer *out, size_t *count)
 }
 
 /* Of a long conversation only the begin is shown, and the request that was hit when it comes again. */
-void verdict_add_talk(struct buffer *out, const struct value *transcript, const char *step, bool shows_others)
+void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step,
+                            bool shows_others)
 {
     size_t fault = step != NULL ? find_fault(transcript, step) : 0, from = fault, shown = 0, left_out = 0;
     size_t again = find_repetition(transcript, fault);
