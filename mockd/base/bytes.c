@@ -8,9 +8,9 @@
 
 struct bytes bytes_trim(struct bytes bytes)
 {
-    while (bytes.size > 0 && is_blank(bytes.data[0]))
+    while (bytes.size > 0 && is_space(bytes.data[0]))
         bytes = (struct bytes){bytes.data + 1, bytes.size - 1};
-    while (bytes.size > 0 && is_blank(bytes.data[bytes.size - 1]))
+    while (bytes.size > 0 && is_space(bytes.data[bytes.size - 1]))
         bytes.size--;
     return bytes;
 }
@@ -247,7 +247,7 @@ void buffer_consume(struct buffer *buffer, size_t size)
 /* Vertical tabs and form feeds are skipped between words, but do not end one. */
 static bool ends_word(char c)
 {
-    return is_blank(c) && c != '\v' && c != '\f';
+    return is_space(c) && c != '\v' && c != '\f';
 }
 
 int hex_value(char c)
@@ -299,7 +299,7 @@ static bool read_quoted(struct line_words *line, char **out)
     if (line->at == line->end)
         return false;
     line->at++;
-    return line->at == line->end || is_blank(*line->at);
+    return line->at == line->end || is_space(*line->at);
 }
 
 enum line_result line_next_word(struct line_words *line, struct bytes *word)
@@ -307,7 +307,7 @@ enum line_result line_next_word(struct line_words *line, struct bytes *word)
     char *start, *out;
 
     assert(line->at <= line->end);
-    while (line->at < line->end && is_blank(*line->at))
+    while (line->at < line->end && is_space(*line->at))
         line->at++;
     if (line->at == line->end)
         return LINE_END;

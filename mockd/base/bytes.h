@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <string.h>
 
-static inline bool is_blank(char c)
+static inline bool is_space(char c)
 {
     return c == ' ' || (c >= '\t' && c <= '\r');
 }
@@ -44,7 +44,7 @@ static inline bool bytes_is(struct bytes bytes, const char *text)
     return bytes_equal(bytes, bytes_of(text));
 }
 
-static inline bool bytes_begin(struct bytes bytes, const char *with)
+static inline bool bytes_has_prefix(struct bytes bytes, const char *with)
 {
     size_t size = strlen(with);
 

@@ -13,7 +13,7 @@ static const struct {
     {"d", DAY_US}, {"h", INT64_C(3600000000)}, {"m", 60000000}, {"s", 1000000}, {"ms", 1000}, {"us", 1},
 };
 
-bool duration_read(struct bytes text, int64_t *duration_us)
+bool duration_parse(struct bytes text, int64_t *duration_us)
 {
     size_t digits = 0;
     int64_t number;

@@ -8,7 +8,7 @@
  * most 36500d. */
 
 /* Returns false if the text is anything else. */
-bool duration_read(struct bytes text, int64_t *duration_us);
+bool duration_parse(struct bytes text, int64_t *duration_us);
 
 /* Appends a duration with the largest unit that leaves a whole number. */
 void duration_print(int64_t duration_us, struct buffer *out);

@@ -3,7 +3,7 @@
 
 #include <ctype.h>
 
-void node_name_write(int index, char name[NODE_NAME_SIZE])
+void node_name_format(int index, char name[NODE_NAME_SIZE])
 {
     char *at = name + NODE_NAME_SIZE - 1;
     size_t size = 1;
@@ -14,7 +14,7 @@ void node_name_write(int index, char name[NODE_NAME_SIZE])
     memmove(name, at, size);
 }
 
-int node_name_read(struct bytes name)
+int node_name_parse(struct bytes name)
 {
     int index = 0;
 

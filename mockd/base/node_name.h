@@ -9,9 +9,9 @@
 enum { NODE_NAME_SIZE = 8 }; /* with the NUL */
 
 /* Writes the name of the node with this index, from 0. */
-void node_name_write(int index, char name[NODE_NAME_SIZE]);
+void node_name_format(int index, char name[NODE_NAME_SIZE]);
 
 /* Returns the index of a name, in upper or lower case; -1 if it is no name; INT_MAX if it is too long. */
-int node_name_read(struct bytes name);
+int node_name_parse(struct bytes name);
 
 #endif

@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <ctype.h>
 
-#define DEPTH_MAX 32 /* how deep brackets may be nested, as in value_read */
+#define DEPTH_MAX 32 /* how deep brackets may be nested, as in value_parse */
 
 /* ---- Regular expressions of POSIX, in which ${name} stands for the text of a variable ---- */
 
@@ -87,7 +87,7 @@ static struct bytes take_line(struct cursor *cursor, bool is_in_array)
     assert(begin <= cursor->end);
     while (cursor->at < cursor->end && memchr("\n,]}", *cursor->at, is_in_array ? 4 : 1) == NULL)
         cursor->at++;
-    for (end = cursor->at; end > begin && is_blank(end[-1]);)
+    for (end = cursor->at; end > begin && is_space(end[-1]);)
         end--;
     return (struct bytes){begin, (size_t)(end - begin)};
 }
@@ -97,7 +97,7 @@ static bool is_over(const struct cursor *cursor)
 {
     char c = cursor_peek(cursor);
 
-    return cursor_is_at_end(cursor) || is_blank(c) || c == ',' || c == ']' || c == '}' || c == ':';
+    return cursor_is_at_end(cursor) || is_space(c) || c == ',' || c == ']' || c == '}' || c == ':';
 }
 
 /* What an error shows of the text at `at`. */
@@ -105,7 +105,7 @@ static struct bytes word_at(const struct cursor *cursor, const char *at)
 {
     const char *end = at;
 
-    while (end < cursor->end && end - at < 40 && !is_blank(*end))
+    while (end < cursor->end && end - at < 40 && !is_space(*end))
         end++;
     return (struct bytes){at, (size_t)(end - at)};
 }
@@ -225,7 +225,7 @@ static bool take_item(struct pattern *pattern, struct cursor *cursor, int depth)
     if (!take_value(key, cursor, depth))
         return false;
     end = cursor->at;
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     if (is_first && pattern->kind == PATTERN_SET && cursor_peek(cursor) == ':')
         pattern->kind = PATTERN_MAP;
     if (pattern->kind != PATTERN_MAP)
@@ -250,7 +250,7 @@ static bool take_items(struct pattern *pattern, struct cursor *cursor, int depth
     if (depth == DEPTH_MAX)
         return cursor_fail(cursor, begin, "more than %d brackets inside each other", DEPTH_MAX);
     for (;;) {
-        cursor_skip_blanks(cursor);
+        cursor_skip_spaces(cursor);
         if (cursor_peek(cursor) == close) {
             cursor->at++;
             return true;
@@ -263,7 +263,7 @@ static bool take_items(struct pattern *pattern, struct cursor *cursor, int depth
         }
         if (!cursor_is_at_end(cursor) && pattern->count > 0)
             cursor->at++;
-        cursor_skip_blanks(cursor);
+        cursor_skip_spaces(cursor);
         if (cursor_is_at_end(cursor))
             return cursor_fail(cursor, begin, "no closing %c", close);
         if (cursor->names != NULL && cursor_take(cursor, "..."))
@@ -309,7 +309,7 @@ static bool take_by_first_character(struct pattern *pattern, struct cursor *curs
 
 static bool take_value(struct pattern *pattern, struct cursor *cursor, int depth)
 {
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     if (cursor_is_at_end(cursor))
         return cursor_fail(cursor, cursor->at, "expected a value");
     pattern->source.data = cursor->at;
@@ -324,7 +324,7 @@ bool pattern_take(struct pattern *pattern, struct cursor *cursor)
     *pattern = (struct pattern){0};
     if (!take_value(pattern, cursor, 0))
         return false;
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     return cursor_is_at_end(cursor) || cursor_fail(cursor, cursor->at, "unexpected text after the value");
 }
 

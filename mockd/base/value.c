@@ -51,7 +51,7 @@ static int take_reply(struct bytes *bytes, struct arena *arena, struct value *va
     return rc;
 }
 
-ssize_t value_read(struct bytes bytes, struct arena *arena, struct value *value)
+ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value)
 {
     struct bytes rest = bytes;
     int rc = take_reply(&rest, arena, value, 0);
@@ -164,7 +164,7 @@ void reply_print(struct bytes bytes, const char *const *changing, struct buffer 
     struct arena arena = {0};
     struct value value;
 
-    if (value_read(bytes, &arena, &value) > 0)
+    if (value_parse(bytes, &arena, &value) > 0)
         print_styled(&value, (struct style){.is_expected = true, .changing = changing}, out);
     else
         string_print(bytes, out);

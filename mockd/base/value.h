@@ -38,7 +38,7 @@ struct value value_array(struct arena *arena, size_t count);
 
 /* Reads the reply at the beginning of the bytes. Returns its size, 0 if it is not complete yet, or -1 if the
  * bytes are not a reply. */
-ssize_t value_read(struct bytes bytes, struct arena *arena, struct value *value);
+ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value);
 
 /* Returns the value behind this key in an array of keys and values; or a nil if there is none. */
 const struct value *value_field(const struct value *map, const char *key);

@@ -34,9 +34,9 @@ void error_add_similar(char *error, size_t size, struct bytes word, const char *
     }
 }
 
-void cursor_skip_blanks(struct cursor *cursor)
+void cursor_skip_spaces(struct cursor *cursor)
 {
-    while (cursor->at < cursor->end && is_blank(*cursor->at))
+    while (cursor->at < cursor->end && is_space(*cursor->at))
         cursor->at++;
     if (cursor->has_comment && cursor_peek(cursor) == '#')
         cursor->at = cursor->end;
@@ -56,9 +56,9 @@ struct bytes cursor_take_word(struct cursor *cursor)
 {
     const char *begin;
 
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     begin = cursor->at;
-    while (cursor->at < cursor->end && !is_blank(*cursor->at))
+    while (cursor->at < cursor->end && !is_space(*cursor->at))
         cursor->at++;
     return (struct bytes){begin, (size_t)(cursor->at - begin)};
 }
@@ -86,7 +86,7 @@ struct bytes name_at(const char *at, const char *end)
     return (struct bytes){at, (size_t)(p - at)};
 }
 
-size_t small_name_size(const char *text)
+size_t lowercase_name_size(const char *text)
 {
     return islower((unsigned char)text[0]) ? strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789_-") : 0;
 }
@@ -122,7 +122,7 @@ bool cursor_number(struct cursor *cursor, struct bytes word, const char *what, i
 
 bool cursor_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us)
 {
-    return duration_read(word, duration_us) ||
+    return duration_parse(word, duration_us) ||
            cursor_fail(cursor, word.data,
                        "expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d, got \"%.*s\"",
                        BYTES_ARG(word));
@@ -220,7 +220,7 @@ bool word_take_quoted(struct word *word, struct cursor *cursor)
     return cursor_fail(cursor, begin, "no closing quote");
 }
 
-bool string_read(const char *quoted, struct arena *arena, struct bytes *text)
+bool string_parse(const char *quoted, struct arena *arena, struct bytes *text)
 {
     struct cursor cursor = {.at = quoted, .end = quoted + strlen(quoted), .arena = arena};
     struct word string = {0};
@@ -321,7 +321,7 @@ static struct bytes peek_whole_name(const struct cursor *cursor)
 
     if (cursor->names != NULL && cursor_peek(cursor) == '$')
         name = name_at(cursor->at + 1, cursor->end);
-    if (name.size > 0 && name.data + name.size < cursor->end && !is_blank(name.data[name.size]))
+    if (name.size > 0 && name.data + name.size < cursor->end && !is_space(name.data[name.size]))
         name.size = 0;
     return name;
 }
@@ -343,7 +343,7 @@ static bool take_word(struct words *words, struct cursor *cursor, bool may_have_
     struct word *word = words_add(words, cursor);
     struct bytes name;
 
-    assert(!cursor_is_at_end(cursor) && !is_blank(*cursor->at));
+    assert(!cursor_is_at_end(cursor) && !is_space(*cursor->at));
     word->is_quoted = *cursor->at == '"' || *cursor->at == '\'';
     word->key = may_have_key ? peek_key(cursor) : bytes_of("");
     if (word->key.size > 0)
@@ -354,21 +354,21 @@ static bool take_word(struct words *words, struct cursor *cursor, bool may_have_
         if (!add_name(word, cursor, name.data - 1, name, NAME_PLAIN))
             return false;
     }
-    while (cursor->at < cursor->end && !is_blank(*cursor->at)) {
+    while (cursor->at < cursor->end && !is_space(*cursor->at)) {
         bool is_quoted = *cursor->at == '"' || *cursor->at == '\'';
 
         if (!(is_quoted ? word_take_quoted(word, cursor) : word_take_char(word, cursor, NAME_PLAIN)))
             return false;
-        if (is_quoted && cursor->at < cursor->end && !is_blank(*cursor->at))
+        if (is_quoted && cursor->at < cursor->end && !is_space(*cursor->at))
             return cursor_fail(cursor, cursor->at, "expected a blank after the closing quote");
     }
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     return true;
 }
 
 bool words_take(struct words *words, struct cursor *cursor, bool may_have_keys)
 {
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     while (!cursor_is_at_end(cursor))
         if (!take_word(words, cursor, may_have_keys))
             return false;
@@ -395,7 +395,7 @@ static enum place next_place(enum place place, char c, int *depth)
 {
     bool ends_line = *depth > 0 && is_one_of(c, ",]}");
 
-    if (place == IN_REGEX || is_blank(c) || (place == IN_LINE && !ends_line))
+    if (place == IN_REGEX || is_space(c) || (place == IN_LINE && !ends_line))
         return place;
     if (place == IN_STRING)
         return c == '"' ? BEHIND : IN_STRING;
@@ -416,8 +416,8 @@ static const char *end_of_line(const struct cursor *cursor)
     for (; !cursor_is_at_end(&at); at.at++) {
         struct cursor end = at;
 
-        if (is_blank(*at.at) && bytes_is(cursor_take_word(&end), "for") &&
-            duration_read(cursor_take_word(&end), &duration_us) && cursor_take_word(&end).size == 0)
+        if (is_space(*at.at) && bytes_is(cursor_take_word(&end), "for") &&
+            duration_parse(cursor_take_word(&end), &duration_us) && cursor_take_word(&end).size == 0)
             break;
     }
     return at.at;
@@ -445,7 +445,7 @@ static bool take_value_word(struct words *words, struct cursor *cursor)
     enum place place = AT_VALUE;
     int depth = 0;
 
-    while (cursor->at < end && (is_line || place == IN_STRING || depth > 0 || !is_blank(*cursor->at))) {
+    while (cursor->at < end && (is_line || place == IN_STRING || depth > 0 || !is_space(*cursor->at))) {
         const char *at = cursor->at;
         size_t size = place != IN_LINE && *at == '\\' && end - at > 1 ? 2 : 1;
 
@@ -458,7 +458,7 @@ static bool take_value_word(struct words *words, struct cursor *cursor)
         if (size == 1)
             place = next_place(place, *at, &depth);
     }
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     return true;
 }
 
@@ -484,7 +484,7 @@ bool words_take_step(struct words *words, struct cursor *cursor)
 {
     bool ok = true;
 
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     while (ok && !cursor_is_at_end(cursor))
         ok = is_before_value(words, *cursor->at) ? take_value_word(words, cursor)
                                                  : take_word(words, cursor, false);

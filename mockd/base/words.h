@@ -40,7 +40,7 @@ static inline char cursor_peek(const struct cursor *cursor)
 void error_add_similar(char *error, size_t size, struct bytes word, const char *(*usage)(int index));
 
 /* Skips blanks, and then a comment if the line can have one. */
-void cursor_skip_blanks(struct cursor *cursor);
+void cursor_skip_spaces(struct cursor *cursor);
 
 /* Takes `text` if it comes next; returns whether it does. */
 bool cursor_take(struct cursor *cursor, const char *text);
@@ -53,7 +53,7 @@ struct bytes name_at(const char *at, const char *end);
 
 /* The length of the name of a client or a fault that the text begins with: a small letter, and then a-z, 0-9,
  * _ or -. 0 if there is none. */
-size_t small_name_size(const char *text);
+size_t lowercase_name_size(const char *text);
 
 /* An error at `at` if the name is not bound. */
 bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name);
@@ -128,7 +128,7 @@ bool words_take_step(struct words *words, struct cursor *cursor);
 const char *const *words_text(const struct words *words, const struct vars *vars, struct arena *arena);
 
 /* Reads a string in double quotes, into the arena. Returns false if the text is anything else. */
-bool string_read(const char *quoted, struct arena *arena, struct bytes *string);
+bool string_parse(const char *quoted, struct arena *arena, struct bytes *string);
 
 /* Appends bytes as a string in double quotes. */
 void string_print(struct bytes string, struct buffer *out);

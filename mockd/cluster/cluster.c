@@ -81,7 +81,7 @@ static bool had_no_fault(void *ctx, int64_t since_us)
         const struct node *node = cluster->processes[i].node;
 
         if (node == NULL || node->is_frozen || node->skew_us != 0 ||
-            cluster->processes[i].troubled_at_us >= since_us)
+            cluster->processes[i].last_fault_at_us >= since_us)
             return false;
     }
     return link_faults_had_none(cluster->link_faults, since_us);
@@ -115,7 +115,7 @@ static void start_nodes(struct mockd *cluster, struct disk *disks)
 static void init_bus(struct mockd *cluster, const struct cluster_options *given)
 {
     cluster->bus =
-        bus_new(cluster->clock, cluster->options.nodes, cluster->options.link_delay_us, given->carrier);
+        bus_new(cluster->clock, cluster->options.nodes, cluster->options.link_delay_us, given->transport);
     cluster->bus->is_alias = given->is_here;
     cluster->bus->alias_ctx = given->here_ctx;
     cluster->bus->log = &cluster->log;
@@ -136,7 +136,7 @@ static void check_nodes(void *ctx)
     FOR_EACH_NODE_UP (node, cluster) {
         if (cluster->instants % (1 + node->jobs.count / 32) != 0)
             continue;
-        node_check(node);
+        node_check_invariants(node);
         clients_check(node);
     }
 }
@@ -206,11 +206,11 @@ void cluster_begin(struct mockd *cluster, const struct cluster_options *given)
     snprintf(nodes, sizeof(nodes), "%d", options->nodes);
     log_event(&cluster->log, EVENT_NOTE, .word = "cluster", .text = nodes);
     init_bus(cluster, given);
-    cluster->active.log = &cluster->log;
-    list_init(&cluster->active.entries);
-    cluster->link_faults = link_faults_new(cluster->bus, options->seed, &cluster->active);
-    list_init(&cluster->later_steps);
-    cluster->client_faults = client_faults_new(options->seed, &cluster->active, cluster);
+    cluster->activities.log = &cluster->log;
+    list_init(&cluster->activities.entries);
+    cluster->link_faults = link_faults_new(cluster->bus, options->seed, &cluster->activities);
+    list_init(&cluster->deferred_steps);
+    cluster->client_faults = client_faults_new(options->seed, &cluster->activities, cluster);
     init_loop(cluster, given);
     if (options->check_delivery)
         cluster->delivery_check = delivery_check_new(options->link_delay_us, had_no_fault, is_held, cluster);
@@ -243,10 +243,10 @@ struct mockd *mockd_new(const struct mockd_options *options)
 void cluster_end(struct mockd *cluster)
 {
     auto_clock_free(cluster->auto_clock);
-    LIST_FOR_EACH_SAFE (struct later_step, later, &cluster->later_steps, in_list)
+    LIST_FOR_EACH_SAFE (struct deferred_step, later, &cluster->deferred_steps, in_list)
         later->free(later);
-    LIST_FOR_EACH_SAFE (struct active, entry, &cluster->active.entries, in_list)
-        active_stop(entry);
+    LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list)
+        activity_stop(entry);
     if (cluster->is_loop_borrowed)
         loop_restart(cluster->loop, NULL, NULL);
     else
@@ -258,7 +258,7 @@ void cluster_end(struct mockd *cluster)
     recording_free(cluster->recording);
     free(cluster->client_faults);
     link_faults_free(cluster->link_faults);
-    active_list_fini(&cluster->active);
+    activity_list_fini(&cluster->activities);
     bus_free(cluster->bus);
     clock_free(cluster->clock);
     log_fini(&cluster->log);
@@ -267,14 +267,14 @@ void cluster_end(struct mockd *cluster)
 
 const char *cluster_unfinished(const struct mockd *cluster, const char **reason)
 {
-    const struct active *entry = active_first_unfinished(&cluster->active);
+    const struct activity *entry = activity_first_unfinished(&cluster->activities);
 
     if (entry != NULL) {
         *reason = entry->unfinished;
         return entry->text;
     }
     *reason = "it was scheduled with `after` and has not run yet";
-    LIST_FOR_EACH (const struct later_step, later, &cluster->later_steps, in_list)
+    LIST_FOR_EACH (const struct deferred_step, later, &cluster->deferred_steps, in_list)
         if (later->text != NULL)
             return later->text;
     return NULL;

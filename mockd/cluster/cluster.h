@@ -8,7 +8,7 @@
 
 struct auto_clock;
 struct bus;
-struct bus_carrier;
+struct bus_transport;
 struct client_faults;
 struct delivery_check;
 struct link_faults;
@@ -35,7 +35,7 @@ struct mockd {
     uint64_t instants;         /* how many instants there were so far; only in debug builds */
     struct loop *loop;
     bool is_loop_borrowed;
-    struct active_list active; /* faults and background clients */
+    struct activity_list activities; /* faults and background clients */
     struct link_faults *link_faults;
     struct client_faults *client_faults;
     struct list_node background_clients; /* the clients of steps/background.c, the oldest first */
@@ -44,8 +44,8 @@ struct mockd {
     struct auto_clock *auto_clock; /* NULL unless it is served with MOCKD_AUTO */
     struct delivery_check *delivery_check; /* NULL unless options.check_delivery */
     struct recording *recording;           /* NULL unless options.record */
-    struct mockd_outcome outcome; /* the outcome of the last mockd_step, mockd_save or mockd_unfinished */
-    struct list_node later_steps; /* the steps of `after` that have not run */
+    struct mockd_outcome outcome;    /* the outcome of the last mockd_step, mockd_save or mockd_unfinished */
+    struct list_node deferred_steps; /* the steps of `after` that have not run */
     cluster_accepting_fn *on_accepting; /* may be NULL */
     void *accepting_ctx;
     struct process *processes;
@@ -68,7 +68,7 @@ struct cluster_options {
     struct disk *disks;       /* one for each node, borrowed; NULL: files are in memory */
     struct loop *loop;        /* the loop that serves the cluster, borrowed; NULL: mockd_run runs it */
     /* Carries messages to nodes of other processes, borrowed; NULL: there are none. */
-    const struct bus_carrier *carrier;
+    const struct bus_transport *transport;
 };
 
 /* Makes a cluster. mockd_options_check must have accepted the options. Free it with mockd_free. If a node
@@ -93,10 +93,10 @@ enum { CLUSTER_EVENTS_MAX = 10000 }; /* how many events the control port and the
 const char *cluster_conn_name(const char *name);
 
 /* A step that runs later: what the cluster needs to forget it. */
-struct later_step {
+struct deferred_step {
     struct list_node in_list;
     const char *text; /* the step, if it is one of `after`; or NULL */
-    void (*free)(struct later_step *later);
+    void (*free)(struct deferred_step *later);
 };
 
 static inline bool cluster_has_node(const struct mockd *cluster, int index)

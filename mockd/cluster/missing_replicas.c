@@ -28,7 +28,7 @@ static const char *find_trouble(const struct mockd *cluster, const struct job *j
                : NULL;
 }
 
-bool copies_explain(const struct mockd *cluster, const struct job *job, struct buffer *out)
+bool missing_replicas_explain(const struct mockd *cluster, const struct job *job, struct buffer *out)
 {
     const struct node *node = job_node(job);
     size_t copies = node_set_size(&job->nodes_confirmed), begin = out->size;
@@ -53,7 +53,7 @@ bool copies_explain(const struct mockd *cluster, const struct job *job, struct b
     return true;
 }
 
-void copies_log_missing(struct mockd *cluster, const struct node *node, const struct job_id *id)
+void missing_replicas_log(struct mockd *cluster, const struct node *node, const struct job_id *id)
 {
     const struct job *job = node_find_job(node, id);
     struct buffer sentence = {0};
@@ -62,7 +62,7 @@ void copies_log_missing(struct mockd *cluster, const struct node *node, const st
         return;
     buffer_add_text(&sentence, COPIES_FAILED);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
-        if (client->job == job && copies_explain(cluster, job, &sentence))
+        if (client->job == job && missing_replicas_explain(cluster, job, &sentence))
             log_event(&cluster->log, EVENT_CLIENT, .node = node->name, .from = client->label,
                       .word = sentence.data);
     buffer_fini(&sentence);

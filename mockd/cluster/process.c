@@ -20,7 +20,7 @@ static void on_exit_of_node(void *ctx, const char *problem)
     struct process *process = ctx;
     struct clock *clock = process->cluster->clock;
 
-    process->problem = problem;
+    process->error = problem;
     if (problem != NULL)
         log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name,
                   .word = "cannot go on:", .text = problem);
@@ -33,7 +33,7 @@ static void on_event_of_node(void *ctx, enum node_event event, const struct job_
     struct mockd *cluster = process->cluster;
 
     if (event == COPIES_TAKEN_BACK)
-        copies_log_missing(cluster, process->node, id);
+        missing_replicas_log(cluster, process->node, id);
     if (cluster->delivery_check != NULL)
         delivery_check_take(cluster->delivery_check, clock_now_us(cluster->clock), process->index, event, id);
 }
@@ -71,9 +71,9 @@ static void start_node(struct process *process)
         },
         process->index, cluster->options.seed, process->runs++);
     log_begin_cause(&cluster->log, "", bytes_of("appendonly"), 0);
-    process->problem = node_load(process->node);
+    process->error = node_load(process->node);
     log_end_cause(&cluster->log);
-    if (process->problem == NULL)
+    if (process->error == NULL)
         return;
     process->id = process->node->self->id;
     node_free(process->node);
@@ -82,7 +82,7 @@ static void start_node(struct process *process)
 
 static void note_trouble(struct process *process)
 {
-    process->troubled_at_us = clock_now_us(process->cluster->clock);
+    process->last_fault_at_us = clock_now_us(process->cluster->clock);
 }
 
 const char *process_start(struct process *process)
@@ -92,10 +92,10 @@ const char *process_start(struct process *process)
     assert(process->node == NULL);
     start_node(process);
     note_trouble(process);
-    if (process->problem != NULL) {
+    if (process->error != NULL) {
         log_event(&cluster->log, EVENT_NODE, .node = bus_name(cluster->bus, process->index),
-                  .word = "cannot start:", .text = process->problem);
-        return process->problem;
+                  .word = "cannot start:", .text = process->error);
+        return process->error;
     }
     log_event(&cluster->log, EVENT_NODE, .node = process->node->name, .word = "up");
     tell_accepting(process, true);

@@ -12,17 +12,17 @@
 struct process {
     struct mockd *cluster;
     int index;
-    struct node *node;   /* NULL while the node is down */
-    const char *problem; /* why the node could not start or go on, else NULL */
-    struct disk *disk;   /* own_disk, or one that the creator of the cluster owns */
+    struct node *node; /* NULL while the node is down */
+    const char *error; /* why the node could not start or go on, else NULL */
+    struct disk *disk; /* own_disk, or one that the creator of the cluster owns */
     struct disk own_disk;
-    struct node_id id;      /* the ID of the node; see process_id */
-    int64_t skew_us;        /* how far the node's clock is ahead; kept while the node is down */
-    uint64_t runs;          /* how often the node was started */
-    uint64_t *received;     /* how often each command was received, for the step `expect` */
-    int64_t troubled_at_us; /* when the node was last down, frozen or skewed; 0: never */
-    bool has_ended;         /* the node has ended by SHUTDOWN or the like, and will not be restarted */
-    struct timer ends;      /* ends the node after a command such as SHUTDOWN */
+    struct node_id id;        /* the ID of the node; see process_id */
+    int64_t skew_us;          /* how far the node's clock is ahead; kept while the node is down */
+    uint64_t runs;            /* how often the node was started */
+    uint64_t *received;       /* how often each command was received, for the step `expect` */
+    int64_t last_fault_at_us; /* when the node was last down, frozen or skewed; 0: never */
+    bool has_ended;           /* the node has ended by SHUTDOWN or the like, and will not be restarted */
+    struct timer ends;        /* ends the node after a command such as SHUTDOWN */
 };
 
 /* Creates the process and starts its node. The disk is borrowed; NULL: files are in memory. */

@@ -138,8 +138,8 @@ static void add_at_once(struct client *client, struct job *job, size_t others)
     if (!node_keeps_new_jobs(client->node)) {
         job_event(job, ADDED_BY_CLIENT);
         reply_id(client, job);
-        replication_ask(job, others, MSG_NOREPLY);
-        replication_pass_on(job, &job->holders);
+        replication_send(job, others, MSG_NOREPLY);
+        replication_hand_off(job, &job->holders);
         job_free(job);
         return;
     }
@@ -147,13 +147,14 @@ static void add_at_once(struct client *client, struct job *job, size_t others)
     reply_id(client, job);
     job_start(job);
     if (others > 0)
-        replication_ask(job, others, MSG_NOREPLY);
+        replication_send(job, others, MSG_NOREPLY);
 }
 
-/* Called by replication_achieve: enough nodes have a copy. Or by node_drop_job, without a job: it is gone. */
-static void reply_to_addjob(struct copy_waiter *waiter, struct job *job)
+/* Called by replication_complete: enough nodes have a copy. Or by node_drop_job, without a job: it is gone.
+ */
+static void reply_to_addjob(struct replication_waiter *waiter, struct job *job)
 {
-    struct client *client = container_of(waiter, struct client, copy_waiter);
+    struct client *client = container_of(waiter, struct client, replication_waiter);
 
     if (job != NULL)
         reply_id(client, job);
@@ -167,8 +168,8 @@ static void reply_to_addjob(struct copy_waiter *waiter, struct job *job)
 /* The client has gone or timed out: deletes the job and its copies. */
 static void stop_waiting_for_copies(struct client *client)
 {
-    assert(client->job->copy_waiter == &client->copy_waiter);
-    client->job->copy_waiter = NULL;
+    assert(client->job->replication_waiter == &client->replication_waiter);
+    client->job->replication_waiter = NULL;
     node_drop_job(client->job, GONE_UNCOPIED);
     client->job = NULL; /* not before: the event log names the client that waited for this job */
 }
@@ -178,7 +179,7 @@ static void ask_again_for_copies(struct client *client)
     int64_t now_ms = node_now_ms(client->node);
 
     assert(client->job->state == JOB_WAIT_REPL);
-    if (now_ms - client->asked_at_ms >= ASK_GAP_MS && replication_ask(client->job, 1, 0) > 0) {
+    if (now_ms - client->asked_at_ms >= ASK_GAP_MS && replication_send(client->job, 1, 0) > 0) {
         client->asked_at_ms = now_ms;
     }
 }
@@ -190,13 +191,13 @@ static void add_and_wait(struct client *client, struct job *job, size_t others, 
         ask_again_for_copies, stop_waiting_for_copies};
 
     assert(others > 0 && client->job == NULL);
-    client->copy_waiter.on_copies = reply_to_addjob;
+    client->replication_waiter.on_replicated = reply_to_addjob;
     client->job = job;
-    job->copy_waiter = &client->copy_waiter;
+    job->replication_waiter = &client->replication_waiter;
     client->asked_at_ms = node_now_ms(client->node);
     client_block(client, &waits_for_copies, command_deadline_ms(client, timeout_ms));
     node_add_job(job, ADDED_BY_CLIENT);
-    replication_ask(job, others, 0);
+    replication_send(job, others, 0);
 }
 
 void cmd_addjob(struct client *client, const struct bytes *argv, size_t argc)

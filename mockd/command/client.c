@@ -169,7 +169,7 @@ void client_unblock(struct client *client)
     client->on_wake(client);
 }
 
-void client_tell_monitors(const struct client *client, const struct bytes *argv, size_t argc)
+void client_feed_monitors(const struct client *client, const struct bytes *argv, size_t argc)
 {
     struct node *node = client->node;
     int64_t now_us = node_now_us(node);
@@ -197,7 +197,7 @@ void clients_check(const struct node *node)
 
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
         assert(client->node == node);
-        assert(client->job == NULL || client->job->copy_waiter == &client->copy_waiter);
+        assert(client->job == NULL || client->job->replication_waiter == &client->replication_waiter);
         assert(client_is_blocked(client) == (client->job != NULL || client->job_waiter.wait_count > 0));
         assert(!client_is_blocked(client) || timer_is_armed(&node->client_tick));
         count++;

@@ -45,14 +45,14 @@ struct client {
     struct buffer name;
     const struct command *command; /* that it runs now, or ran last; NULL: none yet, or an unknown one */
     int64_t connected_at_ms;
-    int64_t active_at_ms;           /* when it last sent or received bytes */
-    const struct wait_kind *wait;   /* NULL: not blocked */
-    int64_t deadline_ms;            /* when the wait ends without a result; 0: never */
-    struct waiter job_waiter;       /* GETJOB */
-    struct copy_waiter copy_waiter; /* ADDJOB */
-    bool with_counters;             /* GETJOB WITHCOUNTERS */
-    struct job *job;                /* the job of its ADDJOB, while that is blocked */
-    int64_t asked_at_ms;            /* ADDJOB: when another node was last asked for a copy */
+    int64_t active_at_ms;                         /* when it last sent or received bytes */
+    const struct wait_kind *wait;                 /* NULL: not blocked */
+    int64_t deadline_ms;                          /* when the wait ends without a result; 0: never */
+    struct waiter job_waiter;                     /* GETJOB */
+    struct replication_waiter replication_waiter; /* ADDJOB */
+    bool with_counters;                           /* GETJOB WITHCOUNTERS */
+    struct job *job;                              /* the job of its ADDJOB, while that is blocked */
+    int64_t asked_at_ms;                          /* ADDJOB: when another node was last asked for a copy */
 };
 
 /* `node` may be NULL. */
@@ -97,7 +97,7 @@ void client_count_output(struct client *client, size_t size);
 void client_timeout_changed(struct node *node);
 
 /* Sends a request that is about to run to the clients in MONITOR. */
-void client_tell_monitors(const struct client *client, const struct bytes *argv, size_t argc);
+void client_feed_monitors(const struct client *client, const struct bytes *argv, size_t argc);
 
 /* Asserts that the clients of a node are as they must be. */
 void clients_check(const struct node *node);

@@ -72,7 +72,7 @@ const struct command *command_find_and_count(struct client *client, struct bytes
 static void call(struct client *client, const struct command *command, const struct bytes *argv, size_t argc)
 {
     if (client->node->monitor_count > 0)
-        client_tell_monitors(client, argv, argc);
+        client_feed_monitors(client, argv, argc);
     command->run(client, argv, argc);
     client->node->stats.commands++;
 }

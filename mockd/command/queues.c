@@ -83,6 +83,6 @@ void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
         queue_pause(client->node, argv[1], state);
     state = queue_get_pause(client->node, argv[1]);
     if (is_bcast)
-        message_tell_all(client->node, message_about_queue(MSG_PAUSE, argv[1], state));
+        message_broadcast(client->node, message_about_queue(MSG_PAUSE, argv[1], state));
     reply_status(&client->out, queue_pause_name(state));
 }

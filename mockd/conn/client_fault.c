@@ -15,14 +15,14 @@ struct client_fault {
     struct client_fault_rule rule; /* `after` and `times` count down */
     struct arena arena;            /* keeps its texts */
     const char *text;              /* the step that began it */
-    struct active *entry; /* NULL: the fault has ended, but may still change a blocked command's reply */
+    struct activity *entry; /* NULL: the fault has ended, but may still change a blocked command's reply */
     struct list_node in_list;
     struct list_node sessions; /* the sessions that refer to it */
     struct rng rng;            /* its own, so that other faults do not change its random numbers */
 };
 
 struct client_faults {
-    struct active_list *active;
+    struct activity_list *active;
     uint64_t seed;
     uint64_t count;       /* how many faults were ever added */
     uint64_t connections; /* how many connections clients have opened so far */
@@ -69,7 +69,7 @@ static void free_if_done(struct client_fault *fault)
     if ((fault->entry != NULL && fault->rule.times > 0) || !list_is_empty(&fault->sessions))
         return;
     if (fault->entry != NULL)
-        active_end(fault->entry);
+        activity_end(fault->entry);
     list_remove(&fault->in_list);
     arena_fini(&fault->arena);
     free(fault);
@@ -202,11 +202,11 @@ const struct client_fault_action *client_fault_action_find(const char *name)
     return NULL;
 }
 
-struct client_faults *client_faults_new(uint64_t seed, struct active_list *active, void *ctx)
+struct client_faults *client_faults_new(uint64_t seed, struct activity_list *activity, void *ctx)
 {
     struct client_faults *faults = xcalloc(1, sizeof(*faults));
 
-    *faults = (struct client_faults){.active = active, .seed = seed, .ctx = ctx};
+    *faults = (struct client_faults){.active = activity, .seed = seed, .ctx = ctx};
     list_init(&faults->list);
     return faults;
 }
@@ -222,7 +222,7 @@ static void end_fault(void *owner)
 {
     struct client_fault *fault = owner;
 
-    active_end(fault->entry);
+    activity_end(fault->entry);
     fault->entry = NULL;
     LIST_FOR_EACH_SAFE (struct session, session, &fault->sessions, in_fault) {
         if (session->throttle == NULL)
@@ -273,7 +273,7 @@ static bool hits_request(struct client_fault *fault, const struct session *sessi
         rule->after--;
         return false;
     }
-    return rule->chance == CHANCE_CERTAIN || rng_below(&fault->rng, CHANCE_CERTAIN) < rule->chance;
+    return rule->chance == PROBABILITY_ONE || rng_below(&fault->rng, PROBABILITY_ONE) < rule->chance;
 }
 
 void client_fault_name_here(const char *step, const char *node, struct buffer *out)
@@ -303,7 +303,7 @@ static void strike(struct client_faults *faults, struct client_fault *fault, str
     snprintf(by, sizeof(by), "fault %" PRIu64, fault->entry->number);
     log_event(session->client.node->log, EVENT_HIT, .node = session->client.node->name,
               .from = session->client.label, .word = action, .by = by);
-    active_hit(fault->entry);
+    activity_hit(fault->entry);
     if (fault->rule.times != UINT64_MAX)
         fault->rule.times--;
     session->client_fault = fault;
@@ -346,7 +346,7 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
         fault->rule.queue = arena_copy(&fault->arena, bytes_of(rule->queue)).data;
     fault->rng = rng_stream(faults->seed, "client fault", faults->count++);
     fault->entry =
-        active_add(faults->active, name, text, rule->is_needed ? ACTIVE_NEVER_HIT : NULL, fault, end_fault);
+        activity_add(faults->active, name, text, rule->is_needed ? ACTIVE_NEVER_HIT : NULL, fault, end_fault);
     list_init(&fault->sessions);
     list_prepend(&faults->list, &fault->in_list);
     if (rule->command != NULL)

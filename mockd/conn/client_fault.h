@@ -46,7 +46,7 @@ struct client_fault_rule {
     uint64_t connection;           /* see session->connection; 0: any */
 
     /* How many of them are hit. */
-    uint32_t chance; /* how often it strikes, out of CHANCE_CERTAIN */
+    uint32_t chance; /* how often it strikes, out of PROBABILITY_ONE */
     uint64_t after;  /* how many matching requests it leaves alone first */
     uint64_t times;  /* how many requests it strikes at most; UINT64_MAX: no limit */
     bool is_needed;  /* the test must not end before the first hit */
@@ -62,7 +62,7 @@ struct client_fault_rule {
 
 /* Borrows the list of active faults, which outlives the result. Free it with free() when all its faults have
  * ended, and all sessions are freed. ctx is that of run_step. */
-struct client_faults *client_faults_new(uint64_t seed, struct active_list *active, void *ctx);
+struct client_faults *client_faults_new(uint64_t seed, struct activity_list *activity, void *ctx);
 
 /* Counts a new connection: sets session->connection and session->opened_after. */
 void client_faults_connect(struct client_faults *faults, struct session *session);
@@ -76,7 +76,7 @@ const struct client_fault_action *client_fault_action_find(const char *name);
 /* Starts a fault on the clients of the loop. If several match a request, the newest applies. One on a certain
  * command also applies to clients for which that command waits already. Copies the rule. Adds its entry to
  * the list of active faults, with this name (or NULL) and text. With is_needed the entry is unfinished until
- * the first hit. active_stop ends the fault and releases the replies that it delays. */
+ * the first hit. activity_stop ends the fault and releases the replies that it delays. */
 void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, const char *name,
                       const char *text);
 

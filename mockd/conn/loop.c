@@ -86,8 +86,8 @@ static size_t fire_timers(struct loop *loop)
     if (loop->idle_rounds < ROUNDS_MAX || clock_next_us(loop->clock) > clock_now_us(loop->clock))
         return fired;
     next = clock_next(loop->clock);
-    if (loop->on_stuck != NULL)
-        loop->on_stuck();
+    if (loop->on_livelock != NULL)
+        loop->on_livelock();
     clock_arm(loop->clock, next, clock_now_us(loop->clock) + STUCK_PAUSE_US);
     return fired;
 }
@@ -212,7 +212,7 @@ static void catch_up(struct loop *loop, int64_t now_us)
  * more. */
 static bool skip_pause(struct loop *loop, int64_t real_us)
 {
-    bool has_foreign_nodes = loop->bus != NULL && loop->bus->foreign_count > 0;
+    bool has_foreign_nodes = loop->bus != NULL && loop->bus->remote_count > 0;
     int64_t limit_us = has_foreign_nodes ? PAUSE_US : LONG_PAUSE_US;
     bool was_paused = !loop->has_skipped && clock_is_real(loop->clock) &&
                       real_us - loop->real_us > limit_us &&

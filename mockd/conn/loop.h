@@ -40,7 +40,7 @@ struct loop {
 
     /* Called when a timer fires again and again, so that time would stand still. The timer is postponed by a
      * second. May be NULL. */
-    void (*on_stuck)(void);
+    void (*on_livelock)(void);
 
     /* Called when nothing is left to do at an instant. May be NULL. */
     void (*on_instant)(void *ctx);

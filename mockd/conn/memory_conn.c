@@ -54,7 +54,7 @@ static void memory_free(struct session *session)
 
 struct mockd_conn *memory_connect(struct loop *loop, struct node *node, const char *name)
 {
-    static const struct carrier memory = {memory_send, memory_free, notify};
+    static const struct transport memory = {memory_send, memory_free, notify};
     struct mockd_conn *conn = xcalloc(1, sizeof(*conn));
 
     session_init(&conn->session, loop, node, &memory, name);

@@ -168,9 +168,9 @@ static char *make_label(const struct session *session)
 }
 
 void session_init(struct session *session, struct loop *loop, struct node *node,
-                  const struct carrier *carrier, const char *name)
+                  const struct transport *transport, const char *name)
 {
-    *session = (struct session){.loop = loop, .carrier = carrier};
+    *session = (struct session){.loop = loop, .transport = transport};
     session->observer = node != NULL ? loop->observer : NULL;
     if (node != NULL)
         client_faults_connect(loop->client_faults, session);
@@ -215,7 +215,7 @@ void session_free(struct session *session)
 {
     close_session(session);
     list_remove(&session->in_loop);
-    session->carrier->free(session);
+    session->transport->free(session);
 }
 
 void session_close(struct session *session, bool is_reset)
@@ -227,8 +227,8 @@ void session_close(struct session *session, bool is_reset)
     close_session(session);
     if (!session->is_in_use)
         session_free(session);
-    else if (session->carrier->closed != NULL)
-        session->carrier->closed(session);
+    else if (session->transport->closed != NULL)
+        session->transport->closed(session);
 }
 
 /* If the node stands still, or has not read everything since, puts the client in line and returns true. */
@@ -436,7 +436,7 @@ void session_serve(struct session *session)
         stand_in_line(session);
         return;
     }
-    session->carrier->send(session);
+    session->transport->send(session);
     if (unsent(session) == 0)
         session_report_change(session, SESSION_SENT);
     if (has_more && !session_is_backed_up(session))

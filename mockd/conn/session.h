@@ -17,7 +17,7 @@ enum {
 };
 
 /* What carries the bytes of a session: a socket (server/socket.h) or memory (memory_conn.h). */
-struct carrier {
+struct transport {
     /* Sends as much of session_output as possible and reports it with session_sent. If some is left, it calls
      * loop_wake once more can be sent. */
     void (*send)(struct session *session);
@@ -78,7 +78,7 @@ struct session {
     struct buffer unread; /* what has come while the node did not read */
     size_t unread_start;  /* in that buffer: what comes before it was read */
     struct loop *loop;
-    const struct carrier *carrier;
+    const struct transport *transport;
     const struct request_handler *handler; /* runs the requests of a session without a node */
     const struct observer *observer;       /* or NULL */
     void *observed;                        /* what the observer keeps for this session */
@@ -106,7 +106,7 @@ struct session {
 /* Starts a session with a new client of `node`. Copies the name. Borrows loop, node and carrier; the loop
  * owns the session. With node NULL the caller sets session->handler next. */
 void session_init(struct session *session, struct loop *loop, struct node *node,
-                  const struct carrier *carrier, const char *name);
+                  const struct transport *transport, const char *name);
 
 /* Appends input from the client. Its requests run when the loop serves the session. */
 void session_feed(struct session *session, const void *bytes, size_t size);

@@ -96,7 +96,7 @@ bool ack_by_command(struct node *node, const struct job_id *id)
         return false;
     }
     /* An ACK ends the wait of ADDJOB. Disque crashes later (S-30). */
-    if (job->state == JOB_WAIT_REPL && !replication_achieve(job))
+    if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return true;
     become_acked(job);
     collect_now(job);
@@ -109,12 +109,12 @@ bool ack_fast(struct node *node, const struct job_id *id)
 
     if (job == NULL) {
         node_event(node, GONE_FASTACK, id);
-        message_tell_all(node, message_about_job(MSG_DELJOB, id, 0, 0));
+        message_broadcast(node, message_about_job(MSG_DELJOB, id, 0, 0));
         return false;
     }
     /* In JOB_WAIT_REPL, node_drop_job sends DELJOB. */
     if (job->state != JOB_WAIT_REPL)
-        message_tell_holders(job, MSG_DELJOB, 0);
+        message_send_to_holders(job, MSG_DELJOB, 0);
     node_drop_job(job, GONE_FASTACK);
     return true;
 }
@@ -135,7 +135,7 @@ void ack_on_setack(struct node *node, struct peer *sender, const struct message 
         send_gotack(node, sender, &message->job_id, false);
         return;
     }
-    if (job->state == JOB_WAIT_REPL && !replication_achieve(job))
+    if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return;
     become_acked(job);
     if (node_set_size(&job->holders) <= may_have) {
@@ -181,7 +181,7 @@ void ack_on_gotack(struct node *node, struct peer *sender, const struct message 
     }
     if (!has_no_holder && is_collecting(job) &&
         node_set_size(&job->nodes_confirmed) >= node_set_size(&job->holders)) {
-        message_tell_holders(job, MSG_DELJOB, 0);
+        message_send_to_holders(job, MSG_DELJOB, 0);
         node_drop_job(job, GONE_ACKED);
     }
 }

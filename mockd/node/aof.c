@@ -91,7 +91,7 @@ static bool load_job(struct node *node, struct bytes record)
     if (record.size > 0 || job->etime_s <= node_now_s(node) || node_find_job(node, &job->id) != NULL)
         job_free(job);
     else
-        job_add_copy(job, ADDED_FROM_FILE);
+        job_add_replica(job, ADDED_FROM_FILE);
     return record.size == 0;
 }
 
@@ -139,7 +139,7 @@ const char *aof_start(struct node *node)
     node->jitter = jitter;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE) {
-            job_schedule_copy(job);
+            job_schedule_replica(job);
             job_rearm(job);
         }
     node->aof = (struct aof){true, done};

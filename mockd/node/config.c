@@ -218,7 +218,7 @@ static int read_line(struct bytes text, struct buffer *value, bool *is_good)
     int name = -1;
 
     *is_good = true;
-    if (!bytes_begin(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
+    if (!bytes_has_prefix(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
         name = result == LINE_WORD ? config_find(word) : -1;
         /* Ignoring "yes" would lose the jobs that the setting is meant to restore. */
         must_be_off = result == LINE_WORD && bytes_is_word(word, "aof-enqueue-jobs-once");

@@ -30,7 +30,7 @@ struct buffer *disk_buffer(struct disk *disk, enum disk_file file)
 
 void disk_truncate(struct disk *disk, enum disk_file file, size_t size)
 {
-    struct disk_place *place = disk->files[file].place;
+    struct disk_backend *place = disk->files[file].place;
 
     assert(size <= disk->files[file].bytes.size);
     disk->files[file].bytes.size = size;
@@ -46,7 +46,7 @@ void disk_delete(struct disk *disk, enum disk_file file)
 
 int disk_flush(struct disk *disk, enum disk_file file)
 {
-    struct disk_place *place = disk->files[file].place;
+    struct disk_backend *place = disk->files[file].place;
     struct bytes bytes = disk_bytes(disk, file);
 
     assert(place == NULL || place->fd < 0 || place->size <= bytes.size);
@@ -59,14 +59,14 @@ int disk_flush(struct disk *disk, enum disk_file file)
 
 bool disk_claim(struct disk *disk, enum disk_file file)
 {
-    struct disk_place *place = disk->files[file].place;
+    struct disk_backend *place = disk->files[file].place;
 
     return place == NULL || place->claim(place);
 }
 
 int disk_replace(struct disk *disk, enum disk_file file, struct bytes bytes)
 {
-    struct disk_place *place = disk->files[file].place;
+    struct disk_backend *place = disk->files[file].place;
     int rc = place != NULL ? place->replace(place, bytes) : 0;
 
     if (rc != 0)

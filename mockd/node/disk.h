@@ -14,21 +14,21 @@ enum disk_file {
 };
 
 /* Where a file is on this machine: see server/host_files.h. Functions return 0 or an errno. */
-struct disk_place {
+struct disk_backend {
     char *path;
     size_t size; /* how many bytes were written there so far */
     int fd;      /* -1: it is not open, and the next write replaces the file */
-    int (*append)(struct disk_place *place, struct bytes bytes);
-    int (*replace)(struct disk_place *place, struct bytes bytes);
-    void (*truncate)(struct disk_place *place, size_t size);
-    bool (*claim)(struct disk_place *place);
-    void (*free)(struct disk_place *place);
+    int (*append)(struct disk_backend *place, struct bytes bytes);
+    int (*replace)(struct disk_backend *place, struct bytes bytes);
+    void (*truncate)(struct disk_backend *place, size_t size);
+    bool (*claim)(struct disk_backend *place);
+    void (*free)(struct disk_backend *place);
 };
 
 struct stored_file {
     bool exists;
     struct buffer bytes;
-    struct disk_place *place; /* owned; NULL: in memory only */
+    struct disk_backend *place; /* owned; NULL: in memory only */
 };
 
 struct disk {

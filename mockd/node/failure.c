@@ -61,7 +61,7 @@ void failure_report(struct peer *peer, const struct peer *by)
     set_health(peer, false, true);
     message = message_new(MSG_FAIL);
     message->node_id = peer->id;
-    message_tell_all(peer->node, message);
+    message_broadcast(peer->node, message);
 }
 
 void failure_withdraw(struct peer *peer, const struct peer *by)

@@ -106,7 +106,7 @@ void federation_need(struct queue *queue, enum federation_why why)
     imports->source_count = kept;
     if (is_interval_over(now_ms, imports->broadcast_at_ms, BROADCAST_MIN_MS, imports->broadcasts,
                          BROADCAST_MAX_MS)) {
-        message_tell_all(queue->node, message_about_queue(MSG_NEEDJOBS, queue_name(queue), 1));
+        message_broadcast(queue->node, message_about_queue(MSG_NEEDJOBS, queue_name(queue), 1));
         imports->broadcast_at_ms = now_ms;
         imports->broadcasts++;
     }
@@ -145,7 +145,7 @@ static void import_job(struct node *node, struct peer *sender, struct job *copy)
 
     if (job == NULL) {
         job = copy;
-        job_add_copy(job, ADDED_IMPORT);
+        job_add_replica(job, ADDED_IMPORT);
     } else {
         job_free(copy);
         if (job->state == JOB_WAIT_REPL || job->is_dummy)

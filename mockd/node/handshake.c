@@ -12,13 +12,13 @@ bool handshake_with(struct node *node, struct bytes host, int64_t port)
 {
     struct address address;
 
-    if (!address_read(&address, host, port))
+    if (!address_parse(&address, host, port))
         return false;
-    handshake_begin(node, address);
+    handshake_start(node, address);
     return true;
 }
 
-void handshake_begin(struct node *node, struct address address)
+void handshake_start(struct node *node, struct address address)
 {
     for (size_t i = 0; i < node->known_count; i++)
         if (node->known[i]->is_in_handshake && address_equal(&node->known[i]->address, &address))

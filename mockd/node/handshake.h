@@ -16,7 +16,7 @@ enum { HANDSHAKES_MAX = 500 };
 bool handshake_with(struct node *node, struct bytes host, int64_t port);
 
 /* Likewise, for an address that a node of this process has: its host can be a name. */
-void handshake_begin(struct node *node, struct address address);
+void handshake_start(struct node *node, struct address address);
 
 /* True if other nodes can make this one begin another handshake. */
 bool handshake_has_room(const struct node *node);

@@ -67,7 +67,7 @@ static void meet_address(struct node *node, const struct address *address)
     if (!handshake_has_room(node))
         return;
     if (address->bus_index >= 0)
-        handshake_begin(node, *address);
+        handshake_start(node, *address);
     else
         handshake_with(node, bytes_of(address->host), address->port);
 }
@@ -269,7 +269,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
         learn_own_address(node, message);
         if (sender == NULL && message->type == MSG_MEET)
             handshake_accept(node, message->base.from);
-        message_answer(node, message, heartbeat_new(node, MSG_PONG));
+        message_reply(node, message, heartbeat_new(node, MSG_PONG));
     }
     if (peer != NULL && !identify(peer, sender, message))
         return;

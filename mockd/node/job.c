@@ -155,12 +155,12 @@ void node_add_job(struct job *job, enum node_event why)
 
 void job_end_waiting(struct job *job, bool is_achieved)
 {
-    struct copy_waiter *waiter = job->copy_waiter;
+    struct replication_waiter *waiter = job->replication_waiter;
 
     assert(job->state == JOB_WAIT_REPL);
-    job->copy_waiter = NULL;
+    job->replication_waiter = NULL;
     if (waiter != NULL)
-        waiter->on_copies(waiter, is_achieved ? job : NULL);
+        waiter->on_replicated(waiter, is_achieved ? job : NULL);
 }
 
 void node_drop_job(struct job *job, enum node_event why)
@@ -174,7 +174,7 @@ void node_drop_job(struct job *job, enum node_event why)
         queue_remove(job);
     } else if (job->state == JOB_WAIT_REPL) {
         job_event(job, COPIES_TAKEN_BACK);
-        message_tell_holders(job, MSG_DELJOB, 0);
+        message_send_to_holders(job, MSG_DELJOB, 0);
         job_end_waiting(job, false);
     }
     job_log(job, "gone");

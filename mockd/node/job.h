@@ -33,9 +33,9 @@ enum job_flag {
 enum { JOB_WILLQUEUE_LEAD_MS = 500 };
 
 /* The client whose ADDJOB waits until enough nodes have a copy. */
-struct copy_waiter {
+struct replication_waiter {
     /* Called at most once, and not after a timeout. The job is NULL if it was removed before. */
-    void (*on_copies)(struct copy_waiter *waiter, struct job *job);
+    void (*on_replicated)(struct replication_waiter *waiter, struct job *job);
 };
 
 /* A job as one node knows it (§6.1). The node owns it. job_node and job_event, which only tells
@@ -48,9 +48,9 @@ struct job {
     struct node_set holders;         /* nodes that may have a copy; SHOW's nodes-delivered */
     struct node_set nodes_confirmed; /* those that have confirmed the copy, or the ACK */
     union {
-        struct copy_waiter *copy_waiter; /* JOB_WAIT_REPL */
-        struct queue *in_queue;          /* JOB_QUEUED: the queue that has the job */
-        int64_t gc_at_ms;                /* JOB_ACKED: when to ask the other holders again */
+        struct replication_waiter *replication_waiter; /* JOB_WAIT_REPL */
+        struct queue *in_queue;                        /* JOB_QUEUED: the queue that has the job */
+        int64_t gc_at_ms;                              /* JOB_ACKED: when to ask the other holders again */
     };
     struct age_node by_age; /* links the job into node->jobs_by_age */
     struct map_link by_id;  /* links the job into node->jobs */

@@ -186,13 +186,13 @@ void message_arrive(void *receiver, struct bus_message *base)
     base->free(base);
 }
 
-void message_answer(struct node *node, const struct message *received, struct message *message)
+void message_reply(struct node *node, const struct message *received, struct message *message)
 {
     sign(node, received->base.from, message);
-    bus_answer(&received->base, &message->base);
+    bus_reply(&received->base, &message->base);
 }
 
-void message_tell_holders(struct job *job, enum message_type type, unsigned flags)
+void message_send_to_holders(struct job *job, enum message_type type, unsigned flags)
 {
     struct node *node = job_node(job);
 
@@ -209,7 +209,7 @@ void message_send_setack(struct job *job, struct peer *to)
     message_send(job_node(job), to, message_about_job(MSG_SETACK, &job->id, 0, may_have));
 }
 
-void message_tell_all(struct node *node, struct message *message)
+void message_broadcast(struct node *node, struct message *message)
 {
     for (size_t i = 0; i < node->known_count; i++)
         if (bus_is_open(&node->known[i]->channel))

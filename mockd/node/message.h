@@ -110,13 +110,13 @@ void message_send(struct node *node, struct peer *to, struct message *message);
 void message_arrive(void *receiver, struct bus_message *base);
 
 /* Sends it back on the connection by which `received` came. */
-void message_answer(struct node *node, const struct message *received, struct message *message);
+void message_reply(struct node *node, const struct message *received, struct message *message);
 
 /* Sends it to all other nodes. */
-void message_tell_all(struct node *node, struct message *message);
+void message_broadcast(struct node *node, struct message *message);
 
 /* Sends a message about a job to all other nodes that may have a copy: job->holders. */
-void message_tell_holders(struct job *job, enum message_type type, unsigned flags);
+void message_send_to_holders(struct job *job, enum message_type type, unsigned flags);
 
 /* Sends SETACK for an acknowledged job. */
 void message_send_setack(struct job *job, struct peer *to);

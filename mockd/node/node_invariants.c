@@ -29,7 +29,7 @@ static void check_job(const struct node *node, const struct job *job)
     assert(!job->is_dummy || (job->state == JOB_ACKED && job->queue_size == 0 && job->body_size == 0));
     switch ((enum job_state)job->state) {
     case JOB_WAIT_REPL: /* else the client has its reply */
-        assert(job->copy_waiter != NULL && node_set_size(&job->nodes_confirmed) < job->repl);
+        assert(job->replication_waiter != NULL && node_set_size(&job->nodes_confirmed) < job->repl);
         break;
     case JOB_QUEUED:
         assert(job->in_queue->node == node);
@@ -88,7 +88,7 @@ static void check_peers(const struct node *node)
     assert(node->is_reachable_stale || node->reachable_count == reachable);
 }
 
-void node_check(const struct node *node)
+void node_check_invariants(const struct node *node)
 {
     int64_t bytes = MEMORY_NODE_BYTES;
     size_t jobs = 0, queues = 0;

@@ -5,9 +5,9 @@
 struct node;
 
 /* What must hold in a node whenever nothing is left to do at an instant: about each job, queue and peer, and
- * about the sums that the node keeps. All of it are assertions, so node_check exists only if NDEBUG is not
- * defined. Debug builds call it after every instant, or less often if there are many jobs: see
+ * about the sums that the node keeps. All of it are assertions, so node_check_invariants exists only if
+ * NDEBUG is not defined. Debug builds call it after every instant, or less often if there are many jobs: see
  * check_nodes in cluster.c. */
-void node_check(const struct node *node);
+void node_check_invariants(const struct node *node);
 
 #endif

@@ -110,7 +110,7 @@ bool nodes_conf_load(struct node *node, struct bytes text)
     while (text.size > 0) {
         struct bytes line = bytes_cut(&text, '\n');
 
-        if (line.size > 0 && !bytes_begin(line, VARS) && !read_node_line(node, line, &has_self))
+        if (line.size > 0 && !bytes_has_prefix(line, VARS) && !read_node_line(node, line, &has_self))
             return false;
     }
     return has_self;

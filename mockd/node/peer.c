@@ -170,13 +170,13 @@ struct address address_on_bus(const struct bus *bus, int bus_index)
     struct address address = {.bus_index = bus_index, .port = bus->nodes[bus_index].port};
     const char *host = bus->nodes[bus_index].host;
 
-    assert(bus_index >= 0 && bus_index < bus->node_count + bus->foreign_count);
+    assert(bus_index >= 0 && bus_index < bus->node_count + bus->remote_count);
     memcpy(address.host, host, strnlen(host, HOST_SIZE - 1));
     return address;
 }
 
 /* Writes the host as inet_ntop does, because addresses are compared as text. */
-bool address_read(struct address *address, struct bytes host, int64_t port)
+bool address_parse(struct address *address, struct bytes host, int64_t port)
 {
     unsigned char binary[sizeof(struct in6_addr)];
     char text[HOST_SIZE] = "";

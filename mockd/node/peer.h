@@ -92,7 +92,7 @@ void peer_move(struct peer *peer, struct address address);
 struct address address_on_bus(const struct bus *bus, int bus_index);
 
 /* Reads an IP address and a port. Returns false if they are invalid. Does not look the node up on the bus. */
-bool address_read(struct address *address, struct bytes host, int64_t port);
+bool address_parse(struct address *address, struct bytes host, int64_t port);
 
 bool address_equal(const struct address *a, const struct address *b);
 

@@ -35,7 +35,7 @@ static size_t choose(struct job *job, size_t more)
 /* If there are new holders, the old ones get the job again too, with the longer list. Without new
  * holders, it is sent again only to those that have not confirmed it, unless the last copy is still on its
  * way. */
-size_t replication_ask(struct job *job, size_t more, unsigned flags)
+size_t replication_send(struct job *job, size_t more, unsigned flags)
 {
     struct node *node = job_node(job);
     size_t added = choose(job, more);
@@ -45,7 +45,7 @@ size_t replication_ask(struct job *job, size_t more, unsigned flags)
         struct message *message;
 
         if (node->peers[index] == node->self ||
-            (added == 0 && (has_confirmed || bus_is_behind(&node->peers[index]->channel))))
+            (added == 0 && (has_confirmed || bus_has_backlog(&node->peers[index]->channel))))
             continue;
         message = message_new(MSG_REPLJOB);
         message->flags = has_confirmed ? MSG_NOREPLY : flags;
@@ -71,7 +71,7 @@ void replication_on_repljob(struct node *node, struct peer *sender, const struct
         job_free(copy);
     } else {
         copy->flags |= JOB_WAS_QUEUED; /* the sender is about to queue it */
-        job_add_copy(copy, ADDED_COPY);
+        job_add_replica(copy, ADDED_COPY);
         aof_add(copy);
     }
     if ((message->flags & MSG_NOREPLY) == 0)
@@ -86,10 +86,10 @@ void replication_on_gotjob(struct node *node, struct peer *sender, const struct 
         return;
     node_set_add(&job->nodes_confirmed, sender->index);
     if (node_set_size(&job->nodes_confirmed) == job->repl)
-        replication_achieve(job);
+        replication_complete(job);
 }
 
-bool replication_achieve(struct job *job)
+bool replication_complete(struct job *job)
 {
     struct node_set confirmed = job->nodes_confirmed;
     bool is_kept = node_set_has(&job->holders, job_node(job)->self->index);
@@ -99,7 +99,7 @@ bool replication_achieve(struct job *job)
     job_end_waiting(job, true);
     job_set_state(job, JOB_ACTIVE);
     if (!is_kept)
-        replication_pass_on(job, &confirmed);
+        replication_hand_off(job, &confirmed);
     node_set_clear(&confirmed);
     if (!is_kept) {
         node_drop_job(job, GONE_TO_OTHERS);
@@ -109,7 +109,7 @@ bool replication_achieve(struct job *job)
     return true;
 }
 
-void replication_pass_on(struct job *job, const struct node_set *to)
+void replication_hand_off(struct job *job, const struct node_set *to)
 {
     struct node *node = job_node(job);
     size_t index = node_set_next(to, 0);
@@ -163,10 +163,10 @@ bool job_enqueue(struct job *job, enum node_event why)
     job_event(job, why);
     if (why == QUEUED_BY_NACK) {
         job->nacks++;
-        message_tell_holders(job, MSG_QUEUED, MSG_INCR_NACKS);
+        message_send_to_holders(job, MSG_QUEUED, MSG_INCR_NACKS);
     } else if ((job->flags & JOB_WAS_QUEUED) != 0) {
         job->redeliveries++;
-        message_tell_holders(job, MSG_QUEUED, MSG_INCR_DELIV);
+        message_send_to_holders(job, MSG_QUEUED, MSG_INCR_DELIV);
     } else {
         job->flags |= JOB_WAS_QUEUED;
     }
@@ -205,7 +205,7 @@ bool job_dequeue(struct job *job)
     return true;
 }
 
-void job_schedule_copy(struct job *job)
+void job_schedule_replica(struct job *job)
 {
     if (job->retry_s == 0)
         return;
@@ -213,11 +213,11 @@ void job_schedule_copy(struct job *job)
     job->qtime_ms += job_span_ms(job->delay_s);
 }
 
-void job_add_copy(struct job *job, enum node_event why)
+void job_add_replica(struct job *job, enum node_event why)
 {
     job->state = JOB_ACTIVE;
     job->gc_count = 0;
-    job_schedule_copy(job);
+    job_schedule_replica(job);
     node_add_job(job, why);
 }
 
@@ -232,7 +232,7 @@ void replication_on_timer(struct job *job)
     if ((job->flags & JOB_BCAST_WILLQUEUE) != 0 && job->qtime_ms - JOB_WILLQUEUE_LEAD_MS <= now_ms) {
         job->flags &= (uint8_t)~JOB_BCAST_WILLQUEUE;
         if (job->state != JOB_QUEUED)
-            message_tell_holders(job, MSG_WILLQUEUE, 0);
+            message_send_to_holders(job, MSG_WILLQUEUE, 0);
     }
     /* A job that is still queued gets a new qtime. A paused queue postpones the job, but not one
      * with RETRY 0 (S-34). */
@@ -265,7 +265,7 @@ void replication_on_willqueue(struct node *node, struct peer *sender, const stru
         return;
     node_set_add(&job->holders, sender->index);
     if (job->state == JOB_QUEUED)
-        message_tell_holders(job, MSG_QUEUED, 0);
+        message_send_to_holders(job, MSG_QUEUED, 0);
 }
 
 /* If two nodes have queued the same job, the one with the greater ID keeps it. Both IDs are masked with
@@ -305,6 +305,6 @@ void job_postpone(struct job *job)
     if (job->retry_s > 0) {
         restart_retry(job);
         job_rearm(job);
-        message_tell_holders(job, MSG_WORKING, 0);
+        message_send_to_holders(job, MSG_WORKING, 0);
     }
 }

@@ -22,22 +22,22 @@
 
 /* Sends copies to up to `more` nodes that have none (§8.2), and returns their number. With MSG_NOREPLY in
  * `flags` they do not confirm the copy. */
-size_t replication_ask(struct job *job, size_t more, unsigned flags);
+size_t replication_send(struct job *job, size_t more, unsigned flags);
 
 /* Enough nodes have a copy of a job in state JOB_WAIT_REPL: replies to the client, then queues the job or
  * waits for its delay. If this node does not keep the job, another node queues it; then this frees the job
  * and returns false. */
-bool replication_achieve(struct job *job);
+bool replication_complete(struct job *job);
 
 /* Sends ENQUEUE to a random node in `to`, for a job that this node does not keep (§5.1). */
-void replication_pass_on(struct job *job, const struct node_set *to);
+void replication_hand_off(struct job *job, const struct node_set *to);
 
 /* Gives its node a copy that wire_read_job has read. The node queues the job after DELAY and RETRY, unless it
  * is acknowledged before. */
-void job_add_copy(struct job *job, enum node_event why);
+void job_add_replica(struct job *job, enum node_event why);
 
 /* Sets when a copy is queued: after DELAY and RETRY from now. */
-void job_schedule_copy(struct job *job);
+void job_schedule_replica(struct job *job);
 
 /* Queues a job and restarts its retry time (§6.3). Counts a delivery or a NACK, and tells the other
  * holders, unless this is the first time or another node has asked for it. `why` is QUEUED_BY_... Returns

@@ -31,7 +31,7 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
 void wire_add_job(struct message *message, const struct job *job);
 
 /* Cuts off a job. Returns NULL if the bytes do not start with one. Its state is that of the original. Holders
- * that the node does not know are left out (§8.1). Pass it to job_add_copy or job_free. */
+ * that the node does not know are left out (§8.1). Pass it to job_add_replica or job_free. */
 struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s);
 
 #endif

@@ -36,7 +36,7 @@ bool cli_set(const struct cli *cli, const struct cli_option *option, const char 
         return *(bool *)field = true;
     if (value == NULL)
         fprintf(errors, "%s: %s needs %s\n", cli->program, option->name, option->expected);
-    else if (!option->read(value, field))
+    else if (!option->parse(value, field))
         fprintf(errors, "%s: %s needs %s, not '%s'\n", cli->program, option->name, option->expected, value);
     else
         return true;

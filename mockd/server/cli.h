@@ -14,8 +14,8 @@ struct cli_option {
     const char *value;    /* placeholder shown in the help; NULL for a flag */
     const char *expected; /* completes the error "--name needs ..." */
     const char *help;
-    bool (*read)(const char *value, void *field); /* false if invalid. NULL for a flag, which sets a bool */
-    size_t field;                                 /* offset into the caller's struct */
+    bool (*parse)(const char *value, void *field); /* false if invalid. NULL for a flag, which sets a bool */
+    size_t field;                                  /* offset into the caller's struct */
 };
 
 enum cli_operands {

@@ -210,7 +210,7 @@ static bool report_ready(struct daemon *daemon)
 
     if (daemon->server == NULL || fd >= 0) {
         service_describe(&daemon->service, &line);
-        is_read = machine_write(fd >= 0 ? fd : STDOUT_FILENO, buffer_bytes(&line)) == 0;
+        is_read = host_file_write(fd >= 0 ? fd : STDOUT_FILENO, buffer_bytes(&line)) == 0;
         buffer_fini(&line);
     }
     if (fd > STDERR_FILENO)
@@ -246,7 +246,7 @@ static bool tell_problems(const struct daemon *daemon)
     bool is_good = true;
 
     for (int i = 0; i < cluster->process_count; i++) {
-        const char *problem = cluster->processes[i].problem;
+        const char *problem = cluster->processes[i].error;
 
         if (problem != NULL)
             write_log(daemon, '#', "Node %s is down: %s", mockd_node_name(cluster, i), problem);

@@ -69,8 +69,8 @@ static bool read_file(struct disque_server *server, const char *name)
     struct stat status;
 
     if (strcmp(name, "-") == 0) {
-        machine_read_all(STDIN_FILENO, &server->file);
-    } else if (machine_read(name, &server->file) != 0) {
+        host_file_read_all(STDIN_FILENO, &server->file);
+    } else if (host_file_read(name, &server->file) != 0) {
         fprintf(stderr, "Fatal error, can't open config file '%s'\n", name);
         return false;
     } else if (stat(name, &status) == 0 && S_ISREG(status.st_mode)) {

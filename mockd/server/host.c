@@ -249,7 +249,7 @@ static const char *begin_time(struct host *host, host_set_clock *set_clock, uint
     return NULL;
 }
 
-void host_acknowledge(struct loop *loop, int fd)
+void host_set_quickack(struct loop *loop, int fd)
 {
     if (host_of(loop)->set_clock != NULL)
         setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));

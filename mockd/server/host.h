@@ -30,7 +30,7 @@ const char *host_attach(struct loop *loop, struct event_base *base, host_set_clo
 
 /* Call it after reading from a client. Without TCP_NODELAY, its system holds more bytes back until the last
  * ones are acknowledged, which takes up to 40 ms of real time. If time jumps, that is too long. */
-void host_acknowledge(struct loop *loop, int fd);
+void host_set_quickack(struct loop *loop, int fd);
 
 /* Call it first in each callback of libevent. Moves the cluster's time to the present, and has the cluster
  * served once libevent's other callbacks have run. */

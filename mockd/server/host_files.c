@@ -21,7 +21,7 @@ static bool is_regular(int fd)
     return fstat(fd, &status) == 0 && S_ISREG(status.st_mode);
 }
 
-bool machine_is_at(const char *path, int fd)
+bool host_file_is_at(const char *path, int fd)
 {
     struct stat opened, named;
 
@@ -29,7 +29,7 @@ bool machine_is_at(const char *path, int fd)
            opened.st_ino == named.st_ino;
 }
 
-int machine_check_folder_of(const char *path)
+int host_file_check_dir(const char *path)
 {
     char *copy = xmemdup(path, strlen(path) + 1);
     int rc = access(dirname(copy), W_OK | X_OK) == 0 ? 0 : errno;
@@ -49,7 +49,7 @@ static int open_locked(const char *path, int flag, int *fd)
         if (*fd < 0)
             return errno;
         rc = flock(*fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
-        if (rc == 0 && machine_is_at(path, *fd)) /* else it was deleted or replaced before flock */
+        if (rc == 0 && host_file_is_at(path, *fd)) /* else it was deleted or replaced before flock */
             return 0;
         close(*fd);
         if (rc != 0)
@@ -58,14 +58,14 @@ static int open_locked(const char *path, int flag, int *fd)
 }
 
 /* Closes the descriptor of a node's file, and keeps this one, or none: -1. */
-static void keep_open(struct disk_place *place, int fd)
+static void keep_open(struct disk_backend *place, int fd)
 {
     if (place->fd >= 0)
         close(place->fd);
     place->fd = fd;
 }
 
-int machine_write(int fd, struct bytes bytes)
+int host_file_write(int fd, struct bytes bytes)
 {
     while (bytes.size > 0) {
         ssize_t count = write(fd, bytes.data, bytes.size);
@@ -79,7 +79,7 @@ int machine_write(int fd, struct bytes bytes)
 
 /* Writes the new file beside the old one, so that the one at the path is always whole. It keeps the mode. A
  * symbolic link goes on to lead to it. */
-static int replace_file(struct disk_place *place, struct bytes bytes)
+static int replace_file(struct disk_backend *place, struct bytes bytes)
 {
     char *real = realpath(place->path, NULL);
     const char *path = real != NULL ? real : place->path;
@@ -91,7 +91,8 @@ static int replace_file(struct disk_place *place, struct bytes bytes)
     unlink(draft.data); /* that of a process which was killed */
     rc = open_locked(draft.data, O_EXCL, &fd);
     if (rc == 0) {
-        rc = stat(path, &old) == 0 && fchmod(fd, old.st_mode & 07777) != 0 ? errno : machine_write(fd, bytes);
+        rc = stat(path, &old) == 0 && fchmod(fd, old.st_mode & 07777) != 0 ? errno
+                                                                           : host_file_write(fd, bytes);
         if (rc == 0 && rename(draft.data, path) != 0)
             rc = errno;
         if (rc != 0) {
@@ -109,9 +110,9 @@ static int replace_file(struct disk_place *place, struct bytes bytes)
 }
 
 /* After a failed write, removes what was written of it, so that the next try does not write it twice. */
-static int append_to_file(struct disk_place *place, struct bytes bytes)
+static int append_to_file(struct disk_backend *place, struct bytes bytes)
 {
-    int rc = machine_write(place->fd, bytes);
+    int rc = host_file_write(place->fd, bytes);
 
     if (rc == 0)
         place->size += bytes.size;
@@ -121,7 +122,7 @@ static int append_to_file(struct disk_place *place, struct bytes bytes)
 }
 
 /* If that fails, the next write replaces the file. */
-static void truncate_file(struct disk_place *place, size_t size)
+static void truncate_file(struct disk_backend *place, size_t size)
 {
     place->size = size;
     if (ftruncate(place->fd, (off_t)size) != 0)
@@ -129,11 +130,11 @@ static void truncate_file(struct disk_place *place, size_t size)
 }
 
 /* Somebody may have deleted or replaced the file since it was opened. */
-static bool claim_file(struct disk_place *place)
+static bool claim_file(struct disk_backend *place)
 {
     int fd, rc;
 
-    if (place->fd >= 0 && machine_is_at(place->path, place->fd))
+    if (place->fd >= 0 && host_file_is_at(place->path, place->fd))
         return flock(place->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
     rc = open_locked(place->path, 0, &fd);
     if (rc == 0)
@@ -141,7 +142,7 @@ static bool claim_file(struct disk_place *place)
     return rc != EWOULDBLOCK;
 }
 
-static void free_place(struct disk_place *place)
+static void free_place(struct disk_backend *place)
 {
     keep_open(place, -1);
     free(place->path);
@@ -150,18 +151,18 @@ static void free_place(struct disk_place *place)
 
 static void make_place(struct stored_file *file, const char *path)
 {
-    const struct disk_place place = {.path = xmemdup(path, strlen(path) + 1),
-                                     .fd = -1,
-                                     .append = append_to_file,
-                                     .replace = replace_file,
-                                     .truncate = truncate_file,
-                                     .claim = claim_file,
-                                     .free = free_place};
+    const struct disk_backend place = {.path = xmemdup(path, strlen(path) + 1),
+                                       .fd = -1,
+                                       .append = append_to_file,
+                                       .replace = replace_file,
+                                       .truncate = truncate_file,
+                                       .claim = claim_file,
+                                       .free = free_place};
 
     file->place = xmemdup(&place, sizeof(place));
 }
 
-int machine_read_all(int fd, struct buffer *bytes)
+int host_file_read_all(int fd, struct buffer *bytes)
 {
     ssize_t size;
 
@@ -172,7 +173,7 @@ int machine_read_all(int fd, struct buffer *bytes)
 
 /* The configuration is only replaced, so it may be read-only. Without O_NONBLOCK, opening a FIFO would wait
  * for a writer. */
-int machine_load(struct disk *disk, enum disk_file name, const char *path)
+int host_file_load(struct disk *disk, enum disk_file name, const char *path)
 {
     struct stored_file *file = &disk->files[name];
     int rc = 0, fd;
@@ -188,7 +189,7 @@ int machine_load(struct disk *disk, enum disk_file name, const char *path)
     make_place(file, path);
     if (fd < 0)
         return 0;
-    rc = is_regular(fd) ? machine_read_all(fd, &file->bytes) : EINVAL;
+    rc = is_regular(fd) ? host_file_read_all(fd, &file->bytes) : EINVAL;
     file->exists = name != DISK_NODES_CONF || file->bytes.size > 0;
     file->place->size = file->bytes.size;
     if (name == DISK_CONFIG)
@@ -200,13 +201,13 @@ int machine_load(struct disk *disk, enum disk_file name, const char *path)
 
 /* ---- For the configuration ---- */
 
-int machine_read(const char *path, struct buffer *text)
+int host_file_read(const char *path, struct buffer *text)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC), rc;
 
     if (fd < 0)
         return errno;
-    rc = machine_read_all(fd, text);
+    rc = host_file_read_all(fd, text);
     close(fd);
     return rc;
 }

@@ -11,21 +11,21 @@
  *
  * nodes.conf is created and locked, so that two servers cannot use the same directory: then EWOULDBLOCK. If
  * it is empty, it counts as missing. */
-int machine_load(struct disk *disk, enum disk_file file, const char *path);
+int host_file_load(struct disk *disk, enum disk_file file, const char *path);
 
 /* Appends a file to `text`. */
-int machine_read(const char *path, struct buffer *text);
+int host_file_read(const char *path, struct buffer *text);
 
 /* Appends what can be read from a descriptor, up to its end. */
-int machine_read_all(int fd, struct buffer *bytes);
+int host_file_read_all(int fd, struct buffer *bytes);
 
 /* Writes all of the bytes to a descriptor. */
-int machine_write(int fd, struct bytes bytes);
+int host_file_write(int fd, struct bytes bytes);
 
 /* Checks that files can be created in the folder of this path. */
-int machine_check_folder_of(const char *path);
+int host_file_check_dir(const char *path);
 
 /* True if the path leads to this open file. */
-bool machine_is_at(const char *path, int fd);
+bool host_file_is_at(const char *path, int fd);
 
 #endif

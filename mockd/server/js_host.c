@@ -154,12 +154,12 @@ static void socket_free(struct session *session)
 
 struct session *socket_start_session(struct loop *loop, struct node *node, int fd, const char *name)
 {
-    static const struct carrier carrier = {.send = socket_send, .free = socket_free};
+    static const struct transport transport = {.send = socket_send, .free = socket_free};
     struct socket *socket = xcalloc(1, sizeof(*socket));
     struct client *client = &socket->session.client;
 
     socket->fd = fd;
-    session_init(&socket->session, loop, node, &carrier, name);
+    session_init(&socket->session, loop, node, &transport, name);
     session_report_change(&socket->session, SESSION_OPENED);
     js_open(fd, socket, client->address, sizeof(client->address));
     return &socket->session;

@@ -20,27 +20,27 @@ struct node_listeners {
     struct listener *bus; /* accepts nodes of other processes; NULL: the node has no port for them */
 };
 
-struct listeners {
-    const struct listening *where;
+struct node_ports {
+    const struct listen_options *where;
     const struct mockd_options *options;
     struct loop *loop;
-    struct mockd *cluster;               /* NULL until listeners_open */
-    struct foreign_links *foreign_links; /* NULL without where->has_bus */
+    struct mockd *cluster;             /* NULL until node_ports_open */
+    struct remote_links *remote_links; /* NULL without where->has_bus */
     int size;
     int ports[CLUSTER_NODES_MAX];
     struct node_listeners of[CLUSTER_NODES_MAX];
 };
 
-struct listeners *listeners_new(const struct listening *where, const struct mockd_options *options,
-                                struct loop *loop)
+struct node_ports *node_ports_new(const struct listen_options *where, const struct mockd_options *options,
+                                  struct loop *loop)
 {
-    struct listeners *listeners = xcalloc(1, sizeof(*listeners));
+    struct node_ports *listeners = xcalloc(1, sizeof(*listeners));
 
     listeners->where = where;
     listeners->options = options;
     listeners->loop = loop;
     if (where->has_bus)
-        listeners->foreign_links = foreign_links_new(loop);
+        listeners->remote_links = remote_links_new(loop);
     return listeners;
 }
 
@@ -58,7 +58,7 @@ static void close_port(struct node_listeners *own)
 
 /* Listens at the node's port, and at that of the cluster bus. The system may choose a port that is too high,
  * or whose port of the cluster bus is in use. Then it is asked again. */
-static bool open_port(struct listeners *listeners, int node, char error[LISTENERS_ERROR_SIZE])
+static bool open_port(struct node_ports *listeners, int node, char error[NODE_PORTS_ERROR_SIZE])
 {
     const char *hosts = listeners->where->hosts;
     struct node_listeners *own = &listeners->of[node];
@@ -67,17 +67,17 @@ static bool open_port(struct listeners *listeners, int node, char error[LISTENER
     for (int i = 0; i < (port == 0 ? TRIES_MAX : 1); i++) {
         close_port(own);
         own->port =
-            listener_at_port(listeners->loop, hosts, port, serve_node_client, error, LISTENERS_ERROR_SIZE);
+            listener_at_port(listeners->loop, hosts, port, serve_node_client, error, NODE_PORTS_ERROR_SIZE);
         if (own->port == NULL)
             return false;
         listeners->ports[node] = own->port->port;
-        if (listeners->foreign_links == NULL)
+        if (listeners->remote_links == NULL)
             return true;
-        snprintf(error, LISTENERS_ERROR_SIZE, "no free port up to %d, and higher ones need --bus no",
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "no free port up to %d, and higher ones need --bus no",
                  CLUSTER_PORT_MAX);
         if (own->port->port <= CLUSTER_PORT_MAX)
-            own->bus = listener_at_port(listeners->loop, hosts, own->port->port + FOREIGN_PORT_OFFSET,
-                                        foreign_links_accept, error, LISTENERS_ERROR_SIZE);
+            own->bus = listener_at_port(listeners->loop, hosts, own->port->port + BUS_PORT_OFFSET,
+                                        remote_links_accept, error, NODE_PORTS_ERROR_SIZE);
         if (own->bus != NULL)
             return true;
     }
@@ -85,17 +85,17 @@ static bool open_port(struct listeners *listeners, int node, char error[LISTENER
 }
 
 /* The port of the first node has the Unix socket too. */
-static bool open_path(struct listeners *listeners, char error[LISTENERS_ERROR_SIZE])
+static bool open_path(struct node_ports *listeners, char error[NODE_PORTS_ERROR_SIZE])
 {
     const char *path = listeners->where->unixsocket;
     int problem = path != NULL && listeners->size == 1 ? listener_add_path(listeners->of[0].port, path) : 0;
 
     if (problem != 0)
-        snprintf(error, LISTENERS_ERROR_SIZE, "cannot listen at %s: %s", path, strerror(problem));
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "cannot listen at %s: %s", path, strerror(problem));
     return problem == 0;
 }
 
-bool listeners_reserve(struct listeners *listeners, int nodes, char error[LISTENERS_ERROR_SIZE])
+bool node_ports_reserve(struct node_ports *listeners, int nodes, char error[NODE_PORTS_ERROR_SIZE])
 {
     int size = listeners->size;
 
@@ -109,24 +109,24 @@ bool listeners_reserve(struct listeners *listeners, int nodes, char error[LISTEN
     return true;
 }
 
-void listeners_free(struct listeners *listeners)
+void node_ports_free(struct node_ports *listeners)
 {
     if (listeners == NULL)
         return;
     while (listeners->size > 0)
         close_port(&listeners->of[--listeners->size]);
-    free(listeners->foreign_links);
+    free(listeners->remote_links);
     free(listeners);
 }
 
 static bool is_here(void *ctx, const char *host)
 {
-    const struct listeners *listeners = ctx;
+    const struct node_ports *listeners = ctx;
 
     return listener_hears(listeners->of[0].port, host);
 }
 
-void listeners_describe(struct listeners *listeners, struct cluster_options *options)
+void node_ports_describe(struct node_ports *listeners, struct cluster_options *options)
 {
     options->host =
         listeners->where->announced != NULL ? listeners->where->announced : listeners->of[0].port->host;
@@ -134,9 +134,9 @@ void listeners_describe(struct listeners *listeners, struct cluster_options *opt
     options->here_ctx = listeners;
     options->ports = listeners->ports;
     options->loop = listeners->loop;
-    if (listeners->foreign_links != NULL) {
-        listeners->foreign_links->source = listeners->of[0].bus;
-        options->carrier = &listeners->foreign_links->carrier;
+    if (listeners->remote_links != NULL) {
+        listeners->remote_links->source = listeners->of[0].bus;
+        options->transport = &listeners->remote_links->transport;
     }
 }
 
@@ -152,26 +152,26 @@ static bool have_all_ended(const struct mockd *cluster)
 /* A node that only refuses clients still accepts other nodes. There may be more ports than nodes. */
 static void on_accepting(void *ctx, int index, bool is_accepting)
 {
-    struct listeners *listeners = ctx;
+    struct node_ports *listeners = ctx;
     const struct mockd *cluster = listeners->cluster;
     struct node_listeners *own = &listeners->of[index];
     struct node *node = cluster_has_node(cluster, index) ? cluster->processes[index].node : NULL;
 
-    if (node == NULL && cluster_has_node(cluster, index) && cluster->processes[index].problem != NULL)
+    if (node == NULL && cluster_has_node(cluster, index) && cluster->processes[index].error != NULL)
         fprintf(stderr, "mockd: node %s is down: %s\n", mockd_node_name(cluster, index),
-                cluster->processes[index].problem);
+                cluster->processes[index].error);
     listener_open(own->port, is_accepting ? node : NULL);
     if (node != NULL && !is_accepting && node->is_ignoring)
         listener_ignore(own->port);
     if (own->bus != NULL)
         listener_open(own->bus, node);
     if (own->bus != NULL && node == NULL)
-        foreign_links_end_silent(listeners->foreign_links, index);
+        remote_links_end_silent(listeners->remote_links, index);
     if (listeners->where->ends_loop && have_all_ended(cluster))
         host_stop(listeners->loop);
 }
 
-void listeners_open(struct listeners *listeners, struct mockd *cluster)
+void node_ports_open(struct node_ports *listeners, struct mockd *cluster)
 {
     listeners->cluster = cluster;
     cluster->on_accepting = on_accepting;

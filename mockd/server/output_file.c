@@ -30,19 +30,19 @@ static bool is_of_kind(const char *path, const struct output_kind *kind)
 
 int output_find_stream(const char *path)
 {
-    return machine_is_at(path, STDOUT_FILENO)   ? STDOUT_FILENO
-           : machine_is_at(path, STDERR_FILENO) ? STDERR_FILENO
-                                                : -1;
+    return host_file_is_at(path, STDOUT_FILENO)   ? STDOUT_FILENO
+           : host_file_is_at(path, STDERR_FILENO) ? STDERR_FILENO
+                                                  : -1;
 }
 
 /* root may write to read-only files, but they are meant to stay. */
-const char *output_obstacle(const char *path, const struct output_kind *kind)
+const char *output_check(const char *path, const struct output_kind *kind)
 {
     struct stat status;
     int rc;
 
     if (stat(path, &status) != 0) {
-        rc = errno == ENOENT ? machine_check_folder_of(path) : errno;
+        rc = errno == ENOENT ? host_file_check_dir(path) : errno;
         return rc != 0 ? strerror(rc) : NULL;
     }
     if (S_ISDIR(status.st_mode))
@@ -57,7 +57,7 @@ const char *output_obstacle(const char *path, const struct output_kind *kind)
 /* Standard output goes on where it is: opened a second time, its file would lose what it has written. */
 const char *output_open(struct output *output, const char *path, const struct output_kind *kind)
 {
-    const char *problem = kind != NULL ? output_obstacle(path, kind) : NULL;
+    const char *problem = kind != NULL ? output_check(path, kind) : NULL;
     int stream = output_find_stream(path);
 
     output->file = NULL;

@@ -16,7 +16,7 @@ extern const struct output_kind output_event_log;
 
 /* Returns why an output of this kind must not be written to this path, or NULL. It may be written if there is
  * no file, or an empty one, or something else than a file, such as a pipe. Changes nothing. */
-const char *output_obstacle(const char *path, const struct output_kind *kind);
+const char *output_check(const char *path, const struct output_kind *kind);
 
 /* Returns the descriptor of standard output or standard error if the path leads to the same file, as
  * /dev/stdout does; otherwise -1. Opened a second time, such a file would lose what the other one writes. */

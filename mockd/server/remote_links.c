@@ -17,7 +17,7 @@
 enum { WRITTEN_AT_ONCE = 1 << 20 }; /* in bytes; then other links have their turn */
 
 struct foreign_link {
-    struct foreign_links *links;
+    struct remote_links *links;
     struct list_node in_links;
     struct bufferevent *stream; /* NULL: it could not connect, or has ended */
 
@@ -133,7 +133,7 @@ static bool note_sender(struct foreign_link *link, int port)
 
     if (port == link->port)
         return true;
-    index = bus_find_or_add_foreign(link->bus, link->host, port);
+    index = bus_find_or_add_remote(link->bus, link->host, port);
     if (index < 0)
         return false;
     link->port = port;
@@ -198,7 +198,7 @@ static void on_readable(struct bufferevent *stream, void *ctx)
 
 /* ---- Connections ---- */
 
-static struct foreign_link *link_new(struct foreign_links *links, struct bus *bus, int fd)
+static struct foreign_link *link_new(struct remote_links *links, struct bus *bus, int fd)
 {
     struct foreign_link *link = xcalloc(1, sizeof(*link));
 
@@ -214,10 +214,10 @@ static struct foreign_link *link_new(struct foreign_links *links, struct bus *bu
 
 static void connect_link(void *ctx, struct connection *connection)
 {
-    struct foreign_links *links = ctx;
+    struct remote_links *links = ctx;
     struct bus *bus = connection->bus;
     int fd = listener_connect(links->source, bus->nodes[connection->to].host,
-                              bus->nodes[connection->to].port + FOREIGN_PORT_OFFSET);
+                              bus->nodes[connection->to].port + BUS_PORT_OFFSET);
     struct foreign_link *link = link_new(links, bus, fd);
 
     link->connection = connection;
@@ -228,10 +228,10 @@ static void connect_link(void *ctx, struct connection *connection)
         bus_lose(connection);
 }
 
-void foreign_links_accept(struct loop *loop, void *ctx, int fd)
+void remote_links_accept(struct loop *loop, void *ctx, int fd)
 {
     struct node *node = ctx;
-    struct foreign_links *links = node->bus->carrier->ctx;
+    struct remote_links *links = node->bus->transport->ctx;
     struct foreign_link *link = link_new(links, node->bus, fd);
 
     link->node = node->self->address.bus_index;
@@ -241,7 +241,7 @@ void foreign_links_accept(struct loop *loop, void *ctx, int fd)
         free_link(link);
 }
 
-void foreign_links_end_silent(struct foreign_links *links, int node)
+void remote_links_end_silent(struct remote_links *links, int node)
 {
     LIST_FOR_EACH_SAFE (struct foreign_link, link, &links->links, in_links)
         if (link->connection == NULL && link->node == node)
@@ -251,23 +251,23 @@ void foreign_links_end_silent(struct foreign_links *links, int node)
 /* Channels of this process's nodes are closed already. */
 static void end_all(void *ctx)
 {
-    struct foreign_links *links = ctx;
+    struct remote_links *links = ctx;
 
     LIST_FOR_EACH_SAFE (struct foreign_link, link, &links->links, in_links)
         end_link(link);
 }
 
-struct foreign_links *foreign_links_new(struct loop *loop)
+struct remote_links *remote_links_new(struct loop *loop)
 {
-    struct foreign_links *links = xcalloc(1, sizeof(*links));
+    struct remote_links *links = xcalloc(1, sizeof(*links));
 
     links->loop = loop;
-    links->carrier = (struct bus_carrier){.ctx = links,
-                                          .open = connect_link,
-                                          .close = close_link,
-                                          .send = send_message,
-                                          .is_behind = is_behind,
-                                          .end = end_all};
+    links->transport = (struct bus_transport){.ctx = links,
+                                              .open = connect_link,
+                                              .close = close_link,
+                                              .send = send_message,
+                                              .is_behind = is_behind,
+                                              .end = end_all};
     list_init(&links->links);
     return links;
 }

@@ -8,10 +8,10 @@ struct listener;
 struct loop;
 
 /* The TCP connections of nodes to foreign nodes, which are those of other processes: other mockd's or real
- * Disque servers. Each node listens at its port + FOREIGN_PORT_OFFSET (docs/bus.md, §1). */
-struct foreign_links {
+ * Disque servers. Each node listens at its port + BUS_PORT_OFFSET (docs/bus.md, §1). */
+struct remote_links {
     struct loop *loop;
-    struct bus_carrier carrier; /* can serve one bus after another */
+    struct bus_transport transport; /* can serve one bus after another */
 
     /* Connections to foreign nodes come from the first address of this listener, as the others take it for
      * the node's own. Borrowed. */
@@ -21,16 +21,16 @@ struct foreign_links {
     struct list_node links;
 };
 
-enum { FOREIGN_PORT_OFFSET = 10000 };
+enum { BUS_PORT_OFFSET = 10000 };
 
 /* Borrows the loop. Free the result with free, when the bus that uses the carrier is gone. */
-struct foreign_links *foreign_links_new(struct loop *loop);
+struct remote_links *remote_links_new(struct loop *loop);
 
 /* A foreign node has connected: a listener_fn, whose ctx is the struct node. */
-void foreign_links_accept(struct loop *loop, void *node, int fd);
+void remote_links_accept(struct loop *loop, void *node, int fd);
 
 /* Call it when the node goes down: ends the connections to it on which nothing has arrived. The bus knows the
  * others, and ends them. */
-void foreign_links_end_silent(struct foreign_links *links, int node);
+void remote_links_end_silent(struct remote_links *links, int node);
 
 #endif

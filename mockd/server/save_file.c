@@ -9,9 +9,9 @@
 
 static const struct output_kind recording = {"^" SAVE_TITLE, "the file exists, and is not a recording"};
 
-const char *save_file_obstacle(const char *path)
+const char *save_file_check(const char *path)
 {
-    return output_obstacle(path, &recording);
+    return output_check(path, &recording);
 }
 
 int mockd_save(struct mockd *cluster, const char *path)

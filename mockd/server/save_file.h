@@ -7,6 +7,6 @@
 #include "mockd/base/bytes.h"
 
 /* Returns why mockd_save cannot write to this path, or NULL. Changes no file. */
-const char *save_file_obstacle(const char *path);
+const char *save_file_check(const char *path);
 
 #endif

@@ -33,9 +33,9 @@ struct request {
 
 struct mockd_server {
     struct mockd_serve_options options;
-    struct listening listening;
+    struct listen_options listening;
     struct loop *loop;
-    struct listeners *listeners;
+    struct node_ports *listeners;
     struct mockd *cluster;
     pthread_t thread; /* set while the mutex is held */
     bool has_thread;
@@ -238,7 +238,7 @@ static const char *take_options(struct mockd_server *server, const struct mockd_
         server->options = *options;
     if (cluster->nodes == 0)
         cluster->nodes = 1;
-    server->listening = (struct listening){.hosts = "127.0.0.1,-::1"};
+    server->listening = (struct listen_options){.hosts = "127.0.0.1,-::1"};
     if (server->options.speed != 0 && cluster->clock != MOCKD_WALL)
         return "speed needs MOCKD_WALL";
     if (server->options.set_clock != NULL) {
@@ -279,7 +279,7 @@ static int start_thread(struct mockd_server *server)
 }
 
 /* Returns false, with a reason in `problem`, if that fails. */
-static bool start_server(struct mockd_server *server, char problem[LISTENERS_ERROR_SIZE])
+static bool start_server(struct mockd_server *server, char problem[NODE_PORTS_ERROR_SIZE])
 {
     struct cluster_options all = {.options = server->options.cluster};
     const char *reason = host_check_libevent();
@@ -290,23 +290,23 @@ static bool start_server(struct mockd_server *server, char problem[LISTENERS_ERR
         reason = host_attach(server->loop, server->options.base, server->options.set_clock,
                              server->options.cluster.seed);
     if (reason != NULL) {
-        snprintf(problem, LISTENERS_ERROR_SIZE, "%s", reason);
+        snprintf(problem, NODE_PORTS_ERROR_SIZE, "%s", reason);
         return false;
     }
-    server->listeners = listeners_new(&server->listening, &server->options.cluster, server->loop);
-    if (!listeners_reserve(server->listeners, all.options.nodes, problem))
+    server->listeners = node_ports_new(&server->listening, &server->options.cluster, server->loop);
+    if (!node_ports_reserve(server->listeners, all.options.nodes, problem))
         return false;
     if (all.options.clock == MOCKD_WALL)
         all.time = host_time(server->options.speed);
     all.time.is_exact = server->options.set_clock != NULL;
-    listeners_describe(server->listeners, &all);
+    node_ports_describe(server->listeners, &all);
     server->cluster = cluster_new(&all);
-    listeners_open(server->listeners, server->cluster);
+    node_ports_open(server->listeners, server->cluster);
     if (server->options.base != NULL)
         return true;
     rc = pipe2(server->new_requests, O_CLOEXEC) == 0 ? start_thread(server) : errno;
     if (rc != 0)
-        snprintf(problem, LISTENERS_ERROR_SIZE, "cannot serve: %s", strerror(rc));
+        snprintf(problem, NODE_PORTS_ERROR_SIZE, "cannot serve: %s", strerror(rc));
     return rc == 0;
 }
 
@@ -314,7 +314,7 @@ struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char
 {
     struct mockd_server *server = xcalloc(1, sizeof(*server));
     const char *invalid = take_options(server, options);
-    char problem[LISTENERS_ERROR_SIZE];
+    char problem[NODE_PORTS_ERROR_SIZE];
 
     server->new_requests[0] = server->new_requests[1] = -1;
     pthread_mutex_init(&server->mutex, NULL);
@@ -350,7 +350,7 @@ int mockd_server_free(struct mockd_server *server)
         pthread_mutex_unlock(&server->mutex);
     }
     rc = mockd_free(server->cluster);
-    listeners_free(server->listeners);
+    node_ports_free(server->listeners);
     loop_free(server->loop);
     close(server->new_requests[0]);
     close(server->new_requests[1]);

@@ -47,7 +47,7 @@ static bool load_file(struct disk *disk, enum disk_file file, const char *direct
     if (name[0] != '/')
         buffer_printf(&path, "%s/", directory);
     buffer_add_text(&path, name);
-    error = machine_load(disk, file, path.data);
+    error = host_file_load(disk, file, path.data);
     if (error != 0)
         print_file_error(path.data, error);
     buffer_fini(&path);
@@ -86,7 +86,7 @@ static bool load_disks(struct service *service)
         struct buffer directory = {0};
         char name[NODE_NAME_SIZE];
 
-        node_name_write(i, name);
+        node_name_format(i, name);
         buffer_printf(&directory, count > 1 ? "%s/%s" : "%s", settings->directory, name);
         is_loaded = make_directory(directory.data) && load_config(settings, disk, directory.data) &&
                     load_file(disk, DISK_NODES_CONF, directory.data, settings->nodes_conf_name) &&
@@ -127,7 +127,7 @@ static void on_event(void *ctx, const char *line)
 
     if (service->log.file != NULL)
         fprintf(service->log.file, "%s\n", line);
-    web_tell(service, line);
+    web_publish(service, line);
 }
 
 static void begin_cluster(struct service *service, const struct mockd_options *options)
@@ -148,7 +148,7 @@ static void begin_cluster(struct service *service, const struct mockd_options *o
         all.options.event_ctx = service;
     }
     give_files(service, &all);
-    listeners_describe(service->listeners, &all);
+    node_ports_describe(service->listeners, &all);
     cluster_begin(service->cluster, &all);
 }
 
@@ -183,14 +183,14 @@ static bool open_log(struct service *service)
 static bool start_cluster(struct service *service)
 {
     const struct settings *settings = service->settings;
-    char error[LISTENERS_ERROR_SIZE];
+    char error[NODE_PORTS_ERROR_SIZE];
 
     if (!load_disks(service))
         return false;
     service->loop = loop_new();
-    service->loop->on_stuck = report_stuck;
-    service->listeners = listeners_new(&settings->listening, &settings->cluster, service->loop);
-    if (!listeners_reserve(service->listeners, settings->cluster.nodes, error))
+    service->loop->on_livelock = report_stuck;
+    service->listeners = node_ports_new(&settings->listening, &settings->cluster, service->loop);
+    if (!node_ports_reserve(service->listeners, settings->cluster.nodes, error))
         return print_error("%s", error);
     /* An older log is lost now, so whatever else can fail comes first. */
     if (!open_log(service))
@@ -201,10 +201,10 @@ static bool start_cluster(struct service *service)
     service->cluster = xcalloc(1, sizeof(*service->cluster));
     begin_cluster(service, &settings->cluster);
     for (int i = 0; i < settings->cluster.nodes; i++)
-        if (service->cluster->processes[i].problem != NULL)
+        if (service->cluster->processes[i].error != NULL)
             return print_error("node %s cannot start: %s", mockd_node_name(service->cluster, i),
-                               service->cluster->processes[i].problem);
-    listeners_open(service->listeners, service->cluster);
+                               service->cluster->processes[i].error);
+    node_ports_open(service->listeners, service->cluster);
     return true;
 }
 
@@ -221,7 +221,7 @@ static bool has_requests(const struct recording *recording)
 /* With --record, saves "shop.scn" for the first cluster, "shop.2.scn" for the second. A cluster that nobody
  * has used does not replace an older recording. On an error it writes the reason to `error` and returns
  * false. */
-static bool save_recording(struct service *service, char error[LISTENERS_ERROR_SIZE])
+static bool save_recording(struct service *service, char error[NODE_PORTS_ERROR_SIZE])
 {
     const char *given = service->settings->record_path, *dot;
     struct buffer path = {0};
@@ -239,14 +239,14 @@ static bool save_recording(struct service *service, char error[LISTENERS_ERROR_S
     is_saved = (access(path.data, F_OK) == 0 && !has_requests(service->cluster->recording)) ||
                mockd_save(service->cluster, path.data) == 0;
     if (!is_saved)
-        snprintf(error, LISTENERS_ERROR_SIZE, "--record: %s", mockd_last_message(service->cluster));
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "--record: %s", mockd_last_message(service->cluster));
     buffer_fini(&path);
     return is_saved;
 }
 
 bool service_save(struct service *service)
 {
-    char error[LISTENERS_ERROR_SIZE];
+    char error[NODE_PORTS_ERROR_SIZE];
 
     return save_recording(service, error) || print_error("%s", error);
 }
@@ -277,7 +277,7 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
 {
     struct service *service = ctx;
     const struct settings *settings = service->settings;
-    struct listeners *listeners = service->listeners;
+    struct node_ports *listeners = service->listeners;
     const char *problem = why_cluster_stays(service, options);
 
     assert(mockd_options_check(options) == NULL);
@@ -288,10 +288,10 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
     if (problem != NULL || !save_recording(service, error))
         return false;
     if (is_elsewhere)
-        listeners = listeners_new(&settings->listening, &settings->cluster, service->loop);
-    if (!listeners_reserve(listeners, options->nodes, error)) {
+        listeners = node_ports_new(&settings->listening, &settings->cluster, service->loop);
+    if (!node_ports_reserve(listeners, options->nodes, error)) {
         if (is_elsewhere)
-            listeners_free(listeners);
+            node_ports_free(listeners);
         return false;
     }
     service->replaced++;
@@ -304,13 +304,13 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
             disk_delete(&service->disks[i], DISK_JOBS);
     }
     if (is_elsewhere) {
-        listeners_free(service->listeners);
+        node_ports_free(service->listeners);
         service->listeners = listeners;
         memset(service->cluster->announced, 0, CLUSTER_NODES_MAX * sizeof(struct address));
     }
-    web_tell(service, NULL);
+    web_publish(service, NULL);
     begin_cluster(service, options);
-    listeners_open(service->listeners, service->cluster);
+    node_ports_open(service->listeners, service->cluster);
     return true;
 }
 
@@ -348,7 +348,7 @@ static void serve_control(struct loop *loop, void *control, int fd)
 static bool start_control(struct service *service)
 {
     const struct settings *settings = service->settings;
-    char error[LISTENERS_ERROR_SIZE];
+    char error[NODE_PORTS_ERROR_SIZE];
 
     if (!settings->takes_steps)
         return true;
@@ -395,7 +395,7 @@ bool service_start(struct service *service, const struct settings *settings)
     if (!start_cluster(service) || !start_control(service))
         return false;
     /* A path that is wrong must not cost the recording of a long session. */
-    obstacle = path != NULL ? save_file_obstacle(path) : NULL;
+    obstacle = path != NULL ? save_file_check(path) : NULL;
     return obstacle == NULL || print_error("--record: cannot save %s: %s", path, obstacle);
 }
 
@@ -410,7 +410,7 @@ bool service_end(struct service *service)
         mockd_end_log(service->cluster);
         cluster_free(service->cluster);
     }
-    listeners_free(service->listeners);
+    node_ports_free(service->listeners);
     loop_free(service->loop);
     for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++)
         disk_fini(&service->disks[i]);

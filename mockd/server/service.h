@@ -17,7 +17,7 @@ struct service {
     uint64_t salt;   /* the salt of clusters with the seed of the settings; see struct node */
     size_t replaced; /* how many clusters came before this one */
     struct loop *loop;
-    struct listeners *listeners;
+    struct node_ports *listeners;
     struct output log;    /* the event log, if there is one */
     struct disk *disks;   /* the nodes' disks; NULL: their files are in memory */
     bool has_older_jobs;  /* the disks have jobs of an earlier process */

@@ -12,7 +12,7 @@ struct disque_server;
 struct settings {
     struct mockd_options cluster;
     bool is_seed_given;
-    struct listening listening;
+    struct listen_options listening;
     bool takes_steps;      /* somebody can send steps, to the control port or from the web page */
     int control_port;      /* 0: any free port; -1: none */
     int web_port;          /* the port of the web page; 0: any free port; -1: none */

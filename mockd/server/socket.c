@@ -49,7 +49,7 @@ static void on_readable(evutil_socket_t fd, short what, void *ctx)
 
     host_enter(socket->session.loop); /* the loop runs the requests after this callback */
     size = recv(fd, bytes, sizeof(bytes), 0);
-    host_acknowledge(socket->session.loop, fd);
+    host_set_quickack(socket->session.loop, fd);
     if (size > 0) {
         session_feed(&socket->session, bytes, (size_t)size);
         set_reading(socket, session_takes_input(&socket->session));
@@ -124,14 +124,14 @@ static void write_address(struct client *client, int fd)
 
 struct session *socket_start_session(struct loop *loop, struct node *node, int fd, const char *name)
 {
-    static const struct carrier carrier = {.send = socket_send, .free = socket_free};
+    static const struct transport transport = {.send = socket_send, .free = socket_free};
     struct socket *socket = xcalloc(1, sizeof(*socket));
 
     evutil_make_socket_nonblocking(fd);
     socket->fd = fd;
     socket->readable = event_new(host_base(loop), fd, EV_READ | EV_PERSIST, on_readable, socket);
     socket->writable = event_new(host_base(loop), fd, EV_WRITE, on_writable, socket);
-    session_init(&socket->session, loop, node, &carrier, name);
+    session_init(&socket->session, loop, node, &transport, name);
     session_report_change(&socket->session, SESSION_OPENED);
     if (node != NULL)
         write_address(&socket->session.client, fd);

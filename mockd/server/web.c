@@ -56,7 +56,7 @@ static void send_events(void *ctx, struct http_answer *answer, struct bytes post
 }
 
 /* For a new cluster the answers end, and the pages ask again. */
-void web_tell(struct service *service, const char *event)
+void web_publish(struct service *service, const char *event)
 {
     LIST_FOR_EACH_SAFE (struct viewer, viewer, &service->viewers, in_list) {
         if (event != NULL) {
@@ -128,12 +128,12 @@ static const struct http_resource resources[] = {
     {0},
 };
 
-bool web_start(struct service *service, char error[LISTENERS_ERROR_SIZE])
+bool web_start(struct service *service, char error[NODE_PORTS_ERROR_SIZE])
 {
     const struct settings *settings = service->settings;
     const struct http_site site = {settings->web_hosts, resources, service};
 
     service->web = http_new(service->loop, settings->control_hosts, settings->web_port, &site, error,
-                            LISTENERS_ERROR_SIZE);
+                            NODE_PORTS_ERROR_SIZE);
     return service->web != NULL;
 }

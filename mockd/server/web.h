@@ -7,10 +7,10 @@
 #include "mockd/server/service.h"
 
 /* Serves the page at the port in the settings. Returns false, with a reason in `error`, if that fails. */
-bool web_start(struct service *service, char error[LISTENERS_ERROR_SIZE]);
+bool web_start(struct service *service, char error[NODE_PORTS_ERROR_SIZE]);
 
 /* Sends an event of the cluster to all pages. NULL: another cluster is about to begin. */
-void web_tell(struct service *service, const char *event);
+void web_publish(struct service *service, const char *event);
 
 /* The page: mockd/html with the files web.* of this folder. Made by page.cmake. */
 extern const unsigned char page_html[];

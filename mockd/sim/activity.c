@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void free_entry(struct active *entry)
+static void free_entry(struct activity *entry)
 {
     list_remove(&entry->in_list);
     free(entry->name);
@@ -16,21 +16,21 @@ static void free_entry(struct active *entry)
     free(entry);
 }
 
-void active_list_fini(struct active_list *active)
+void activity_list_fini(struct activity_list *activity)
 {
-    LIST_FOR_EACH_SAFE (struct active, entry, &active->entries, in_list)
+    LIST_FOR_EACH_SAFE (struct activity, entry, &activity->entries, in_list)
         free_entry(entry);
 }
 
-struct active *active_find(const struct active_list *active, const char *name)
+struct activity *activity_find(const struct activity_list *activity, const char *name)
 {
-    LIST_FOR_EACH (struct active, entry, &active->entries, in_list)
+    LIST_FOR_EACH (struct activity, entry, &activity->entries, in_list)
         if (entry->name != NULL && strcmp(entry->name, name) == 0)
             return entry;
     return NULL;
 }
 
-static void tell(const struct active *entry, const char *what, const char *text)
+static void tell(const struct activity *entry, const char *what, const char *text)
 {
     char fault[32];
 
@@ -38,40 +38,40 @@ static void tell(const struct active *entry, const char *what, const char *text)
     log_event(entry->log, EVENT_FAULT, .from = fault, .word = what, .text = text);
 }
 
-struct active *active_add(struct active_list *active, const char *name, const char *text,
-                          const char *unfinished, void *owner, void (*stop)(void *owner))
+struct activity *activity_add(struct activity_list *activity, const char *name, const char *text,
+                              const char *unfinished, void *owner, void (*stop)(void *owner))
 {
-    struct active *entry = xcalloc(1, sizeof(*entry));
-    struct active *older = name != NULL ? active_find(active, name) : NULL;
+    struct activity *entry = xcalloc(1, sizeof(*entry));
+    struct activity *older = name != NULL ? activity_find(activity, name) : NULL;
 
-    /* The new entry hides the older one from active_find. */
+    /* The new entry hides the older one from activity_find. */
     if (older != NULL && older->is_over && older->unfinished == NULL)
         free_entry(older);
-    entry->log = active->log;
+    entry->log = activity->log;
     entry->name = name != NULL ? xmemdup(name, strlen(name) + 1) : NULL;
     entry->text = xmemdup(text, strlen(text) + 1);
     entry->unfinished = unfinished;
     entry->owner = owner;
     entry->stop = stop;
-    list_prepend(&active->entries, &entry->in_list);
-    entry->number = ++active->count;
+    list_prepend(&activity->entries, &entry->in_list);
+    entry->number = ++activity->count;
     tell(entry, "begins", text);
     return entry;
 }
 
-void active_hit(struct active *entry)
+void activity_hit(struct activity *entry)
 {
     entry->hits++;
     entry->unfinished = NULL;
 }
 
-void active_stop(struct active *entry)
+void activity_stop(struct activity *entry)
 {
     if (!entry->is_over && entry->stop != NULL)
         entry->stop(entry->owner);
 }
 
-void active_end(struct active *entry)
+void activity_end(struct activity *entry)
 {
     assert(!entry->is_over);
     entry->is_over = true;
@@ -80,11 +80,11 @@ void active_end(struct active *entry)
         free_entry(entry);
 }
 
-const struct active *active_first_unfinished(const struct active_list *active)
+const struct activity *activity_first_unfinished(const struct activity_list *activity)
 {
-    const struct active *oldest = NULL;
+    const struct activity *oldest = NULL;
 
-    LIST_FOR_EACH (struct active, entry, &active->entries, in_list)
+    LIST_FOR_EACH (struct activity, entry, &activity->entries, in_list)
         if (entry->unfinished != NULL)
             oldest = entry;
     return oldest;

@@ -20,24 +20,26 @@ static void init_node(struct bus *bus, int index, const char *name, const char *
     list_init(&node->connections);
 }
 
-struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us, const struct bus_carrier *carrier)
+struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us,
+                    const struct bus_transport *transport)
 {
     struct bus *bus = xcalloc(1, sizeof(*bus));
-    size_t size = (size_t)node_count + (carrier != NULL ? BUS_FOREIGN_MAX : 0);
+    size_t size = (size_t)node_count + (transport != NULL ? BUS_REMOTE_MAX : 0);
     char name[NODE_NAME_SIZE];
 
-    *bus = (struct bus){.clock = clock, .node_count = node_count, .delay_us = delay_us, .carrier = carrier};
+    *bus =
+        (struct bus){.clock = clock, .node_count = node_count, .delay_us = delay_us, .transport = transport};
     bus->nodes = xcalloc(size, sizeof(*bus->nodes)); /* it never moves, as lists point into it */
     list_init(&bus->messages);
     list_init(&bus->waiting);
     for (int i = 0; i < node_count; i++) {
-        node_name_write(i, name);
+        node_name_format(i, name);
         init_node(bus, i, name, "");
     }
     return bus;
 }
 
-static bool is_foreign(const struct bus *bus, int index)
+static bool is_remote(const struct bus *bus, int index)
 {
     return index >= bus->node_count;
 }
@@ -64,7 +66,7 @@ static void leave_connection(struct connection *connection)
     for (int i = FORWARD; i <= BACK; i++)
         list_remove(&connection->ends[i].input.in_inbox);
     if (connection->link != NULL)
-        connection->bus->carrier->close(connection);
+        connection->bus->transport->close(connection);
     free(connection);
 }
 
@@ -94,11 +96,11 @@ void bus_free(struct bus *bus)
 {
     LIST_FOR_EACH_SAFE (struct bus_message, message, &bus->messages, on_bus)
         lose_message(message);
-    if (bus->carrier != NULL)
-        bus->carrier->end(bus->carrier->ctx);
-    for (int i = 0; i < bus->node_count + bus->foreign_count; i++) {
+    if (bus->transport != NULL)
+        bus->transport->end(bus->transport->ctx);
+    for (int i = 0; i < bus->node_count + bus->remote_count; i++) {
         free(bus->nodes[i].name);
-        if (is_foreign(bus, i))
+        if (is_remote(bus, i))
             free((char *)(uintptr_t)bus->nodes[i].host);
     }
     free(bus->nodes);
@@ -125,7 +127,7 @@ static int64_t normal_delay_us(const struct bus_message *message)
 {
     const struct bus *bus = message->bus;
 
-    return is_foreign(bus, message->from) || is_foreign(bus, message->to) ||
+    return is_remote(bus, message->from) || is_remote(bus, message->to) ||
                    message->connection->state == CONNECTION_REFUSED
                ? 0
                : bus->delay_us;
@@ -160,7 +162,7 @@ static void put_message(struct connection *connection, struct bus_message *messa
     message->bus = connection->bus;
     message->due_us = CLOCK_NEVER;
     message->held_by = NULL;
-    message->late = (struct lateness){0};
+    message->late = (struct message_delay){0};
     message->timer = (struct timer){.fire = message_on_arrival};
     connection->users++;
     list_append(&connection->bus->messages, &message->on_bus);
@@ -223,8 +225,8 @@ static void take_message(struct bus_message *message)
         bus_log_message(message, "lost", "closed");
         send_lost(connection);
         message->free(message);
-    } else if (is_foreign(bus, message->to)) {
-        bus->carrier->send(connection, message);
+    } else if (is_remote(bus, message->to)) {
+        bus->transport->send(connection, message);
     } else {
         receiver->deliver(receiver->receiver, message);
     }
@@ -276,11 +278,11 @@ static void connect_nodes(struct connection *connection)
     if (to >= 0)
         list_append(&bus->nodes[to].connections, &connection->in_list);
     connection->state = CONNECTION_OPEN;
-    if (to < 0 || (!is_foreign(bus, to) && bus->nodes[to].deliver == NULL)) {
+    if (to < 0 || (!is_remote(bus, to) && bus->nodes[to].deliver == NULL)) {
         connection->state = CONNECTION_REFUSED;
         send_lost(connection);
-    } else if (is_foreign(bus, to)) {
-        bus->carrier->open(bus->carrier->ctx, connection);
+    } else if (is_remote(bus, to)) {
+        bus->transport->open(bus->transport->ctx, connection);
     } else if (bus->nodes[to].inbox != NULL) {
         inbox_open(bus->nodes[to].inbox, &connection->ends[FORWARD].input);
     }
@@ -328,7 +330,7 @@ void bus_review(struct bus *bus)
 }
 
 /* A message that is not late any more may free others that wait behind it, so all get a new time. */
-void bus_end_lateness(struct bus *bus, const void *cause)
+void bus_end_delay(struct bus *bus, const void *cause)
 {
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
         int64_t soon_us = clock_now_us(bus->clock) + normal_delay_us(message);
@@ -339,7 +341,7 @@ void bus_end_lateness(struct bus *bus, const void *cause)
         message->due_us -= message->late.us;
         if (message->due_us < soon_us)
             message->due_us = soon_us;
-        message->late = (struct lateness){0};
+        message->late = (struct message_delay){0};
     }
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
         int64_t at_us = message->timer.at_us;
@@ -354,7 +356,7 @@ void bus_end_lateness(struct bus *bus, const void *cause)
 
 const char *bus_name(const struct bus *bus, int index)
 {
-    assert(index < bus->node_count + bus->foreign_count);
+    assert(index < bus->node_count + bus->remote_count);
     return index >= 0 ? bus->nodes[index].name : "?";
 }
 
@@ -364,23 +366,23 @@ int bus_find_or_add(struct bus *bus, const char *host, int port)
         if (bus->nodes[i].port == port && (strcmp(bus->nodes[i].host, host) == 0 ||
                                            (bus->is_alias != NULL && bus->is_alias(bus->alias_ctx, host))))
             return i;
-    return bus_find_or_add_foreign(bus, host, port);
+    return bus_find_or_add_remote(bus, host, port);
 }
 
-int bus_find_or_add_foreign(struct bus *bus, const char *host, int port)
+int bus_find_or_add_remote(struct bus *bus, const char *host, int port)
 {
-    int index = bus->node_count + bus->foreign_count;
+    int index = bus->node_count + bus->remote_count;
     struct buffer name = {0};
 
     for (int i = bus->node_count; i < index; i++)
         if (bus->nodes[i].port == port && strcmp(bus->nodes[i].host, host) == 0)
             return i;
-    if (bus->carrier == NULL || bus->foreign_count == BUS_FOREIGN_MAX)
+    if (bus->transport == NULL || bus->remote_count == BUS_REMOTE_MAX)
         return -1;
     buffer_printf(&name, "%s:%d", host, port);
     init_node(bus, index, name.data, xmemdup(host, strlen(host) + 1));
     bus->nodes[index].port = port;
-    bus->foreign_count++;
+    bus->remote_count++;
     buffer_fini(&name);
     return index;
 }
@@ -414,8 +416,8 @@ void bus_open(struct bus *bus, struct channel *channel, int from, int to)
 {
     struct connection *connection = xcalloc(1, sizeof(*connection));
 
-    assert(from >= 0 && from < bus->node_count + bus->foreign_count);
-    assert(to < bus->node_count + bus->foreign_count);
+    assert(from >= 0 && from < bus->node_count + bus->remote_count);
+    assert(to < bus->node_count + bus->remote_count);
     assert(!bus_is_open(channel));
     channel->connection = connection;
     *connection = (struct connection){.bus = bus, .channel = channel, .from = from, .to = to, .users = 1};
@@ -453,14 +455,15 @@ void bus_lose(struct connection *connection)
     send_lost(connection);
 }
 
-bool bus_is_behind(const struct channel *channel)
+bool bus_has_backlog(const struct channel *channel)
 {
     const struct connection *connection = channel->connection;
 
-    return connection != NULL && connection->link != NULL && connection->bus->carrier->is_behind(connection);
+    return connection != NULL && connection->link != NULL &&
+           connection->bus->transport->is_behind(connection);
 }
 
-void bus_answer(const struct bus_message *received, struct bus_message *message)
+void bus_reply(const struct bus_message *received, struct bus_message *message)
 {
     if (received->connection->channel != NULL) {
         bus_send(received->connection, message, !received->is_back);

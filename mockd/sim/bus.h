@@ -19,7 +19,7 @@ struct bus;
 struct log;
 
 /* What makes a message late: a fault, or NULL; and by how much. */
-struct lateness {
+struct message_delay {
     const void *cause;
     int64_t us;
 };
@@ -37,7 +37,7 @@ struct bus_message {
     bool is_back;        /* it travels to the node that opened the channel */
     const void *held_by; /* the fault that holds the message back; or NULL */
     int64_t due_us;      /* when it may arrive; CLOCK_NEVER: it has been held since it was sent */
-    struct lateness late;
+    struct message_delay late;
     struct timer timer; /* fires when it arrives; not armed: it is held, or its node has not read it */
     struct list_node on_bus;
     struct list_node on_connection;
@@ -91,7 +91,7 @@ typedef void bus_deliver_fn(void *receiver, struct bus_message *message);
 /* What happens to a message that no fault holds. */
 struct verdict {
     bool is_lost;
-    struct lateness late;
+    struct message_delay late;
 };
 
 /* The faults of links. All zero: there are none. */
@@ -108,7 +108,7 @@ struct bus_faults {
 };
 
 /* Exchanges messages with foreign nodes. */
-struct bus_carrier {
+struct bus_transport {
     void *ctx;
 
     /* A node of this process connects to a foreign node. Sets connection->link. */
@@ -146,18 +146,19 @@ struct bus {
     bool (*is_alias)(void *ctx, const char *host); /* true if a client that connects there reaches the nodes
                                                       too; or NULL */
     void *alias_ctx;
-    const struct bus_carrier *carrier; /* or NULL */
+    const struct bus_transport *transport; /* or NULL */
     struct list_node messages; /* the messages that are on their way, held or unread, in the order in which
                                   they were sent */
     struct list_node waiting;  /* the connections that a fault holds back since they were opened */
     struct bus_node *nodes;    /* node_count of this process, then the foreign ones */
-    int foreign_count;
+    int remote_count;
 };
 
 /* A bus for this many nodes, none of which is attached yet. The caller sets their hosts and ports. A message
  * takes `delay_us`; one from or to a foreign node is passed on at once, as it has a real way to go. Without a
  * carrier, which is borrowed, there are no foreign nodes. */
-struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us, const struct bus_carrier *carrier);
+struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us,
+                    const struct bus_transport *transport);
 
 /* For the carrier: a connection to a foreign node is lost. The channel's on_lost will follow. */
 void bus_lose(struct connection *connection);
@@ -173,14 +174,14 @@ void bus_review(struct bus *bus);
 const char *bus_name(const struct bus *bus, int index);
 
 /* The index of the node at this address. If no node of this process is there, a foreign node is added,
- * even if nobody listens. -1: there is no carrier, or there are BUS_FOREIGN_MAX other foreign nodes. */
+ * even if nobody listens. -1: there is no carrier, or there are BUS_REMOTE_MAX other foreign nodes. */
 int bus_find_or_add(struct bus *bus, const char *host, int port);
 
 /* For the carrier: the index of a node that has connected to this process. It counts as foreign even if it
  * has, or claims to have, the address of a node of this process. */
-int bus_find_or_add_foreign(struct bus *bus, const char *host, int port);
+int bus_find_or_add_remote(struct bus *bus, const char *host, int port);
 
-enum { BUS_FOREIGN_MAX = 10000 };
+enum { BUS_REMOTE_MAX = 10000 };
 
 /* The node is up: `deliver` is called for each message that arrives at it. */
 void bus_attach(struct bus *bus, int index, bus_deliver_fn *deliver, void *receiver);
@@ -214,14 +215,14 @@ void bus_close(struct channel *channel);
 void bus_send(struct connection *connection, struct bus_message *message, bool is_back);
 
 /* True if earlier messages on this channel still wait until a foreign node reads. */
-bool bus_is_behind(const struct channel *channel);
+bool bus_has_backlog(const struct channel *channel);
 
 /* Sends a message back on the channel by which `received` came. It is lost if that channel is closed. Takes
  * `message`. */
-void bus_answer(const struct bus_message *received, struct bus_message *message);
+void bus_reply(const struct bus_message *received, struct bus_message *message);
 
 /* This fault makes no message late any more. NULL: no fault does. */
-void bus_end_lateness(struct bus *bus, const void *cause);
+void bus_end_delay(struct bus *bus, const void *cause);
 
 /* Writes "A->B WHAT #NUMBER by CAUSE" to the event log if the message has a number. `cause` may be NULL. */
 void bus_log_message(const struct bus_message *message, const char *what, const char *cause);

@@ -15,23 +15,23 @@ struct rule {
     struct link_faults *faults;
     struct link_rule spec;
     struct list_node in_list;
-    struct active *entry;
+    struct activity *entry;
 };
 
 struct link_faults {
     struct bus *bus;
-    struct active_list *active;
+    struct activity_list *active;
     uint64_t seed;
     struct rng *chances;    /* one stream for each link, or NULL until one is needed */
     struct list_node rules; /* newest first, then the partitions */
     int64_t ended_at_us;    /* when a rule ended last */
 };
 
-struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct active_list *active)
+struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct activity_list *activity)
 {
     struct link_faults *faults = xcalloc(1, sizeof(*faults));
 
-    *faults = (struct link_faults){.bus = bus, .active = active, .seed = seed};
+    *faults = (struct link_faults){.bus = bus, .active = activity, .seed = seed};
     list_init(&faults->rules);
     return faults;
 }
@@ -40,7 +40,7 @@ struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct activ
 static void free_rule(struct rule *rule)
 {
     rule->faults->ended_at_us = clock_now_us(rule->faults->bus->clock);
-    active_end(rule->entry);
+    activity_end(rule->entry);
     list_remove(&rule->in_list);
     free(rule->spec.groups);
     free(rule);
@@ -51,7 +51,7 @@ static void end_rule(void *owner)
     struct rule *rule = owner;
     struct bus *bus = rule->faults->bus;
 
-    bus_end_lateness(bus, rule);
+    bus_end_delay(bus, rule);
     free_rule(rule);
     bus_review(bus);
 }
@@ -116,7 +116,7 @@ static void note_hit(const struct rule *rule, enum link_effect effect, const str
                                         [LINK_PARTS] = "held"};
     char cause[32];
 
-    active_hit(rule->entry);
+    activity_hit(rule->entry);
     snprintf(cause, sizeof(cause), "fault %" PRIu64, rule->entry->number);
     bus_log_message(message, words[effect], cause);
 }
@@ -126,10 +126,10 @@ static struct rule *hit(struct link_faults *faults, enum link_effect effect,
                         const struct bus_message *message)
 {
     struct rule *rule = find_rule(faults, effect, message);
-    uint32_t chance = effect == LINK_LOSES && rule != NULL ? rule->spec.loss : CHANCE_CERTAIN;
+    uint32_t chance = effect == LINK_LOSES && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
 
     if (rule == NULL || chance == 0 ||
-        (chance < CHANCE_CERTAIN && draw(faults, message, CHANCE_CERTAIN) >= chance))
+        (chance < PROBABILITY_ONE && draw(faults, message, PROBABILITY_ONE) >= chance))
         return NULL;
     note_hit(rule, effect, message);
     return rule;
@@ -173,7 +173,7 @@ static struct verdict strike_message(void *ctx, const struct bus_message *messag
         range_us = rule->spec.delay_max_us - rule->spec.delay_min_us;
         if (range_us > 0)
             late_us += (int64_t)draw(faults, message, (uint64_t)range_us + 1);
-        verdict.late = (struct lateness){rule, late_us};
+        verdict.late = (struct message_delay){rule, late_us};
     }
     return verdict;
 }
@@ -184,13 +184,14 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
     struct rule *rule = xcalloc(1, sizeof(*rule));
     /* A test that names messages expects them, unless chance decides whether the rule strikes them. */
     bool is_needed = spec->kinds != LINK_ALL_KINDS &&
-                     (!(spec->effects & LINK_EFFECT(LOSES)) || spec->loss == CHANCE_CERTAIN);
+                     (!(spec->effects & LINK_EFFECT(LOSES)) || spec->loss == PROBABILITY_ONE);
 
     assert(spec->effects != 0 && spec->delay_min_us <= spec->delay_max_us);
     *rule = (struct rule){.faults = faults, .spec = *spec};
     if (spec->groups != NULL)
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
-    rule->entry = active_add(faults->active, name, text, is_needed ? ACTIVE_NEVER_HIT : NULL, rule, end_rule);
+    rule->entry =
+        activity_add(faults->active, name, text, is_needed ? ACTIVE_NEVER_HIT : NULL, rule, end_rule);
     if (spec->effects & LINK_EFFECT(PARTS))
         list_append(&faults->rules, &rule->in_list);
     else
@@ -206,7 +207,7 @@ bool link_is_cut(const struct link_faults *faults, int from, int to)
     const struct rule *loss = find_rule(faults, LINK_LOSES, &any);
 
     return find_rule(faults, LINK_PARTS, &any) != NULL || find_rule(faults, LINK_HOLDS, &any) != NULL ||
-           (loss != NULL && loss->spec.loss == CHANCE_CERTAIN);
+           (loss != NULL && loss->spec.loss == PROBABILITY_ONE);
 }
 
 bool link_faults_had_none(const struct link_faults *faults, int64_t since_us)
@@ -238,6 +239,6 @@ void link_fault_heal(struct link_faults *faults)
     LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list)
         free_rule(rule);
     faults->bus->faults = (struct bus_faults){0};
-    bus_end_lateness(faults->bus, NULL);
+    bus_end_delay(faults->bus, NULL);
     bus_review(faults->bus);
 }

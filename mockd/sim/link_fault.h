@@ -29,7 +29,7 @@ struct link_rule {
     uint32_t kinds; /* the messages that it strikes: 1 << bus_message.kind for each kind, or LINK_ALL_KINDS */
 
     unsigned effects;     /* LINK_EFFECT(...) | ... */
-    uint32_t loss;        /* LOSES: the chance, out of CHANCE_CERTAIN */
+    uint32_t loss;        /* LOSES: the chance, out of PROBABILITY_ONE */
     int64_t delay_min_us; /* DELAYS: the shortest delay */
     int64_t delay_max_us;
     uint64_t left; /* DROPS: how many messages are still to be lost */
@@ -38,7 +38,7 @@ struct link_rule {
 };
 
 /* `bus` and `active` are borrowed and must outlive the result. */
-struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct active_list *active);
+struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct activity_list *activity);
 
 void link_faults_free(struct link_faults *faults);
 

@@ -167,7 +167,7 @@ static void add_request(const struct event *event, struct buffer *out)
 {
     for (size_t i = 0; i < event->argc && out->size < LINE_MAX_SIZE; i++) {
         if (out->size >= REQUEST_SIZE_MAX &&
-            (event->argv[i].size != EVENT_JOB_SIZE || !bytes_begin(event->argv[i], "D-")))
+            (event->argv[i].size != EVENT_JOB_SIZE || !bytes_has_prefix(event->argv[i], "D-")))
             continue;
         buffer_add_text(out, i > 0 ? " " : "");
         buffer_add_quoted(out, event->argv[i], QUOTED_SIZE_MAX);
@@ -188,7 +188,7 @@ static void add_with_named_ports(const struct log *log, const char *text, struct
         while (node < log->port_count && (size == 0 || strtol(text, NULL, 10) != log->ports[node]))
             node++;
         if (node < log->port_count && strspn(text, "0123456789") == size) {
-            node_name_write(node, name);
+            node_name_format(node, name);
             buffer_printf(out, "$%s.port", name);
         } else {
             buffer_add(out, text, size);

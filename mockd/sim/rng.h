@@ -19,6 +19,6 @@ uint64_t rng_next(struct rng *rng);
 uint64_t rng_below(struct rng *rng, uint64_t bound);
 
 /* Chances are integers from 0 to this. */
-enum { CHANCE_CERTAIN = 1000000 };
+enum { PROBABILITY_ONE = 1000000 };
 
 #endif

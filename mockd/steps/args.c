@@ -149,7 +149,7 @@ static bool split(struct bytes text, const char *sign, struct bytes *left, struc
 
 bool args_read_node(const struct args *args, struct bytes name, int *node)
 {
-    *node = node_name_read(name);
+    *node = node_name_parse(name);
     if (*node < 0)
         return args_expected(args, "the name of a node, such as A");
     return *node < args->nodes ||
@@ -219,12 +219,12 @@ bool args_take_link(struct args *args, int *from, int *to, bool *is_both_ways)
 
 bool args_is_name(const char *text)
 {
-    return text[0] != '\0' && text[small_name_size(text)] == '\0';
+    return text[0] != '\0' && text[lowercase_name_size(text)] == '\0';
 }
 
 bool args_is_conn_name(const char *text)
 {
-    size_t size = small_name_size(text);
+    size_t size = lowercase_name_size(text);
     const char *number = text + size + (size > 0 && text[size] == '.');
 
     return args_is_name(text) || (*number != '\0' && number[strspn(number, "0123456789")] == '\0');
@@ -275,7 +275,7 @@ bool args_take_times(struct args *args, uint64_t min, uint64_t *times)
     return args_advance(args, *times >= min) || args_expected(args, "x1 or more");
 }
 
-bool range_read(struct bytes text, struct range *range)
+bool range_parse(struct bytes text, struct range *range)
 {
     struct bytes low = text, high = text;
 
@@ -285,11 +285,11 @@ bool range_read(struct bytes text, struct range *range)
 
 bool args_take_range(struct args *args, struct range *range)
 {
-    return args_advance(args, range_read(next_word(args), range)) ||
+    return args_advance(args, range_parse(next_word(args), range)) ||
            args_expected(args, "a number or a range, such as 3 or 3..5");
 }
 
-bool args_take_chance(struct args *args, uint32_t *chance)
+bool args_take_probability(struct args *args, uint32_t *chance)
 {
     struct bytes text = next_word(args);
     uint64_t whole, part = 0;
@@ -317,7 +317,7 @@ bool args_take_yes(struct args *args, bool *yes)
 
 bool args_read_duration(const struct args *args, struct bytes text, int64_t *duration_us)
 {
-    return duration_read(text, duration_us) ||
+    return duration_parse(text, duration_us) ||
            args_expected(args, "a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d");
 }
 

@@ -112,11 +112,11 @@ struct range {
     uint64_t min;
     uint64_t max;
 };
-bool range_read(struct bytes text, struct range *range);
+bool range_parse(struct bytes text, struct range *range);
 bool args_take_range(struct args *args, struct range *range);
 
-/* "0.5%", in units of a millionth: see CHANCE_CERTAIN. */
-bool args_take_chance(struct args *args, uint32_t *chance);
+/* "0.5%", in units of a millionth: see PROBABILITY_ONE. */
+bool args_take_probability(struct args *args, uint32_t *chance);
 
 /* "yes" or "no". */
 bool args_take_yes(struct args *args, bool *yes);

@@ -36,7 +36,7 @@ struct background_client {
     struct mockd *cluster;
     struct work work;
     struct arena arena; /* keeps its texts */
-    struct active *entry;
+    struct activity *entry;
     struct mockd_conn *conn; /* NULL while there is none */
     struct buffer in;        /* the beginning of a reply */
     bool is_waiting;         /* it waits for a reply */
@@ -53,7 +53,7 @@ static void end_client(void *owner)
     struct background_client *client = owner;
 
     client->entry->unfinished = NULL;
-    active_end(client->entry);
+    activity_end(client->entry);
     clock_disarm(client->cluster->clock, &client->timer);
     list_remove(&client->in_list);
     mockd_close(client->conn);
@@ -208,9 +208,9 @@ int step_background_run(struct mockd *cluster, struct mockd_step *step, struct m
     if (work->body != NULL)
         client->work.body = arena_copy(&client->arena, bytes_of(work->body)).data;
     client->entry =
-        active_add(&cluster->active, step->name, step->text,
-                   is_endless(client) ? "it runs until `settle` or `cancel`" : "it is still running", client,
-                   end_client);
+        activity_add(&cluster->activities, step->name, step->text,
+                     is_endless(client) ? "it runs until `settle` or `cancel`" : "it is still running",
+                     client, end_client);
     list_append(&cluster->background_clients, &client->in_list);
     clock_arm(cluster->clock, &client->timer, clock_now_us(cluster->clock));
     return 0;
@@ -284,7 +284,7 @@ static bool take_consumer_option(struct args *args, struct work *work)
                                         : args_expected(args, "queue=, count=, ack= or work=");
 }
 
-bool step_background_read(struct args *args, struct mockd_step *step)
+bool step_background_parse(struct args *args, struct mockd_step *step)
 {
     struct work *work = step_data_new(step, sizeof(*work));
     bool is_consumer = strcmp(step->kind->name, "consume") == 0, ok = true;

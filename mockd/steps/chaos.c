@@ -126,7 +126,7 @@ static bool take_option(struct args *args, struct chaos *chaos)
     return chaos->lasting_ms <= MEAN_MAX_MS || args_expected(args_back(args), "duration= of at most 1h");
 }
 
-bool step_chaos_read(struct args *args, struct mockd_step *step)
+bool step_chaos_parse(struct args *args, struct mockd_step *step)
 {
     struct chaos *chaos = step_data_new(step, sizeof(*chaos));
     bool has_rate = false;
@@ -226,13 +226,14 @@ static int64_t run_due(struct mockd *cluster, struct mockd_step *step)
 int step_chaos_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     struct chaos *chaos = step->data;
-    const struct active *entry = active_find(&cluster->active, CHAOS_ENTRY);
+    const struct activity *entry = activity_find(&cluster->activities, CHAOS_ENTRY);
     int64_t now_us = mockd_now_us(cluster);
 
     if (chaos->over_at_us == 0) {
         /* Marks the run as unfinished until the next `settle`. */
         if (entry == NULL || entry->unfinished == NULL)
-            active_add(&cluster->active, CHAOS_ENTRY, step->text, "no settle came after it", NULL, NULL);
+            activity_add(&cluster->activities, CHAOS_ENTRY, step->text, "no settle came after it", NULL,
+                         NULL);
         chaos->rng = rng_stream(cluster->options.seed, "chaos", (uint64_t)now_us);
         chaos->over_at_us = now_us + chaos->duration_us;
         for (size_t i = 0; i < KIND_COUNT; i++)

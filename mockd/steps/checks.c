@@ -103,7 +103,7 @@ static int run_why(struct mockd *cluster, struct mockd_step *step, struct mockd_
 
     if (!log_is_on(&cluster->log))
         return step_fail(outcome, MOCKD_FAILED, "check why needs an event log (on_event)");
-    why_tell(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &why);
+    why_explain(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &why);
     rest = buffer_bytes(&why);
     got = bytes_cut(&rest, '\n');
     if (!bytes_is(got, expected)) {
@@ -127,7 +127,7 @@ static int run_finished(struct mockd *cluster, struct mockd_step *step, struct m
     return step_wait(cluster, step, outcome);
 }
 
-bool step_check_read(struct args *args, struct mockd_step *step)
+bool step_check_parse(struct args *args, struct mockd_step *step)
 {
     struct check_step *data = step_data_new(step, sizeof(*data));
 

@@ -220,19 +220,19 @@ static bool show_help(struct control *control, struct client *client, struct arg
 static const struct control_command {
     const char *name;
     const char *usage;
-    question_fn *ask; /* NULL: `run` is called */
+    query_fn *ask; /* NULL: `run` is called */
     bool (*run)(struct control *control, struct client *client, struct args *args);
 } commands[] = {
     {"help", "help", NULL, show_help},
     {"steps", "steps", NULL, show_help}, /* for redis-cli, which answers `help` itself */
-    {"nodes", "nodes", ask_nodes, NULL},
-    {"jobs", "jobs", ask_jobs, NULL},
-    {"faults", "faults", ask_faults, NULL},
-    {"log", "log [COUNT]", ask_log, NULL},
-    {"why", "why [JOB | events]", ask_why, NULL},
-    {"transcript", "transcript [COUNT]", ask_transcript, NULL},
+    {"nodes", "nodes", query_nodes, NULL},
+    {"jobs", "jobs", query_jobs, NULL},
+    {"faults", "faults", query_faults, NULL},
+    {"log", "log [COUNT]", query_log, NULL},
+    {"why", "why [JOB | events]", query_why, NULL},
+    {"transcript", "transcript [COUNT]", query_transcript, NULL},
     {"save", "save FILE", NULL, save},
-    {"requests", "requests", ask_requests, NULL},
+    {"requests", "requests", query_requests, NULL},
     {"new", "new [elsewhere] [" MOCKD_SERVED_OPTIONS_USAGE "] [then STEP ...]", NULL, make_new_cluster},
     {"advance", "advance D", NULL, advance},
 };

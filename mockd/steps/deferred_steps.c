@@ -6,17 +6,17 @@
 #include <assert.h>
 #include <stdlib.h>
 
-struct planned {
-    struct later_step later; /* must be first: pointers to it are cast */
+struct scheduled_step {
+    struct deferred_step later; /* must be first: pointers to it are cast */
     struct mockd *cluster;
     struct timer timer;
     struct mockd_step *step;
     const char *subject; /* the node or fault on which it ends what a step with `for` began; or NULL */
 };
 
-static void forget(struct later_step *later)
+static void forget(struct deferred_step *later)
 {
-    struct planned *planned = (struct planned *)later;
+    struct scheduled_step *planned = (struct scheduled_step *)later;
 
     clock_disarm(planned->cluster->clock, &planned->timer);
     planned->cluster->loop->timed_faults--;
@@ -27,7 +27,7 @@ static void forget(struct later_step *later)
 
 static void on_timer(struct timer *timer)
 {
-    struct planned *planned = container_of(timer, struct planned, timer);
+    struct scheduled_step *planned = container_of(timer, struct scheduled_step, timer);
     struct mockd *cluster = planned->cluster;
     struct recording *recording = cluster->recording;
     struct mockd_outcome outcome;
@@ -40,19 +40,19 @@ static void on_timer(struct timer *timer)
 
 static void plan(struct mockd *cluster, int64_t after_us, struct mockd_step *step, const char *subject)
 {
-    struct planned *planned = xcalloc(1, sizeof(*planned));
+    struct scheduled_step *planned = xcalloc(1, sizeof(*planned));
 
-    *planned = (struct planned){.later = {.text = subject == NULL ? step->text : NULL, .free = forget},
-                                .cluster = cluster,
-                                .timer.fire = on_timer,
-                                .step = step,
-                                .subject = subject};
-    list_append(&cluster->later_steps, &planned->later.in_list);
+    *planned = (struct scheduled_step){.later = {.text = subject == NULL ? step->text : NULL, .free = forget},
+                                       .cluster = cluster,
+                                       .timer.fire = on_timer,
+                                       .step = step,
+                                       .subject = subject};
+    list_append(&cluster->deferred_steps, &planned->later.in_list);
     cluster->loop->timed_faults++;
     clock_arm(cluster->clock, &planned->timer, clock_now_us(cluster->clock) + after_us);
 }
 
-void step_run_later(struct mockd *cluster, int64_t after_us, const char *line)
+void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line)
 {
     struct mockd_outcome outcome;
     struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
@@ -61,12 +61,12 @@ void step_run_later(struct mockd *cluster, int64_t after_us, const char *line)
         plan(cluster, after_us, step, NULL);
 }
 
-void step_undo_later(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
+void step_defer_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
 {
     struct mockd_outcome outcome;
     struct mockd_step *step;
 
-    LIST_FOR_EACH_SAFE (struct planned, planned, &cluster->later_steps, later.in_list)
+    LIST_FOR_EACH_SAFE (struct scheduled_step, planned, &cluster->deferred_steps, later.in_list)
         if (planned->subject != NULL && strcmp(planned->step->kind->name, undo) == 0 &&
             strcmp(planned->subject, subject) == 0)
             forget(&planned->later);
@@ -77,7 +77,7 @@ void step_undo_later(struct mockd *cluster, int64_t after_us, const char *undo, 
     plan(cluster, after_us, step, arena_copy(&step->arena, bytes_of(subject)).data);
 }
 
-bool step_take_later(struct args *args, const char *line)
+bool step_take_deferred(struct args *args, const char *line)
 {
     struct mockd_step *step = step_from_line(args->nodes, line, args->outcome);
 
@@ -90,7 +90,7 @@ bool step_take_later(struct args *args, const char *line)
     return true;
 }
 
-bool step_after_read(struct args *args, struct mockd_step *step)
+bool step_after_parse(struct args *args, struct mockd_step *step)
 {
     const char **line = step_data_new(step, sizeof(*line));
 
@@ -99,11 +99,11 @@ bool step_after_read(struct args *args, struct mockd_step *step)
     if (!step_is_on_cluster(args_peek(args)))
         return args_unknown(args, "a step on nodes or links, such as crash A", mockd_step_usage);
     *line = step_join(args->argc - args->at, args->argv + args->at, args->arena);
-    return step_take_later(args, *line);
+    return step_take_deferred(args, *line);
 }
 
 int step_after_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    step_run_later(cluster, step->for_us, *(const char **)step->data);
+    step_run_deferred(cluster, step->for_us, *(const char **)step->data);
     return 0;
 }

@@ -28,7 +28,7 @@ static bool matches(const char *pattern, struct bytes word)
 
     if (pattern[0] != '"')
         return strcmp(pattern, "_") == 0 || bytes_is(word, pattern);
-    is_same = string_read(pattern, &arena, &text) && bytes_equal(text, word);
+    is_same = string_parse(pattern, &arena, &text) && bytes_equal(text, word);
     arena_fini(&arena);
     return is_same;
 }
@@ -102,12 +102,12 @@ static bool take_argument(struct args *args, struct expect_step *expected)
     const char *pattern = args_peek(args);
     struct bytes text;
 
-    if (pattern[0] == '"' && !string_read(pattern, args->arena, &text))
+    if (pattern[0] == '"' && !string_parse(pattern, args->arena, &text))
         return args_expected(args, "a string");
     return args_take_text(args, &expected->patterns[expected->pattern_count++]);
 }
 
-bool step_expect_read(struct args *args, struct mockd_step *step)
+bool step_expect_parse(struct args *args, struct mockd_step *step)
 {
     struct expect_step *expected =
         step_data_new(step, sizeof(*expected) + (size_t)args->argc * sizeof(expected->patterns[0]));

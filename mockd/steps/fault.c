@@ -69,7 +69,7 @@ static bool take_condition(struct args *args, struct client_fault_rule *rule)
     /* A fault with a chance need not strike during a run. */
     rule->is_needed = false;
     if (next != NULL && isdigit((unsigned char)next[0]))
-        return args_take_chance(args, &rule->chance);
+        return args_take_probability(args, &rule->chance);
     return args_take(args, "optional") ||
            args_expected(args,
                          "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
@@ -78,13 +78,13 @@ static bool take_condition(struct args *args, struct client_fault_rule *rule)
 /* Takes everything from the scope to the colon, in any order. */
 static bool take_conditions(struct args *args, struct client_fault_rule *rule)
 {
-    rule->chance = CHANCE_CERTAIN;
+    rule->chance = PROBABILITY_ONE;
     rule->is_needed = true;
     while (!args_take(args, ":"))
         if (!take_condition(args, rule))
             return false;
     if (rule->times == 0)
-        rule->times = rule->chance < CHANCE_CERTAIN ? UINT64_MAX : 1;
+        rule->times = rule->chance < PROBABILITY_ONE ? UINT64_MAX : 1;
     return rule->queue == NULL || rule->command == NULL || rule->command->queues != NULL ||
            args_fail(args_back(args), "%s has no argument that names a queue", rule->command->name);
 }
@@ -125,7 +125,7 @@ static bool take_byte_count(struct args *args, struct client_fault_rule *rule)
 
 static void run_now(void *cluster, const char *line)
 {
-    step_run_later(cluster, 0, line);
+    step_run_deferred(cluster, 0, line);
 }
 
 /* Takes a step on nodes or links, in which `here` is the client's node. */
@@ -137,7 +137,7 @@ static bool take_step(struct args *args, struct client_fault_rule *rule)
     rule->bytes = bytes_of(step_join(args->argc - args->at, args->argv + args->at, args->arena));
     rule->run_step = run_now;
     client_fault_name_here(rule->bytes.data, "A", &named);
-    is_valid = step_take_later(args, named.data);
+    is_valid = step_take_deferred(args, named.data);
     buffer_fini(&named);
     return is_valid;
 }
@@ -158,7 +158,7 @@ static bool take_needs(struct args *args, struct client_fault_rule *rule)
            args_take_durations(args, &rule->duration_min_us, &rule->duration_max_us);
 }
 
-bool step_fault_read(struct args *args, struct mockd_step *step)
+bool step_fault_parse(struct args *args, struct mockd_step *step)
 {
     struct client_fault_rule *rule = step_data_new(step, sizeof(*rule));
 
@@ -187,7 +187,7 @@ int step_fault_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
 
 /* ---- All active faults and background clients ---- */
 
-bool step_cancel_read(struct args *args, struct mockd_step *step)
+bool step_cancel_parse(struct args *args, struct mockd_step *step)
 {
     return args_take_name(args, &step->name);
 }
@@ -200,16 +200,16 @@ static int not_found(const struct mockd_step *step, struct mockd_outcome *outcom
 
 int step_cancel_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    if (active_find(&cluster->active, step->name) == NULL)
+    if (activity_find(&cluster->activities, step->name) == NULL)
         return not_found(step, outcome);
-    LIST_FOR_EACH_SAFE (struct active, entry, &cluster->active.entries, in_list)
+    LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list)
         if (entry->name != NULL && strcmp(entry->name, step->name) == 0)
-            active_stop(entry);
+            activity_stop(entry);
     return 0;
 }
 
 /* The data is the count, or NULL: then the step asks for the hits. */
-bool step_hits_read(struct args *args, struct mockd_step *step)
+bool step_hits_parse(struct args *args, struct mockd_step *step)
 {
     return args_take_name(args, &step->name) &&
            (args_peek(args) == NULL || args_take_number(args, step_data_new(step, sizeof(uint64_t))));
@@ -217,7 +217,7 @@ bool step_hits_read(struct args *args, struct mockd_step *step)
 
 int step_hits_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    const struct active *entry = active_find(&cluster->active, step->name);
+    const struct activity *entry = activity_find(&cluster->activities, step->name);
     const uint64_t *count = step->data;
 
     if (entry == NULL)
@@ -238,7 +238,7 @@ uint64_t mockd_step_fault(const struct mockd_step *step)
 
 const char *mockd_fault_unfinished(const struct mockd *cluster, uint64_t fault)
 {
-    LIST_FOR_EACH (const struct active, entry, &cluster->active.entries, in_list)
+    LIST_FOR_EACH (const struct activity, entry, &cluster->activities.entries, in_list)
         if (entry->number == fault)
             return entry->unfinished;
     return NULL;

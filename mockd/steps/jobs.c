@@ -60,7 +60,7 @@ static struct job_state_now find_state(const struct mockd *cluster, const struct
     return now;
 }
 
-bool ask_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
+bool query_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     const struct delivery_check *check = cluster->delivery_check;
     size_t at = out->size, job_at;
@@ -91,7 +91,7 @@ struct drain_step {
     const char *queues[]; /* none: all */
 };
 
-bool step_drain_read(struct args *args, struct mockd_step *step)
+bool step_drain_parse(struct args *args, struct mockd_step *step)
 {
     struct drain_step *data =
         step_data_new(step, sizeof(*data) + (size_t)args->argc * sizeof(data->queues[0]));
@@ -177,7 +177,7 @@ static void say_why(const struct mockd *cluster, const struct job_id *id, struct
     size_t size = strlen(outcome->got);
     struct buffer why = {0};
 
-    why_tell(&cluster->log, job_id_bytes(id), &why);
+    why_explain(&cluster->log, job_id_bytes(id), &why);
     line = buffer_bytes(&why);
     bytes_cut(&line, ':');
     line = bytes_cut(&line, '\n');

@@ -41,10 +41,10 @@ static bool take_option(struct args *args, struct link_rule *rule)
     if (!args_take_key(args, "loss"))
         return args_expected(args, "delay=, loss= or only=");
     rule->effects |= LINK_EFFECT(LOSES);
-    return args_take_chance(args, &rule->loss);
+    return args_take_probability(args, &rule->loss);
 }
 
-bool step_link_read(struct args *args, struct mockd_step *step)
+bool step_link_parse(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = take_link(args, step);
 
@@ -56,7 +56,7 @@ bool step_link_read(struct args *args, struct mockd_step *step)
     return rule->effects != 0 || args_expected(args, "what the link does, such as loss=10%");
 }
 
-bool step_hold_read(struct args *args, struct mockd_step *step)
+bool step_hold_parse(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = take_link(args, step);
 
@@ -66,12 +66,12 @@ bool step_hold_read(struct args *args, struct mockd_step *step)
     return !args_take_key(args, "only") || take_kinds(args, &rule->kinds);
 }
 
-bool step_release_read(struct args *args, struct mockd_step *step)
+bool step_release_parse(struct args *args, struct mockd_step *step)
 {
     return take_link(args, step) != NULL;
 }
 
-bool step_drop_read(struct args *args, struct mockd_step *step)
+bool step_drop_parse(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = take_link(args, step);
 
@@ -96,7 +96,7 @@ int step_release_run(struct mockd *cluster, struct mockd_step *step, struct mock
 }
 
 /* The rule has the group of each node, from 1; 0: it is in none. */
-bool step_partition_read(struct args *args, struct mockd_step *step)
+bool step_partition_parse(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = step_data_new(step, sizeof(*rule));
     int group = 1, size = 0, first = args->at, node;

@@ -52,7 +52,7 @@ struct nodes_data {
     int nodes[]; /* their indexes, without duplicates */
 };
 
-bool step_nodes_read(struct args *args, struct mockd_step *step)
+bool step_nodes_parse(struct args *args, struct mockd_step *step)
 {
     struct nodes_data *data =
         step_data_new(step, sizeof(*data) + (size_t)args->argc * sizeof(data->nodes[0]));
@@ -84,12 +84,12 @@ int step_nodes_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
         struct process *process = &cluster->processes[data->nodes[i]];
 
         action->act(process, action->argument);
-        if (process->problem != NULL)
+        if (process->error != NULL)
             return step_fail(outcome, MOCKD_FAILED, "%s cannot start: %s",
-                             mockd_node_name(cluster, data->nodes[i]), process->problem);
+                             mockd_node_name(cluster, data->nodes[i]), process->error);
     }
     for (int i = 0; i < data->count && action->undo != NULL; i++)
-        step_undo_later(cluster, step->for_us, action->undo, mockd_node_name(cluster, data->nodes[i]));
+        step_defer_undo(cluster, step->for_us, action->undo, mockd_node_name(cluster, data->nodes[i]));
     return 0;
 }
 
@@ -98,7 +98,7 @@ struct skew_step {
     int64_t skew_us;
 };
 
-bool step_skew_read(struct args *args, struct mockd_step *step)
+bool step_skew_parse(struct args *args, struct mockd_step *step)
 {
     struct skew_step *data = step_data_new(step, sizeof(*data));
     const char *offset;
@@ -132,7 +132,7 @@ struct announce_step {
     struct address address;
 };
 
-bool step_announce_read(struct args *args, struct mockd_step *step)
+bool step_announce_parse(struct args *args, struct mockd_step *step)
 {
     struct announce_step *data = step_data_new(step, sizeof(*data));
 

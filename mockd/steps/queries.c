@@ -9,7 +9,7 @@
 #include "mockd/why/why.h"
 #include "mockd/why/why_clients.h"
 
-bool ask_nodes(struct mockd *cluster, struct buffer *out, struct args *args)
+bool query_nodes(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     reply_array(out, (size_t)mockd_node_count(cluster));
     for (int i = 0; i < mockd_node_count(cluster); i++) {
@@ -35,11 +35,11 @@ bool ask_nodes(struct mockd *cluster, struct buffer *out, struct args *args)
 }
 
 /* The newest fault comes first, as that one applies first. */
-bool ask_faults(struct mockd *cluster, struct buffer *out, struct args *args)
+bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     size_t at = out->size, count = 0;
 
-    LIST_FOR_EACH (struct active, entry, &cluster->active.entries, in_list) {
+    LIST_FOR_EACH (struct activity, entry, &cluster->activities.entries, in_list) {
         if (entry->is_over)
             continue;
         reply_array(out, 6);
@@ -52,7 +52,7 @@ bool ask_faults(struct mockd *cluster, struct buffer *out, struct args *args)
     return true;
 }
 
-bool ask_log(struct mockd *cluster, struct buffer *out, struct args *args)
+bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     uint64_t count = CLUSTER_EVENTS_MAX;
     struct buffer lines = {0};
@@ -67,7 +67,7 @@ bool ask_log(struct mockd *cluster, struct buffer *out, struct args *args)
 
 /* Replies what keeps clients waiting, and why jobs were delivered twice, lost or left over; or why one job
  * was. For the page of the cluster: how its event log would end now. */
-bool ask_why(struct mockd *cluster, struct buffer *out, struct args *args)
+bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     bool is_for_page = args_take(args, "events");
     struct bytes id = bytes_of(!is_for_page && args_peek(args) != NULL ? args_take_any(args) : "");
@@ -77,11 +77,11 @@ bool ask_why(struct mockd *cluster, struct buffer *out, struct args *args)
     if (!args_end(args))
         return false;
     if (is_for_page)
-        why_tell_all(&cluster->log, &why);
+        why_explain_all(&cluster->log, &why);
     else if (id.size == 0)
-        why_tell_clients(cluster, &why);
-    ok =
-        is_for_page || why_tell(&cluster->log, id, &why) || args_expected(args_back(args), "the ID of a job");
+        why_explain_clients(cluster, &why);
+    ok = is_for_page || why_explain(&cluster->log, id, &why) ||
+         args_expected(args_back(args), "the ID of a job");
     if (ok)
         reply_lines(out, buffer_bytes(&why));
     buffer_fini(&why);
@@ -89,7 +89,7 @@ bool ask_why(struct mockd *cluster, struct buffer *out, struct args *args)
 }
 
 /* Replies what clients sent and got, as a scenario; with a count, only so many lines from each end. */
-bool ask_transcript(struct mockd *cluster, struct buffer *out, struct args *args)
+bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     uint64_t count = UINT64_MAX;
     struct buffer text = {0};
@@ -105,7 +105,7 @@ bool ask_transcript(struct mockd *cluster, struct buffer *out, struct args *args
 }
 
 /* All requests, for `scn sweep`; nil if there were too many to keep all of them. */
-bool ask_requests(struct mockd *cluster, struct buffer *out, struct args *args)
+bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     size_t at = out->size, count = 0;
 
@@ -169,8 +169,8 @@ void report_write(struct mockd *cluster, struct buffer *out)
 {
     struct buffer why = {0};
 
-    why_tell_clients(cluster, &why);
-    why_tell(&cluster->log, bytes_of(""), &why);
+    why_explain_clients(cluster, &why);
+    why_explain(&cluster->log, bytes_of(""), &why);
     add_causes(buffer_bytes(&why), out);
     buffer_fini(&why);
     if (cluster->recording != NULL)

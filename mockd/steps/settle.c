@@ -184,7 +184,7 @@ int step_converged_run(struct mockd *cluster, struct mockd_step *step, struct mo
 
 int step_settle_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    struct active *chaos = active_find(&cluster->active, CHAOS_ENTRY);
+    struct activity *chaos = activity_find(&cluster->activities, CHAOS_ENTRY);
     const char *running;
 
     if (step->deadline_us == 0 && !heal_all(cluster, outcome))
@@ -205,7 +205,7 @@ int step_settle_run(struct mockd *cluster, struct mockd_step *step, struct mockd
 
 /* ---- wait: time passes, and nothing else is done ---- */
 
-bool step_wait_read(struct args *args, struct mockd_step *step)
+bool step_wait_parse(struct args *args, struct mockd_step *step)
 {
     return args_take_duration(args, &step->within_us);
 }

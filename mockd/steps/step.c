@@ -24,25 +24,25 @@ enum {
 
 static const struct step_kind kinds[] = {
     /* clang-format off */
-    {"crash", "crash NODE ... [for D]", step_nodes_read, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"stop", "stop NODE ... [for D]", step_nodes_read, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"restart", "restart NODE ...", step_nodes_read, step_nodes_run, ON_CLUSTER},
-    {"freeze", "freeze NODE ... [for D]", step_nodes_read, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"thaw", "thaw NODE ...", step_nodes_read, step_nodes_run, ON_CLUSTER},
-    {"refuse", "refuse NODE ... [for D]", step_nodes_read, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"ignore", "ignore NODE ... [for D]", step_nodes_read, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"accept", "accept NODE ...", step_nodes_read, step_nodes_run, ON_CLUSTER},
-    {"leave", "leave NODE ...", step_nodes_read, step_nodes_run, ON_CLUSTER},
-    {"skew", "skew NODE +D|-D", step_skew_read, step_skew_run, ON_CLUSTER},
-    {"announce", "announce NODE HOST:PORT; announce none", step_announce_read, step_announce_run, 0},
-    {"partition", "partition [NAME =] NODE ... | NODE ... [| ...] [for D]", step_partition_read, step_link_run,
+    {"crash", "crash NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
+    {"stop", "stop NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
+    {"restart", "restart NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
+    {"freeze", "freeze NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
+    {"thaw", "thaw NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
+    {"refuse", "refuse NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
+    {"ignore", "ignore NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
+    {"accept", "accept NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
+    {"leave", "leave NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
+    {"skew", "skew NODE +D|-D", step_skew_parse, step_skew_run, ON_CLUSTER},
+    {"announce", "announce NODE HOST:PORT; announce none", step_announce_parse, step_announce_run, 0},
+    {"partition", "partition [NAME =] NODE ... | NODE ... [| ...] [for D]", step_partition_parse, step_link_run,
      BEGINS_FAULT | HAS_END | ON_CLUSTER},
-    {"link", "link [NAME =] LINK [delay=D[..D]] [loss=P%] [only=MESSAGE,...] [for D]", step_link_read, step_link_run,
+    {"link", "link [NAME =] LINK [delay=D[..D]] [loss=P%] [only=MESSAGE,...] [for D]", step_link_parse, step_link_run,
      BEGINS_FAULT | HAS_END | ON_CLUSTER},
-    {"hold", "hold [NAME =] LINK [only=MESSAGE,...] [for D]", step_hold_read, step_link_run,
+    {"hold", "hold [NAME =] LINK [only=MESSAGE,...] [for D]", step_hold_parse, step_link_run,
      BEGINS_FAULT | HAS_END | ON_CLUSTER},
-    {"release", "release LINK", step_release_read, step_release_run, ON_CLUSTER},
-    {"drop", "drop [NAME =] LINK MESSAGE[,...] [xN] [for D]", step_drop_read, step_link_run,
+    {"release", "release LINK", step_release_parse, step_release_run, ON_CLUSTER},
+    {"drop", "drop [NAME =] LINK MESSAGE[,...] [xN] [for D]", step_drop_parse, step_link_run,
      BEGINS_FAULT | HAS_END | ON_CLUSTER},
     {"heal", "heal", NULL, step_heal_run, ON_CLUSTER},
     {"fault", "fault [NAME =] NODE[.CONN]|CLIENT|any [on COMMAND] [queue=QUEUE] [conn=N] [P%] [after N]\n"
@@ -50,26 +50,26 @@ static const struct step_kind kinds[] = {
      "    an ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset, no-reply, hang,\n"
      "    truncate N, dribble N every D[..D], delay D[..D] or late; or a step on nodes or links, such as\n"
      "    crash A",
-     step_fault_read, step_fault_run, BEGINS_FAULT | HAS_END},
-    {"cancel", "cancel NAME", step_cancel_read, step_cancel_run, 0},
+     step_fault_parse, step_fault_run, BEGINS_FAULT | HAS_END},
+    {"cancel", "cancel NAME", step_cancel_parse, step_cancel_run, 0},
     {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [body=TEXT] [every=D] [timeout=D]\n"
      "    [OPTION=N]: an option of ADDJOB, such as retry=5",
-     step_background_read, step_background_run, BEGINS_FAULT},
-    {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_background_read,
+     step_background_parse, step_background_run, BEGINS_FAULT},
+    {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_background_parse,
      step_background_run, BEGINS_FAULT},
-    {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [duration=D]", step_chaos_read,
+    {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [duration=D]", step_chaos_parse,
      step_chaos_run, UNRECORDED},
-    {"after", "after D STEP, which is about nodes or links", step_after_read, step_after_run, 0},
-    {"wait", "wait D", step_wait_read, step_wait_run, UNRECORDED},
+    {"after", "after D STEP, which is about nodes or links", step_after_parse, step_after_run, 0},
+    {"wait", "wait D", step_wait_parse, step_wait_run, UNRECORDED},
     {"settle", "settle [within D]", NULL, step_settle_run, WAITS_A_MINUTE},
-    {"drain", "drain [QUEUE ...] [within D]", step_drain_read, step_drain_run,
+    {"drain", "drain [QUEUE ...] [within D]", step_drain_parse, step_drain_run,
      WAITS_A_MINUTE | NEEDS_CLIENTS | IN_REAL_TIME},
-    {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_expect_read, step_expect_run,
+    {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_expect_parse, step_expect_run,
      WAITS | NEEDS_CLIENTS},
     {"check", "check converged [within D]; check why JOB KIND SENTENCE; check delivery [FINDING=N[..M] ...]\n"
      "    or check finished [within D]; a FINDING is one of" DELIVERY_WORDS,
-     step_check_read, step_check_run, WAITS},
-    {"hits", "hits NAME [N [within D]]", step_hits_read, step_hits_run, WAITS | NEEDS_CLIENTS},
+     step_check_parse, step_check_run, WAITS},
+    {"hits", "hits NAME [N [within D]]", step_hits_parse, step_hits_run, WAITS | NEEDS_CLIENTS},
     /* clang-format on */
 };
 
@@ -133,7 +133,7 @@ static bool read_step(struct args *args, struct mockd_step *step)
     step->within_us = (kind->flags & WAITS_A_MINUTE) != 0 ? MINUTE_US : 0;
     if ((kind->flags & BEGINS_FAULT) != 0 && !args_take_label(args, &step->name))
         return false;
-    if (kind->read != NULL && !kind->read(args, step))
+    if (kind->parse != NULL && !kind->parse(args, step))
         return false;
     if ((kind->flags & HAS_END) != 0 && args_take(args, "for") &&
         !args_take_positive_duration(args, &step->for_us))
@@ -232,14 +232,14 @@ static void record_result(struct mockd *cluster, const struct mockd_step *step,
 /* A fault with `for` needs a name, by which it is ended. */
 static int name_fault(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    const struct active *older;
+    const struct activity *older;
     char name[64];
 
     if (step->name == NULL && step->for_us > 0) {
-        snprintf(name, sizeof(name), "%s-%" PRIu64, step->kind->name, cluster->active.count + 1);
+        snprintf(name, sizeof(name), "%s-%" PRIu64, step->kind->name, cluster->activities.count + 1);
         step->name = arena_copy(&step->arena, bytes_of(name)).data;
     }
-    older = step->name != NULL ? active_find(&cluster->active, step->name) : NULL;
+    older = step->name != NULL ? activity_find(&cluster->activities, step->name) : NULL;
     if (older == NULL || older->is_over)
         return 0;
     outcome->word = 1;
@@ -250,7 +250,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
 {
     bool begins_fault = (step->kind->flags & BEGINS_FAULT) != 0;
     struct recorded_event *recorded = NULL;
-    uint64_t fault = cluster->active.count + 1;
+    uint64_t fault = cluster->activities.count + 1;
     int rc;
 
     *outcome = (struct mockd_outcome){0};
@@ -258,18 +258,18 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
         return step_fail(outcome, MOCKD_INVALID, "on_event cannot run a step");
     if (begins_fault && (rc = name_fault(cluster, step, outcome)) != 0)
         return rc;
-    if (!step->was_run && !begins_fault && !step->is_unlogged) /* active_add logs faults */
+    if (!step->was_run && !begins_fault && !step->is_unlogged) /* activity_add logs faults */
         log_event(&cluster->log, EVENT_NOTE, .word = step->is_by_chaos ? "chaos" : "step",
                   .text = step->text);
     if (!waits(step))
         recorded = record(cluster, step);
     step->was_run = true;
     rc = step->kind->run(cluster, step, outcome);
-    if (step->fault == 0 && cluster->active.count >= fault)
+    if (step->fault == 0 && cluster->activities.count >= fault)
         step->fault = fault;
     /* A step on nodes, such as `crash A for 5s`, plans its own end. */
     if (rc == 0 && begins_fault && step->name != NULL)
-        step_undo_later(cluster, step->for_us, "cancel", step->name);
+        step_defer_undo(cluster, step->for_us, "cancel", step->name);
     if (waits(step) && rc != MOCKD_AGAIN)
         recorded = record(cluster, step);
     if (recorded != NULL)

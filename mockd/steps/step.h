@@ -12,7 +12,7 @@
 
 /* Reads the words after the name of a step, but not `NAME =`, `for D` and `within D`. Returns false if one is
  * wrong; see args.h. */
-typedef bool step_read_fn(struct args *args, struct mockd_step *step);
+typedef bool step_parse_fn(struct args *args, struct mockd_step *step);
 
 /* Runs a step once; see mockd_step_run. */
 typedef int step_run_fn(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome);
@@ -32,7 +32,7 @@ enum step_flag {
 struct step_kind {
     const char *name;
     const char *usage;
-    step_read_fn *read; /* NULL: it has no words */
+    step_parse_fn *parse; /* NULL: it has no words */
     step_run_fn *run;
     unsigned flags;
 };
@@ -101,55 +101,55 @@ int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
 #define CHAOS_ENTRY "(chaos)"
 
 /* nodes.c */
-step_read_fn step_nodes_read, step_skew_read, step_announce_read;
+step_parse_fn step_nodes_parse, step_skew_parse, step_announce_parse;
 step_run_fn step_nodes_run, step_skew_run, step_announce_run;
 
 /* links.c */
-step_read_fn step_link_read, step_hold_read, step_release_read, step_drop_read, step_partition_read;
+step_parse_fn step_link_parse, step_hold_parse, step_release_parse, step_drop_parse, step_partition_parse;
 step_run_fn step_link_run, step_release_run, step_heal_run;
 
 /* fault.c. step_take_command takes the name of a command of Disque. */
 bool step_take_command(struct args *args, const struct command **command);
-step_read_fn step_fault_read, step_cancel_read, step_hits_read;
+step_parse_fn step_fault_parse, step_cancel_parse, step_hits_parse;
 step_run_fn step_fault_run, step_cancel_run, step_hits_run;
 
 /* background.c */
-step_read_fn step_background_read;
+step_parse_fn step_background_parse;
 step_run_fn step_background_run;
 
 /* chaos.c */
-step_read_fn step_chaos_read;
+step_parse_fn step_chaos_parse;
 step_run_fn step_chaos_run;
 
 /* settle.c. step_converged_run waits until all nodes that are up know each other, and no job is in a
  * transient state. */
-step_read_fn step_wait_read;
+step_parse_fn step_wait_parse;
 step_run_fn step_wait_run, step_settle_run, step_converged_run;
 
 /* deferred_steps.c */
-step_read_fn step_after_read;
+step_parse_fn step_after_parse;
 step_run_fn step_after_run;
 
 /* expect.c */
-step_read_fn step_expect_read;
+step_parse_fn step_expect_parse;
 step_run_fn step_expect_run;
 
 /* checks.c */
-step_read_fn step_check_read;
+step_parse_fn step_check_parse;
 step_run_fn step_check_run;
 
 /* Answers a question of the control port. Returns false if its words are wrong; see args.h. */
-typedef bool question_fn(struct mockd *cluster, struct buffer *out, struct args *args);
+typedef bool query_fn(struct mockd *cluster, struct buffer *out, struct args *args);
 
 /* queries.c. The first three take no words. */
-question_fn ask_nodes, ask_faults, ask_requests, ask_log, ask_why, ask_transcript;
+query_fn query_nodes, query_faults, query_requests, query_log, query_why, query_transcript;
 
 /* queries.c. Appends what a failed test should show: see mockd_server_report. */
 void report_write(struct mockd *cluster, struct buffer *out);
 
 /* jobs.c */
-question_fn ask_jobs;
-step_read_fn step_drain_read;
+query_fn query_jobs;
+step_parse_fn step_drain_parse;
 step_run_fn step_drain_run;
 
 #endif

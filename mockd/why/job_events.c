@@ -27,25 +27,26 @@ static bool is_same(const char *text, const char *wanted)
     return wanted == NULL || strcmp(text, wanted) == 0;
 }
 
-static bool is_like(const struct event *event, const struct like *like)
+static bool is_like(const struct event *event, const struct event_filter *filter)
 {
-    return event->kind == like->kind && (like->words == NULL || is_one_of(event->word, like->words)) &&
-           (like->by == NULL || is_one_of(event->by, like->by)) && is_same(event->node, like->node) &&
-           is_same(event->from, like->from) && (like->message == 0 || event->message == like->message);
+    return event->kind == filter->kind && (filter->words == NULL || is_one_of(event->word, filter->words)) &&
+           (filter->by == NULL || is_one_of(event->by, filter->by)) && is_same(event->node, filter->node) &&
+           is_same(event->from, filter->from) && (filter->message == 0 || event->message == filter->message);
 }
 
-const struct event *event_first(const struct event *begin, const struct event *end, struct like like)
+const struct event *event_first(const struct event *begin, const struct event *end,
+                                struct event_filter filter)
 {
     for (; begin < end; begin++)
-        if (is_like(begin, &like))
+        if (is_like(begin, &filter))
             return begin;
     return NULL;
 }
 
-const struct event *event_last(const struct event *begin, const struct event *end, struct like like)
+const struct event *event_last(const struct event *begin, const struct event *end, struct event_filter filter)
 {
     while (end-- > begin)
-        if (is_like(end, &like))
+        if (is_like(end, &filter))
             return end;
     return NULL;
 }

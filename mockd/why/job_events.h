@@ -51,7 +51,7 @@ bool is_one_of(const char *word, const char *words);
 bool has_option(const struct event *request, const char *option);
 
 /* What to look for: NULL means any. `words` and `by` are lists with blanks between them. */
-struct like {
+struct event_filter {
     enum event_kind kind;
     const char *words;
     const char *by;
@@ -60,11 +60,13 @@ struct like {
     uint64_t message;
 };
 
-/* LIKE(KIND, "WORDS", .node = NAME) */
-#define LIKE(...) ((struct like){.kind = __VA_ARGS__})
+/* FILTER(KIND, "WORDS", .node = NAME) */
+#define FILTER(...) ((struct event_filter){.kind = __VA_ARGS__})
 
 /* The first or last event from `begin` to before `end` that is like this, or NULL. */
-const struct event *event_first(const struct event *begin, const struct event *end, struct like like);
-const struct event *event_last(const struct event *begin, const struct event *end, struct like like);
+const struct event *event_first(const struct event *begin, const struct event *end,
+                                struct event_filter filter);
+const struct event *event_last(const struct event *begin, const struct event *end,
+                               struct event_filter filter);
 
 #endif

@@ -36,28 +36,28 @@ static void strip_client(const char *sentence, const char *client, struct buffer
 }
 
 /* Says why each delivery came after the one before. Leaves out a cause like one that was said. */
-static void explain_all(const struct life *life)
+static void explain_all(const struct job_history *history)
 {
-    const struct like delivery = LIKE(EVENT_JOB, "active", .by = "GETJOB");
-    const struct event *one = event_first(life->events, life->end, delivery), *two;
+    const struct event_filter delivery = FILTER(EVENT_JOB, "active", .by = "GETJOB");
+    const struct event *one = event_first(history->events, history->end, delivery), *two;
     struct buffer sentence = {0}, shown = {0}, key = {0}, keys = {0};
-    struct life next = *life;
+    struct job_history next = *history;
     int causes = 0;
 
     next.out = &sentence;
     next.shown = &shown;
-    for (; causes < CAUSES_MAX && (two = event_first(one + 1, life->end, delivery)) != NULL; one = two) {
+    for (; causes < CAUSES_MAX && (two = event_first(one + 1, history->end, delivery)) != NULL; one = two) {
         sentence.size = shown.size = 0;
-        life_show(&next, one);
-        life_show(&next, two);
-        explain_twice(&next, one, two);
+        history_cite(&next, one);
+        history_cite(&next, two);
+        explain_duplicate(&next, one, two);
         next.advice = NULL; /* the advice is for the first cause */
         strip_client(sentence.data, one->from, &key);
         if (causes > 0 && strstr(keys.data, key.data) != NULL)
             continue;
         buffer_printf(&keys, "%s\n", key.data);
-        life_say(life, "%s%s", causes++ > 0 ? "; then " : "", sentence.data);
-        buffer_add_bytes(life->shown, buffer_bytes(&shown));
+        history_printf(history, "%s%s", causes++ > 0 ? "; then " : "", sentence.data);
+        buffer_add_bytes(history->shown, buffer_bytes(&shown));
     }
     buffer_fini(&sentence);
     buffer_fini(&shown);
@@ -66,13 +66,14 @@ static void explain_all(const struct life *life)
 }
 
 /* Clients have ended a job that none of them had got. */
-static void explain_end(const struct life *life)
+static void explain_end(const struct job_history *history)
 {
-    const struct event *end = event_first(life->events, life->end, LIKE(EVENT_JOB, "acked gone", .by = ACKS));
+    const struct event *end =
+        event_first(history->events, history->end, FILTER(EVENT_JOB, "acked gone", .by = ACKS));
 
     if (end != NULL && end->from[0] != '\0')
-        life_say_about(life, end, "%s %s it by %s", end->from,
-                       is_one_of(end->by, "DELJOB") ? "deleted" : "acknowledged", end->by);
+        history_print_about(history, end, "%s %s it by %s", end->from,
+                            is_one_of(end->by, "DELJOB") ? "deleted" : "acknowledged", end->by);
 }
 
 /* If somebody asks about this job, says also which client has it or has ended it. Returns false if the log
@@ -84,12 +85,12 @@ static bool tell(const struct job_events *events, const struct event_group *job,
     bool has_queue = job->event_count > 0 && job->events[0]->queue.data != NULL;
     struct buffer all = {0}, sentence = {0}, shown = {0};
     const char *kind = "duplicate", *advice = NULL;
-    struct life life = {.id = job->key,
-                        .log = events,
-                        .has_beginning = has_beginning,
-                        .out = &sentence,
-                        .shown = &shown,
-                        .advice = &advice};
+    struct job_history history = {.id = job->key,
+                                  .log = events,
+                                  .has_beginning = has_beginning,
+                                  .out = &sentence,
+                                  .shown = &shown,
+                                  .advice = &advice};
     const struct event now = {
         .at_us = events->now_us, .node = "", .from = "", .word = "", .by = "", .text = ""};
     bool tells_end;
@@ -108,18 +109,19 @@ static bool tell(const struct job_events *events, const struct event_group *job,
         return has_beginning;
     job_events_add(events, job, &all);
     buffer_add(&all, &now, sizeof(now));
-    life.events = (const struct event *)(void *)all.data;
-    life.end = life.events + all.size / sizeof(now) - 1;
+    history.events = (const struct event *)(void *)all.data;
+    history.end = history.events + all.size / sizeof(now) - 1;
     if (deliveries < 2)
         kind = "lost";
     if (deliveries > 1)
-        explain_all(&life);
+        explain_all(&history);
     else if (tells_end)
-        explain_end(&life);
+        explain_end(&history);
     else
-        kind = explain_absence(&life, is_asked);
+        kind = explain_undelivered(&history, is_asked);
     if (deliveries > 2)
-        life_say(&life, "; it was delivered %s%d times in all", has_beginning ? "" : "at least ", deliveries);
+        history_printf(&history, "; it was delivered %s%d times in all", has_beginning ? "" : "at least ",
+                       deliveries);
     if (kind != NULL && sentence.size > 0)
         buffer_printf(out, "%s %s: %s\n", kind, job->key.data, sentence.data);
     if (advice != NULL)
@@ -152,14 +154,14 @@ static bool tell_jobs(const struct log *log, struct bytes id, bool tells_events,
     return true;
 }
 
-bool why_tell(const struct log *log, struct bytes id, struct buffer *out)
+bool why_explain(const struct log *log, struct bytes id, struct buffer *out)
 {
     return tell_jobs(log, id, false, out);
 }
 
-void why_tell_all(const struct log *log, struct buffer *out)
+void why_explain_all(const struct log *log, struct buffer *out)
 {
-    why_tell_failures(log, true, out);
+    why_explain_failures(log, true, out);
     tell_jobs(log, bytes_of(""), true, out);
 }
 
@@ -170,7 +172,7 @@ void mockd_end_log(struct mockd *cluster)
     assert(!cluster->log.is_telling);
     if (!log_is_on(&cluster->log))
         return;
-    why_tell_all(&cluster->log, &why);
+    why_explain_all(&cluster->log, &why);
     for (struct bytes rest = buffer_bytes(&why); rest.size > 0;) {
         struct bytes sentence = bytes_cut(&rest, '\n');
 

@@ -23,11 +23,11 @@ struct log;
  * explain; or only for one job, if `id` is not empty. The log may lack the oldest events. If it then has too
  * little of that one job, the line is "unknown ID: SENTENCE".
  * Returns false if there is no such job. */
-bool why_tell(const struct log *log, struct bytes id, struct buffer *out);
+bool why_explain(const struct log *log, struct bytes id, struct buffer *out);
 
-/* Appends the lines with which the event log ends: notes about clients, then those of why_tell. Each is
- * followed by a line "events TIME ..." with the events that it speaks of, as life_show writes them. For a
- * job, that line may end with "advice=TOPIC"; see life_advise. */
-void why_tell_all(const struct log *log, struct buffer *out);
+/* Appends the lines with which the event log ends: notes about clients, then those of why_explain. Each is
+ * followed by a line "events TIME ..." with the events that it speaks of, as history_cite writes them. For a
+ * job, that line may end with "advice=TOPIC"; see history_advise. */
+void why_explain_all(const struct log *log, struct buffer *out);
 
 #endif

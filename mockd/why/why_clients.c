@@ -33,7 +33,7 @@ static bool explain_wait(const struct mockd *cluster, const struct client *clien
     const struct session *session = container_of(client, const struct session, client);
 
     if (client->job != NULL)
-        return copies_explain(cluster, client->job, out);
+        return missing_replicas_explain(cluster, client->job, out);
     if (client->job_waiter.wait_count > 0)
         explain_getjob(cluster, &client->job_waiter, out);
     else if (client_is_frozen(client) && session_unread(session) > 0)
@@ -87,25 +87,25 @@ static const char *find_failure(const struct event *event)
 }
 
 /* ADDJOB found too few nodes. Names those that its node takes for failed, unless there are too few anyway. */
-static void tell_failed_nodes(const struct life *life, const struct event *refusal, int node_count,
+static void tell_failed_nodes(const struct job_history *history, const struct event *refusal, int node_count,
                               struct buffer *out)
 {
     const struct event *request =
-        event_last(life->events, refusal, LIKE(EVENT_REQUEST, "ADDJOB", .from = refusal->from));
-    struct like of_peer = LIKE(EVENT_PEER, .node = refusal->node);
+        event_last(history->events, refusal, FILTER(EVENT_REQUEST, "ADDJOB", .from = refusal->from));
+    struct event_filter of_peer = FILTER(EVENT_PEER, .node = refusal->node);
     int64_t copies = 0;
 
     for (size_t i = 4; request != NULL && i + 1 < request->argc; i++)
         if (bytes_is_word(request->argv[i], "REPLICATE"))
             bytes_to_integer(request->argv[i + 1], &copies);
-    for (const struct event *peer = life->events; peer < refusal && copies <= node_count; peer++) {
+    for (const struct event *peer = history->events; peer < refusal && copies <= node_count; peer++) {
         const struct event *trouble;
 
         of_peer.from = peer->from;
         if (peer->kind != EVENT_PEER || !is_one_of(peer->word, "fail? fail") ||
-            event_last(life->events, refusal, of_peer) != peer)
+            event_last(history->events, refusal, of_peer) != peer)
             continue;
-        trouble = life_trouble(life, peer->from, refusal);
+        trouble = history_find_outage(history, peer->from, refusal);
         buffer_printf(out, "%s %s, and ", peer->from,
                       trouble == NULL                      ? "cannot be reached"
                       : strcmp(trouble->word, "down") == 0 ? "is down"
@@ -114,7 +114,7 @@ static void tell_failed_nodes(const struct life *life, const struct event *refus
 }
 
 /* Says how often it happened: a producer in the background does not stop at an error. */
-static void tell_failure(const struct life *life, const struct event *event, int node_count,
+static void tell_failure(const struct job_history *history, const struct event *event, int node_count,
                          struct buffer *out)
 {
     const char *failure = find_failure(event), *next;
@@ -122,12 +122,12 @@ static void tell_failure(const struct life *life, const struct event *event, int
 
     if (failure == NULL || (out->size > 0 && strstr(out->data, failure) != NULL))
         return;
-    life_show(life, event);
+    history_cite(history, event);
     buffer_printf(out, "note %s: ", event->from);
     if (event->kind == EVENT_REPLY && strstr(event->text, TOO_FEW_NODES) != NULL)
-        tell_failed_nodes(life, event, node_count, out);
+        tell_failed_nodes(history, event, node_count, out);
     buffer_add_text(out, failure);
-    while (++event < life->end)
+    while (++event < history->end)
         count += (next = find_failure(event)) != NULL && strcmp(next, failure) == 0;
     if (count > 1)
         buffer_printf(out, " (%d times)", count);
@@ -147,54 +147,55 @@ static bool are_equal(const struct event *request, const struct event *other)
 
 /* A client did not get the ID of its job, and one sent the same ADDJOB again. Returns that job; or NULL if
  * there is none. */
-static const struct event *explain_repetition(const struct life *life, const struct event *job)
+static const struct event *explain_repetition(const struct job_history *history, const struct event *job)
 {
     const struct event *request =
-        event_last(life->events, job, LIKE(EVENT_REQUEST, "ADDJOB", .from = job->from));
+        event_last(history->events, job, FILTER(EVENT_REQUEST, "ADDJOB", .from = job->from));
     const struct event *over = job; /* the reply; or what the client did next, if a fault took that */
-    bool is_hit = request != NULL && event_first(request, job, LIKE(EVENT_HIT, .from = job->from)) != NULL;
+    bool is_hit = request != NULL && event_first(request, job, FILTER(EVENT_HIT, .from = job->from)) != NULL;
 
-    while (++over < life->end && (strcmp(over->from, job->from) != 0 ||
-                                  (over->kind != EVENT_REQUEST && over->kind != EVENT_CLIENT &&
-                                   (is_hit || over->kind != EVENT_REPLY))))
+    while (++over < history->end && (strcmp(over->from, job->from) != 0 ||
+                                     (over->kind != EVENT_REQUEST && over->kind != EVENT_CLIENT &&
+                                      (is_hit || over->kind != EVENT_REPLY))))
         ;
-    if (request == NULL || over == life->end || over->kind == EVENT_REPLY ||
-        !life_say_lost_reply(life, job, over))
+    if (request == NULL || over == history->end || over->kind == EVENT_REPLY ||
+        !history_print_lost_reply(history, job, over))
         return NULL;
-    for (const struct event *at = over; at < life->end; at++) {
+    for (const struct event *at = over; at < history->end; at++) {
         if (at->kind == EVENT_JOB && strcmp(at->job, job->job) == 0 && is_one_of(at->by, "closed timeout"))
             return NULL; /* the node did not keep it */
         if (at->kind == EVENT_REQUEST && are_equal(at, request))
-            return event_first(at, life->end, LIKE(EVENT_JOB, .by = "ADDJOB", .from = at->from));
+            return event_first(at, history->end, FILTER(EVENT_JOB, .by = "ADDJOB", .from = at->from));
     }
     return NULL;
 }
 
-static void tell_repetition(const struct life *life, const struct event *job, struct buffer *out)
+static void tell_repetition(const struct job_history *history, const struct event *job, struct buffer *out)
 {
     const struct event *again;
 
     if (job->kind != EVENT_JOB || job->queue.data == NULL || !is_one_of(job->by, "ADDJOB") ||
-        (again = explain_repetition(life, job)) == NULL)
+        (again = explain_repetition(history, job)) == NULL)
         return;
-    life_show(life, again);
-    buffer_printf(out, "note %s: %s, so %s added the job again: %s\n", job->from, life->out->data,
+    history_cite(history, again);
+    buffer_printf(out, "note %s: %s, so %s added the job again: %s\n", job->from, history->out->data,
                   again->from, again->job);
 }
 
-void why_tell_failures(const struct log *log, bool tells_events, struct buffer *out)
+void why_explain_failures(const struct log *log, bool tells_events, struct buffer *out)
 {
     size_t count;
     const struct event *events = log_events(log, &count);
     struct buffer sentence = {0}, shown = {0};
-    const struct life life = {.events = events, .end = events + count, .out = &sentence, .shown = &shown};
+    const struct job_history history = {
+        .events = events, .end = events + count, .out = &sentence, .shown = &shown};
 
-    for (const struct event *event = events; event < life.end; event++) {
+    for (const struct event *event = events; event < history.end; event++) {
         size_t size = out->size;
 
         sentence.size = shown.size = 0;
-        tell_failure(&life, event, log->port_count, out);
-        tell_repetition(&life, event, out);
+        tell_failure(&history, event, log->port_count, out);
+        tell_repetition(&history, event, out);
         if (tells_events && out->size > size)
             buffer_printf(out, "events%s\n", shown.data);
     }
@@ -202,8 +203,8 @@ void why_tell_failures(const struct log *log, bool tells_events, struct buffer *
     buffer_fini(&shown);
 }
 
-void why_tell_clients(const struct mockd *cluster, struct buffer *out)
+void why_explain_clients(const struct mockd *cluster, struct buffer *out)
 {
     tell_waits(cluster, out);
-    why_tell_failures(&cluster->log, false, out);
+    why_explain_failures(&cluster->log, false, out);
 }

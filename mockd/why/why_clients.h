@@ -9,10 +9,10 @@
  * them. */
 
 /* Appends a note for each kind of error in the event log, and for each job that was added again. With
- * `tells_events`, each has a line "events TIME ..." behind it: see why_tell_all. */
-void why_tell_failures(const struct log *log, bool tells_events, struct buffer *out);
+ * `tells_events`, each has a line "events TIME ..." behind it: see why_explain_all. */
+void why_explain_failures(const struct log *log, bool tells_events, struct buffer *out);
 
 /* These, after one for each client that waits. */
-void why_tell_clients(const struct mockd *cluster, struct buffer *out);
+void why_explain_clients(const struct mockd *cluster, struct buffer *out);
 
 #endif

@@ -8,6 +8,6 @@
  * that the job is acknowledged, or still worked on. So the cause is why it had not. */
 
 /* Says why the delivery `two` came after the delivery `one`. Both are an EVENT_JOB. */
-void explain_twice(const struct life *life, const struct event *one, const struct event *two);
+void explain_duplicate(const struct job_history *history, const struct event *one, const struct event *two);
 
 #endif

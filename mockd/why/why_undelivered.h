@@ -8,6 +8,6 @@
 
 /* Returns "lost" or "leftover", and says why; or NULL if a client got the job, or it was never added. With
  * `tells_held` also says so of a job that a client still has, and returns "leftover". */
-const char *explain_absence(const struct life *life, bool tells_held);
+const char *explain_undelivered(const struct job_history *history, bool tells_held);
 
 #endif

@@ -82,7 +82,7 @@ static struct bytes wrong_part(const struct failure *failure)
     if (got.size > 1 && (got.data[0] == '-' || got.data[0] == '!') && !is_digit(got.data[1]))
         return (struct bytes){got.data + 1, strcspn(got.data + 1, " ")};
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
-        if (bytes_begin(got, types[i].begins))
+        if (bytes_has_prefix(got, types[i].begins))
             return bytes_of(types[i].type);
     return bytes_of(got.size > 0 && (is_digit(got.data[0]) || got.data[0] == '-') ? "integer" : "none");
 }
@@ -95,7 +95,7 @@ static void name_failure(const struct run *run, struct verdict *verdict)
     char name[sizeof(verdict->name)];
 
     for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-        if (!bytes_begin(source, known[i].step) || strstr(why, known[i].word) == NULL)
+        if (!bytes_has_prefix(source, known[i].step) || strstr(why, known[i].word) == NULL)
             continue;
         set_verdict(verdict, known[i].name, "%s", known[i].title);
         return;

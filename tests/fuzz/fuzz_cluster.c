@@ -168,7 +168,7 @@ static void check_replies(struct world *world, struct buffer *replies)
     while (done < replies->size) {
         struct bytes rest = {replies->data + done, replies->size - done};
 
-        if ((size = value_read(rest, &arena, &value)) <= 0)
+        if ((size = value_parse(rest, &arena, &value)) <= 0)
             break;
         note_ids(world, (struct bytes){rest.data, (size_t)size});
         done += (size_t)size;

@@ -19,8 +19,8 @@ static void check_size(struct arena *arena, struct bytes bytes, ssize_t size)
     struct buffer text = {0};
 
     require((size_t)size <= bytes.size);
-    require(value_read((struct bytes){bytes.data, (size_t)size - 1}, arena, &value) == 0);
-    require(value_read((struct bytes){bytes.data, (size_t)size}, arena, &value) == size);
+    require(value_parse((struct bytes){bytes.data, (size_t)size - 1}, arena, &value) == 0);
+    require(value_parse((struct bytes){bytes.data, (size_t)size}, arena, &value) == size);
     value_print(&value, &text);
     buffer_fini(&text);
 }
@@ -67,7 +67,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (nul != NULL)
         reply = (struct bytes){(const char *)nul + 1, size - expected.size - 1};
-    if (expected.size > 0 && !may_take_long(expected) && (used = value_read(reply, &arena, &value)) > 0) {
+    if (expected.size > 0 && !may_take_long(expected) && (used = value_parse(reply, &arena, &value)) > 0) {
         check_size(&arena, reply, used);
         compare(&arena, expected, &value);
     }

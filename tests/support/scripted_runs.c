@@ -68,7 +68,7 @@ static int64_t ran_ms(const struct test_run *run)
 static bool fits(const struct act *act, const char *fault, int turn)
 {
     return (act->fault == NULL ||
-            (act->fault[0] == '\0' ? fault[0] == '\0' : bytes_begin(bytes_of(fault), act->fault))) &&
+            (act->fault[0] == '\0' ? fault[0] == '\0' : bytes_has_prefix(bytes_of(fault), act->fault))) &&
            (act->from == 0 || (turn >= act->from && turn <= act->to));
 }
 
@@ -272,7 +272,7 @@ static void add_jobs(const struct test_run *run, struct buffer *out)
 /* Notes a question that changes something. */
 static void note(const struct test_run *run, const char *line)
 {
-    int64_t advanced_ms = bytes_begin(bytes_of(line), "advance ") ? atoll(line + 8) : LONG_MS;
+    int64_t advanced_ms = bytes_has_prefix(bytes_of(line), "advance ") ? atoll(line + 8) : LONG_MS;
 
     if (advanced_ms < LONG_MS)
         all.world->advanced_ms += advanced_ms;
@@ -305,7 +305,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
         note(run, line);
     if (text.size == 0)
         reply_status(&text, "OK");
-    value_read(buffer_bytes(&text), arena, reply);
+    value_parse(buffer_bytes(&text), arena, reply);
     buffer_fini(&text);
     return server->error->size == 0;
 }

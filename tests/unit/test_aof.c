@@ -92,7 +92,7 @@ TEST(a_truncated_file_loads_all_complete_jobs, struct fixture *fixture)
     for (size_t size = one; size <= all; size++) {
         disk_replace(&fixture->disk, DISK_JOBS, (struct bytes){file, size});
         start(fixture, "appendonly yes\n");
-        assert_null(fixture->cluster->processes[0].problem);
+        assert_null(fixture->cluster->processes[0].error);
         assert_int_equal(jobs_of(fixture), size < all ? 1 : 2);
         assert_int_equal(file_size(fixture), size < all ? one : all);
     }
@@ -129,7 +129,7 @@ TEST(a_file_with_other_commands_is_refused_and_not_changed, struct fixture *fixt
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         disk_replace(&fixture->disk, DISK_JOBS, bytes_of(files[i]));
         start(fixture, "appendonly yes\n");
-        assert_non_null(fixture->cluster->processes[0].problem);
+        assert_non_null(fixture->cluster->processes[0].error);
         assert_true(bytes_equal(disk_bytes(&fixture->disk, DISK_JOBS), bytes_of(files[i])));
     }
 }
@@ -155,7 +155,7 @@ TEST(an_invalid_job_is_refused, struct fixture *fixture)
             disk_replace(&fixture->disk, DISK_JOBS, file);
             *at = (char)(*at - change);
             start(fixture, "appendonly yes\n");
-            assert_non_null(fixture->cluster->processes[0].problem);
+            assert_non_null(fixture->cluster->processes[0].error);
         }
     }
     free(copy);
@@ -183,11 +183,11 @@ TEST(a_file_that_another_server_uses_is_left_alone, struct fixture *fixture)
     struct stat status;
 
     close(mkstemp(path));
-    assert_int_equal(machine_load(&other, DISK_JOBS, path), 0);
+    assert_int_equal(host_file_load(&other, DISK_JOBS, path), 0);
     assert_true(disk_claim(&other, DISK_JOBS));
-    assert_int_equal(machine_load(&fixture->disk, DISK_JOBS, path), 0);
+    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, path), 0);
     start(fixture, "appendonly yes\n");
-    assert_string_equal(fixture->cluster->processes[0].problem, "another server uses its append-only file");
+    assert_string_equal(fixture->cluster->processes[0].error, "another server uses its append-only file");
 
     start(fixture, "appendonly no\n");
     add_jobs(fixture, 1);
@@ -202,22 +202,22 @@ TEST(a_file_that_another_server_uses_is_left_alone, struct fixture *fixture)
 TEST(a_log_that_cannot_be_written_stays_off, struct fixture *fixture)
 {
     start(fixture, "appendonly no\n");
-    assert_int_equal(machine_load(&fixture->disk, DISK_JOBS, "no/such"), 0);
+    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, "no/such"), 0);
     assert_string_equal(reply_to(fixture, "CONFIG SET appendonly yes\r\n"),
                         "-ERR Unable to turn on AOF. Check server logs.\r\n");
     assert_string_equal(reply_to(fixture, "CONFIG GET appendonly\r\n"),
                         "*2\r\n$10\r\nappendonly\r\n$2\r\nno\r\n");
 
     start(fixture, "appendonly yes\n");
-    assert_string_equal(fixture->cluster->processes[0].problem, "its append-only file cannot be written");
+    assert_string_equal(fixture->cluster->processes[0].error, "its append-only file cannot be written");
 }
 
 TEST(a_client_gets_no_reply_if_its_job_cannot_be_written, struct fixture *fixture)
 {
-    assert_int_equal(machine_load(&fixture->disk, DISK_JOBS, "no/such"), 0);
+    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, "no/such"), 0);
     assert_string_equal(reply_to(fixture, "ADDJOB mail hello 0\r\n"), "");
     assert_false(mockd_node_is_up(fixture->cluster, 0));
-    assert_string_equal(fixture->cluster->processes[0].problem, "its append-only file cannot be written");
+    assert_string_equal(fixture->cluster->processes[0].error, "its append-only file cannot be written");
 }
 
 /* Each job takes 8 MB in the file, and is deleted at once. */
@@ -242,7 +242,7 @@ TEST(a_file_of_deleted_jobs_does_not_grow_for_ever, struct fixture *fixture)
 TEST(a_node_with_a_broken_configuration_file_does_not_start, struct fixture *fixture)
 {
     start(fixture, "timeout 5\nfrob 1\n");
-    assert_string_equal(fixture->cluster->processes[0].problem, "its configuration file is broken");
+    assert_string_equal(fixture->cluster->processes[0].error, "its configuration file is broken");
 }
 
 /* B gets an asynchronous copy, which ends by itself. */
@@ -255,7 +255,7 @@ TEST_ALONE(what_messages_and_timers_change_is_written)
 
     close(mkstemp(path));
     disk_replace(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
-    assert_int_equal(machine_load(&disks[1], DISK_JOBS, path), 0);
+    assert_int_equal(host_file_load(&disks[1], DISK_JOBS, path), 0);
     cluster.cluster = cluster_new(&(struct cluster_options){.options.nodes = 2, .disks = disks});
     reply_to(&cluster, "ADDJOB mail hello 0 REPLICATE 2 ASYNC TTL 1\r\n");
     for (int64_t wait_us = 1000; wait_us <= 4000000; wait_us += 3999000) {

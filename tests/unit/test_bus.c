@@ -55,7 +55,7 @@ static void on_message(void *receiver, struct bus_message *base)
 
     box->kinds[box->count++] = base->kind;
     if (net->answers && !base->is_back)
-        bus_answer(base, item_new(net, base->kind * 10));
+        bus_reply(base, item_new(net, base->kind * 10));
     base->free(base);
 }
 
@@ -280,7 +280,7 @@ TEST(a_node_that_stood_still_reads_a_connection_at_a_time, struct net *net)
     send(net, 3);
     advance(net, 2 * DELAY_US);
     bus_review(net->bus);
-    bus_end_lateness(net->bus, NULL);
+    bus_end_delay(net->bus, NULL);
     advance(net, 10 * DELAY_US);
     assert_int_equal(net->boxes[1].count, 0);
     while (inbox_read(&inbox))

@@ -220,7 +220,7 @@ TEST_ALONE(a_duration_has_the_largest_unit_that_fits)
 
         duration_print(rows[i].us, &text);
         assert_string_equal(text.data, rows[i].text);
-        assert_true(duration_read(buffer_bytes(&text), &us) && us == rows[i].us);
+        assert_true(duration_parse(buffer_bytes(&text), &us) && us == rows[i].us);
         buffer_fini(&text);
     }
 }
@@ -231,7 +231,7 @@ TEST_ALONE(other_text_is_no_duration)
     int64_t us;
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-        assert_false(duration_read(bytes_of(texts[i]), &us));
+        assert_false(duration_parse(bytes_of(texts[i]), &us));
 }
 
 TEST_ALONE(the_longest_duration_is_36500_days)
@@ -245,8 +245,8 @@ TEST_ALONE(the_longest_duration_is_36500_days)
     int64_t us;
 
     for (size_t i = 0; i < ARRAY_LEN(longest); i++) {
-        assert_true(duration_read(bytes_of(longest[i][0]), &us) && us == 3153600000000000);
-        assert_false(duration_read(bytes_of(longest[i][1]), &us));
+        assert_true(duration_parse(bytes_of(longest[i][0]), &us) && us == 3153600000000000);
+        assert_false(duration_parse(bytes_of(longest[i][1]), &us));
     }
 }
 

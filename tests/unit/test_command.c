@@ -123,12 +123,12 @@ TEST(what_cannot_be_saved_is_told, struct world *world)
     assert_string_equal(ask(world, "CLUSTER SAVECONFIG"), "+OK\r\n");
     assert_non_null(mkdtemp(folder));
     snprintf(path, sizeof(path), "%s/nodes.conf", folder);
-    assert_int_equal(machine_load(&world->disk, DISK_NODES_CONF, path), 0);
+    assert_int_equal(host_file_load(&world->disk, DISK_NODES_CONF, path), 0);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(rmdir(folder), 0);
     assert_string_equal(ask(world, "CLUSTER SAVECONFIG"),
                         "-ERR error saving the cluster node config: No such file or directory\r\n");
-    assert_int_equal(machine_load(&world->disk, DISK_CONFIG, "no/such"), 0);
+    assert_int_equal(host_file_load(&world->disk, DISK_CONFIG, "no/such"), 0);
     assert_string_equal(ask(world, "CONFIG REWRITE"),
                         "-ERR Rewriting config file: No such file or directory\r\n");
 }

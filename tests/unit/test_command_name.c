@@ -147,7 +147,7 @@ TEST_ALONE(a_script_is_called_by_its_first_words_however_it_is_run)
     struct bytes name = name_of(&scripts, &arena, "EVAL", "-- Adds a job.\nreturn 1", "x");
 
     sha1_write(bytes_of("-- Adds a job.\nreturn 1"), hash);
-    assert_true(bytes_begin(name, "adds-a-job#"));
+    assert_true(bytes_has_prefix(name, "adds-a-job#"));
     assert_true(bytes_equal(name_of(&scripts, &arena, "evalsha", hash, "x"), name));
     assert_true(command_is(name, bytes_of("adds-a-job")));
     assert_false(command_is(name, bytes_of("adds-a-job#0000")));
@@ -183,10 +183,10 @@ TEST_ALONE(a_script_has_its_name_once_it_was_loaded)
     sha1_write(load[2], hash);
     assert_true(bytes_is(name_of(&scripts, &arena, "evalsha", hash, "x"), "EVALSHA"));
     assert_true(bytes_is(command_name(&scripts, &arena, load, 3), "SCRIPT"));
-    assert_true(bytes_begin(name_of(&scripts, &arena, "EVALSHA_RO", hash, "x"), "take#"));
-    assert_true(bytes_begin(name_of(&scripts, &arena, "evalsha", capitals(&arena, bytes_of(hash)).data, "x"),
-                            "take#"));
-    assert_true(bytes_begin(name_of(&scripts, &arena, "eval_ro", "-- Look\nreturn 1", "x"), "look#"));
+    assert_true(bytes_has_prefix(name_of(&scripts, &arena, "EVALSHA_RO", hash, "x"), "take#"));
+    assert_true(bytes_has_prefix(
+        name_of(&scripts, &arena, "evalsha", capitals(&arena, bytes_of(hash)).data, "x"), "take#"));
+    assert_true(bytes_has_prefix(name_of(&scripts, &arena, "eval_ro", "-- Look\nreturn 1", "x"), "look#"));
     arena_fini(&arena);
 }
 

@@ -44,7 +44,7 @@ static void assert_found(const char *path, const char *expected)
 {
     struct disk disk = {0};
 
-    assert_int_equal(machine_load(&disk, DISK_JOBS, path), 0);
+    assert_int_equal(host_file_load(&disk, DISK_JOBS, path), 0);
     assert_int_equal(disk_has(&disk, DISK_JOBS), expected != NULL);
     assert_true(expected == NULL || bytes_equal(disk_bytes(&disk, DISK_JOBS), bytes_of(expected)));
     disk_fini(&disk);
@@ -60,7 +60,7 @@ TEST(a_file_that_is_replaced_keeps_its_mode_and_links, struct fixture *fixture)
     struct stat before, after;
 
     snprintf(link, sizeof(link), "%s/link", fixture->directory);
-    assert_int_equal(machine_load(&fixture->disk, DISK_CONFIG, link), 0);
+    assert_int_equal(host_file_load(&fixture->disk, DISK_CONFIG, link), 0);
     close(open(fixture->path, O_CREAT | O_WRONLY, 0600));
     assert_int_equal(chmod(fixture->path, 0662), 0);
     assert_int_equal(stat(fixture->path, &before), 0);
@@ -97,7 +97,7 @@ TEST(appended_bytes_are_at_the_path_after_a_flush, struct fixture *fixture)
 {
     struct disk *disk = &fixture->disk;
 
-    assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_found(fixture->path, NULL);
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
@@ -114,7 +114,7 @@ TEST(the_next_process_appends_to_the_file, struct fixture *fixture)
     struct disk *disk = &fixture->disk;
 
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
+        assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
         buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("line\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
         disk_fini(disk);
@@ -127,7 +127,7 @@ TEST(disk_replace_replaces_the_whole_file, struct fixture *fixture)
 {
     struct disk *disk = &fixture->disk;
 
-    assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("never flushed"));
     assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
     assert_found(fixture->path, "new\n");
@@ -140,7 +140,7 @@ TEST(a_failed_write_is_repeated_by_the_next_flush, struct fixture *fixture)
 {
     struct disk *disk = &fixture->disk;
 
-    assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_int_equal(rmdir(fixture->directory), 0);
     assert_int_equal(disk_flush(disk, DISK_JOBS), ENOENT);
@@ -158,7 +158,7 @@ TEST(a_write_that_fails_halfway_leaves_nothing_in_the_file, struct fixture *fixt
     struct disk *disk = &fixture->disk;
     struct rlimit limit, small;
 
-    assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("two\n"));
@@ -175,7 +175,7 @@ TEST(a_write_that_fails_halfway_leaves_nothing_in_the_file, struct fixture *fixt
 
 TEST(a_directory_is_not_a_file, struct fixture *fixture)
 {
-    assert_int_equal(machine_load(&fixture->disk, DISK_JOBS, fixture->directory), EISDIR);
+    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, fixture->directory), EISDIR);
 }
 
 static void write_own(const char *path, const char *text)
@@ -190,7 +190,7 @@ TEST(what_follows_a_truncated_file_is_appended_there, struct fixture *fixture)
 {
     struct disk *disk = &fixture->disk;
 
-    assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
     for (int i = 0; i < 2; i++) {
         buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\ntwo\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
@@ -208,8 +208,8 @@ TEST(only_one_server_claims_a_file, struct fixture *fixture)
     struct disk *disk = &fixture->disk, other = {0};
 
     write_own(fixture->path, "old\n");
-    assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
-    assert_int_equal(machine_load(&other, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(&other, DISK_JOBS, fixture->path), 0);
     for (int i = 0; i < 2; i++) {
         assert_true(disk_claim(disk, DISK_JOBS));
         assert_false(disk_claim(&other, DISK_JOBS));
@@ -233,19 +233,19 @@ TEST(only_one_server_opens_nodes_conf, struct fixture *fixture)
 {
     struct disk disk = {0};
 
-    assert_int_equal(machine_load(&disk, DISK_NODES_CONF, "disk.none/nodes.conf"), ENOENT);
+    assert_int_equal(host_file_load(&disk, DISK_NODES_CONF, "disk.none/nodes.conf"), ENOENT);
     disk_fini(&disk);
     for (int i = 0; i < 3; i++) {
         struct disk other = {0};
 
         disk = (struct disk){0};
-        assert_int_equal(machine_load(&disk, DISK_NODES_CONF, fixture->path), 0);
+        assert_int_equal(host_file_load(&disk, DISK_NODES_CONF, fixture->path), 0);
         assert_int_equal(disk_has(&disk, DISK_NODES_CONF), i == 2);
         assert_int_equal(access(fixture->path, F_OK), 0);
-        assert_int_equal(machine_load(&other, DISK_NODES_CONF, fixture->path), EWOULDBLOCK);
+        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, fixture->path), EWOULDBLOCK);
         if (i == 1)
             assert_int_equal(disk_replace(&disk, DISK_NODES_CONF, bytes_of("an ID\n")), 0);
-        assert_int_equal(machine_load(&other, DISK_NODES_CONF, fixture->path), EWOULDBLOCK);
+        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, fixture->path), EWOULDBLOCK);
         disk_fini(&other);
         disk_fini(&disk);
     }
@@ -259,7 +259,7 @@ TEST(a_file_that_cannot_be_replaced_leaves_nothing_beside_it, struct fixture *fi
     char draft[80];
 
     write_own(fixture->path, "old\n");
-    assert_int_equal(machine_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
     snprintf(draft, sizeof(draft), "%s.mockd-tmp", fixture->path);
     signal(SIGXFSZ, SIG_IGN);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
@@ -281,7 +281,7 @@ TEST(a_text_that_comes_in_parts_is_read_to_its_end)
     assert_int_equal(write(ends[1], "one, ", 5), 5);
     assert_int_equal(write(ends[1], "two", 3), 3);
     close(ends[1]);
-    assert_int_equal(machine_read_all(ends[0], &text), 0);
+    assert_int_equal(host_file_read_all(ends[0], &text), 0);
     assert_true(bytes_is(buffer_bytes(&text), "one, two"));
     close(ends[0]);
     buffer_fini(&text);
@@ -294,14 +294,14 @@ TEST(a_text_is_read_to_its_end, struct fixture *fixture)
     int fd = open(fixture->path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
 
     buffer_add_text(&text, "before ");
-    assert_int_equal(machine_read(fixture->path, &text), 0); /* it is empty */
+    assert_int_equal(host_file_read(fixture->path, &text), 0); /* it is empty */
     assert_int_equal(ftruncate(fd, LONG), 0);
-    assert_int_equal(machine_read(fixture->path, &text), 0);
+    assert_int_equal(host_file_read(fixture->path, &text), 0);
     assert_int_equal(text.size, strlen("before ") + LONG);
     assert_memory_equal(text.data, "before \0", 8);
     close(fd);
     unlink(fixture->path);
-    assert_int_equal(machine_read(fixture->path, &text), ENOENT);
+    assert_int_equal(host_file_read(fixture->path, &text), ENOENT);
     assert_int_equal(text.size, strlen("before ") + LONG);
     buffer_fini(&text);
 }

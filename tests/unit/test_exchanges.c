@@ -65,7 +65,7 @@ static void assert_said(struct fixture *f, const char *expected)
     struct value lines;
 
     exchanges_print(&f->all, UINT64_MAX, &reply);
-    assert_int_equal(value_read(buffer_bytes(&reply), &arena, &lines), reply.size);
+    assert_int_equal(value_parse(buffer_bytes(&reply), &arena, &lines), reply.size);
     f->said.size = 0;
     for (size_t i = 0; i < lines.count; i++)
         buffer_printf(&f->said, "%.*s\n", BYTES_ARG(lines.items[i].text));
@@ -205,7 +205,7 @@ TEST(a_request_is_queued_if_the_server_says_so, struct fixture *f)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
         ask(f, "SET a 1", cases[i].reply);
     exchanges_list(&f->all, &reply);
-    assert_int_equal(value_read(buffer_bytes(&reply), &arena, &list), reply.size);
+    assert_int_equal(value_parse(buffer_bytes(&reply), &arena, &list), reply.size);
     assert_int_equal(list.count, ARRAY_LEN(cases));
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
         assert_int_equal(value_field(&list.items[i], "is-queued")->integer, cases[i].is_queued);

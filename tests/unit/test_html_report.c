@@ -179,7 +179,7 @@ TEST(a_file_that_cannot_be_created_is_an_error, struct fixture *f)
 
     assert_string_equal(html_report_open(&output, "/no/such/folder/report.html", page_html, page_size),
                         strerror(ENOENT));
-    assert_string_equal(html_report_obstacle(f->folder), strerror(EISDIR));
+    assert_string_equal(html_report_check(f->folder), strerror(EISDIR));
     finish(f);
 }
 

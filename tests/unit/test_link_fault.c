@@ -10,12 +10,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { A, B, C, NODES, DELAY_US = 1000, SETACK = 1, GOTACK = 2, PER_CENT = CHANCE_CERTAIN / 100 };
+enum { A, B, C, NODES, DELAY_US = 1000, SETACK = 1, GOTACK = 2, PER_CENT = PROBABILITY_ONE / 100 };
 
 /* Three nodes, each with a channel to each. `story` has the lines of the event log, and what arrives. */
 struct net {
     struct log log;
-    struct active_list active;
+    struct activity_list active;
     struct clock *clock;
     struct bus *bus;
     struct link_faults *faults;
@@ -74,7 +74,7 @@ static void end_links(void *ctx)
 {
 }
 
-static const struct bus_carrier carrier = {
+static const struct bus_transport carrier = {
     .open = open_link, .close = close_link, .send = pass_on, .is_behind = is_behind, .end = end_links};
 
 static int set_up(void **state)
@@ -104,7 +104,7 @@ static int tear_down(void **state)
     for (int i = 0; i < NODES * NODES; i++)
         bus_close(&net->channels[i / NODES][i % NODES]);
     bus_free(net->bus);
-    active_list_fini(&net->active);
+    activity_list_fini(&net->active);
     log_fini(&net->log);
     clock_free(net->clock);
     buffer_fini(&net->story);
@@ -188,8 +188,8 @@ TEST(links_to_other_processes_have_no_faults_and_no_delay, struct net *net)
     assert_int_equal(bus_find_or_add(net->bus, "10.0.0.1", 7711), other);
     assert_int_equal(bus_find_or_add(net->bus, "10.0.0.1", 7712), other + 1);
     bus_open(net->bus, &channel, A, other);
-    assert_true(bus_is_behind(&channel));
-    assert_false(bus_is_behind(&net->channels[A][B]));
+    assert_true(bus_has_backlog(&channel));
+    assert_false(bus_has_backlog(&net->channels[A][B]));
     bus_send(channel.connection, new_message(net, SETACK), false);
     bus_send(channel.connection, new_message(net, SETACK), true);
     advance(net, 0);
@@ -206,8 +206,8 @@ TEST(links_to_other_processes_have_no_faults_and_no_delay, struct net *net)
     advance(net, 0);
     assert_false(bus_is_open(&channel));
 
-    net->bus->foreign_count = BUS_FOREIGN_MAX - 1;
-    assert_int_equal(bus_find_or_add(net->bus, "10.0.0.2", 7711), NODES + BUS_FOREIGN_MAX - 1);
+    net->bus->remote_count = BUS_REMOTE_MAX - 1;
+    assert_int_equal(bus_find_or_add(net->bus, "10.0.0.2", 7711), NODES + BUS_REMOTE_MAX - 1);
     assert_int_equal(bus_find_or_add(net->bus, "10.0.0.3", 7711), -1);
 }
 
@@ -248,7 +248,7 @@ TEST(what_is_sent_to_a_closed_connection_is_lost, struct net *net)
 
     assert_story(net, "0000 C->A lost #3 by closed\n"
                       "0000 A->B lost #2 by down\n");
-    bus_answer(
+    bus_reply(
         &(struct bus_message){.connection = &(struct connection){0}, .bus = net->bus, .from = A, .to = C},
         new_message(net, GOTACK));
     assert_story(net, "0000 C->A lost #4 by closed\n");

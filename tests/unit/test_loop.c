@@ -94,7 +94,7 @@ static void note_stuck(void)
 TEST(a_timer_that_is_always_due_is_told_and_does_not_stop_time, struct world *world)
 {
     world->timer.fire = again_at_once;
-    world->loop->on_stuck = note_stuck;
+    world->loop->on_livelock = note_stuck;
     clock_follow(world->clock, START_US, 0, 1);
     clock_arm(world->clock, &world->timer, 2000);
     loop_serve_at(world->loop, 9000);
@@ -155,7 +155,7 @@ TEST(a_long_wait_for_a_timer_is_no_pause, struct world *world)
 /* A node of another process may have answered meanwhile. */
 TEST(with_foreign_nodes_time_jumps_after_a_pause_and_sockets_come_first, struct world *world)
 {
-    const struct bus bus = {.foreign_count = 1};
+    const struct bus bus = {.remote_count = 1};
 
     world->loop->bus = &bus;
     clock_follow(world->clock, START_US, 0, 1);
@@ -436,7 +436,7 @@ TEST_ALONE(other_nodes_answer_before_the_next_request)
         char reply[100] = "";
 
         disk_replace(&disks[0], DISK_CONFIG, bytes_of(has_file ? "appendonly yes\n" : "appendonly no\n"));
-        assert_int_equal(machine_load(&disks[0], DISK_JOBS, path), 0);
+        assert_int_equal(host_file_load(&disks[0], DISK_JOBS, path), 0);
         cluster = cluster_new(&(struct cluster_options){
             .options = {.nodes = 2, .link_delay_us = -1}, .loop = loop, .disks = disks});
         conn = mockd_connect(cluster, "A");

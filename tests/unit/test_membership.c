@@ -56,7 +56,7 @@ TEST_ALONE(an_ip_address_is_read_as_others_write_it)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct address address;
 
-        assert_int_equal(address_read(&address, bytes_of(rows[i].host), rows[i].port), rows[i].read != NULL);
+        assert_int_equal(address_parse(&address, bytes_of(rows[i].host), rows[i].port), rows[i].read != NULL);
         if (rows[i].read == NULL)
             continue;
         assert_string_equal(address.host, rows[i].read);

@@ -14,9 +14,9 @@ TEST_ALONE(nodes_have_names_like_columns_of_a_table)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char name[NODE_NAME_SIZE];
 
-        node_name_write(rows[i].index, name);
+        node_name_format(rows[i].index, name);
         assert_string_equal(name, rows[i].name);
-        assert_int_equal(node_name_read(bytes_of(name)), rows[i].index);
+        assert_int_equal(node_name_parse(bytes_of(name)), rows[i].index);
     }
 }
 
@@ -37,8 +37,8 @@ TEST_ALONE(a_name_may_be_in_small_letters_but_has_nothing_else)
                 {"AAAAAAAA1", -1}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        if (node_name_read(bytes_of(rows[i].name)) != rows[i].index)
-            fail_msg("%s is read as %d", rows[i].name, node_name_read(bytes_of(rows[i].name)));
+        if (node_name_parse(bytes_of(rows[i].name)) != rows[i].index)
+            fail_msg("%s is read as %d", rows[i].name, node_name_parse(bytes_of(rows[i].name)));
 }
 
 /* What is a password contains "secret", and nothing else does. */

@@ -104,7 +104,7 @@ TEST(a_file_that_cannot_be_written_is_written_later, struct nodes *nodes)
 
     assert_non_null(mkdtemp(directory));
     snprintf(path, sizeof(path), "%s/nodes", directory);
-    assert_int_equal(machine_load(&nodes->disks[0], DISK_NODES_CONF, path), 0);
+    assert_int_equal(host_file_load(&nodes->disks[0], DISK_NODES_CONF, path), 0);
     unlink(path); /* the lock */
     assert_int_equal(rmdir(directory), 0);
     assert_true(load(nodes, SELF ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"));

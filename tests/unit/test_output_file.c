@@ -141,9 +141,9 @@ TEST(what_cannot_be_written_is_explained, struct fixture *f)
     char missing[80];
 
     snprintf(missing, sizeof(missing), "%s/none/out", f->folder);
-    assert_string_equal(output_obstacle(missing, &report), strerror(ENOENT));
+    assert_string_equal(output_check(missing, &report), strerror(ENOENT));
     assert_int_equal(access(f->path, F_OK), -1);
-    assert_null(output_obstacle(f->path, &report));
+    assert_null(output_check(f->path, &report));
     assert_int_equal(access(f->path, F_OK), -1);
     assert_string_equal(write_output("/dev/full", &report, NEWER), strerror(ENOSPC));
     assert_null(output_open(&output, "/dev/full", &output_event_log));

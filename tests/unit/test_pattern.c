@@ -56,7 +56,7 @@ static bool matches(struct fixture *f, const char *expected, const char *reply)
 {
     struct value value;
 
-    assert_int_equal(value_read(bytes_of(reply), &f->arena, &value), strlen(reply));
+    assert_int_equal(value_parse(bytes_of(reply), &f->arena, &value), strlen(reply));
     if (!parses(f, expected))
         fail_msg("%s: %s", expected, f->cursor.error);
     return pattern_matches(&f->pattern, &value, &f->vars);

@@ -26,9 +26,9 @@ enum { PING = 0, PONG = 1, MEET = 2, REPLJOB = 4 };
 struct world {
     struct event_base *base;
     struct loop *loop;
-    struct listening where;
+    struct listen_options where;
     struct mockd_options options;
-    struct listeners *listeners;
+    struct node_ports *listeners;
     struct mockd *cluster;
     struct buffer log;
 };
@@ -41,21 +41,21 @@ static void keep_event(void *ctx, const char *line)
 static int set_up_nodes(void **state, int nodes)
 {
     struct world *world = xcalloc(1, sizeof(*world));
-    char error[LISTENERS_ERROR_SIZE];
+    char error[NODE_PORTS_ERROR_SIZE];
     struct cluster_options all;
 
     world->base = event_base_new();
     world->loop = loop_new();
-    world->where = (struct listening){.hosts = "127.0.0.1 127.0.0.2", .has_bus = true};
+    world->where = (struct listen_options){.hosts = "127.0.0.1 127.0.0.2", .has_bus = true};
     world->options = (struct mockd_options){.nodes = nodes, .on_event = keep_event, .event_ctx = &world->log};
     assert_null(host_attach(world->loop, world->base, mockd_set_clock, 1));
-    world->listeners = listeners_new(&world->where, &world->options, world->loop);
-    assert_true(listeners_reserve(world->listeners, world->options.nodes, error));
+    world->listeners = node_ports_new(&world->where, &world->options, world->loop);
+    assert_true(node_ports_reserve(world->listeners, world->options.nodes, error));
     all = (struct cluster_options){.options = world->options, .time = host_time(1)};
     all.time.is_exact = true;
-    listeners_describe(world->listeners, &all);
+    node_ports_describe(world->listeners, &all);
     world->cluster = cluster_new(&all);
-    listeners_open(world->listeners, world->cluster);
+    node_ports_open(world->listeners, world->cluster);
     *state = world;
     return 0;
 }
@@ -75,7 +75,7 @@ static int tear_down(void **state)
     struct world *world = *state;
 
     mockd_free(world->cluster);
-    listeners_free(world->listeners);
+    node_ports_free(world->listeners);
     loop_free(world->loop);
     event_base_free(world->base);
     buffer_fini(&world->log);

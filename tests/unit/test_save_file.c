@@ -73,7 +73,7 @@ TEST(a_recording_replaces_only_recordings, const struct world *world)
 
     write_own("mine.scn");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const char *path = rows[i].path, *obstacle = save_file_obstacle(path);
+        const char *path = rows[i].path, *obstacle = save_file_check(path);
         char why[200] = "";
 
         if (rows[i].obstacle != NULL)

@@ -33,7 +33,7 @@ static void assert_error(const struct row *row)
     scenario = parse_scenario("x.scn", copy, size);
     free(copy);
     buffer_printf(&place, "x.scn:%s: ", row->place);
-    if (!bytes_begin(buffer_bytes(&scenario->error), place.data) ||
+    if (!bytes_has_prefix(buffer_bytes(&scenario->error), place.data) ||
         strstr(scenario->error.data + place.size, row->text) == NULL)
         fail_msg("%s\nexpected %s%s, got %s", row->scenario, place.data, row->text,
                  buffer_bytes(&scenario->error).data);

@@ -48,10 +48,10 @@ static void free_peer(struct session *session)
 
 static struct peer_end *connect_to(struct mockd *cluster, bool *is_freed)
 {
-    static const struct carrier carrier = {.send = take, .free = free_peer};
+    static const struct transport transport = {.send = take, .free = free_peer};
     struct peer_end *peer = xcalloc(1, sizeof(*peer));
 
-    session_init(&peer->session, cluster->loop, cluster->processes[0].node, &carrier, "");
+    session_init(&peer->session, cluster->loop, cluster->processes[0].node, &transport, "");
     peer->takes_max = SIZE_MAX;
     peer->is_freed = is_freed;
     return peer;

@@ -381,7 +381,7 @@ TEST_ALONE(a_run_with_a_real_server_hangs_after_twenty_seconds)
         acts[0].fault = "closed";
         snprintf(arguments, sizeof(arguments), "--spawn x{port} --only closed,GET %s", cases[i].arguments);
         run(&world, acts, arguments, strstr(cases[i].ended, "killed") != NULL);
-        assert_true(bytes_begin(bytes_of(strstr(world.ended.data, "100 to ")), cases[i].ended));
+        assert_true(bytes_has_prefix(bytes_of(strstr(world.ended.data, "100 to ")), cases[i].ended));
         assert_string_equal(world.asked.data, "");
         world_fini(&world);
     }
@@ -609,9 +609,9 @@ TEST_ALONE(each_new_kind_of_failure_is_printed_when_it_is_found)
     struct world world = {0};
 
     run(&world, acts, "--jobs 1 --spawn x{port} --only closed,reply-lost", 1);
-    assert_true(bytes_begin(buffer_bytes(&world.output), "✗ reply-lost at SET 1: failed: exit status 1\n"
-                                                         "✗ closed at SET 1: failed: Error: no\n"
-                                                         "~ reply-lost at SET 1: flaky\n\n"));
+    assert_true(bytes_has_prefix(buffer_bytes(&world.output), "✗ reply-lost at SET 1: failed: exit status 1\n"
+                                                              "✗ closed at SET 1: failed: Error: no\n"
+                                                              "~ reply-lost at SET 1: flaky\n\n"));
     world_fini(&world);
 }
 

@@ -107,12 +107,12 @@ TEST(the_table_has_a_cell_for_each_fault_and_command, struct fixture *f)
     add(f, "hang", "connect", 2, TRIAL_SKIPPED, "");
     add(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "")->is_accepted = true;
 
-    assert_true(bytes_begin(bytes_of(report(f)),
-                            "             connect  ADDJOB                 GETJOB\n"
-                            "refused      ok\n"
-                            "hang         1 hung   ok                     2 skipped\n"
-                            "closed                1 known\n"
-                            "reply-lost            2 added twice, 1 hung  1 missed, 1 known\n"));
+    assert_true(bytes_has_prefix(bytes_of(report(f)),
+                                 "             connect  ADDJOB                 GETJOB\n"
+                                 "refused      ok\n"
+                                 "hang         1 hung   ok                     2 skipped\n"
+                                 "closed                1 known\n"
+                                 "reply-lost            2 added twice, 1 hung  1 missed, 1 known\n"));
 }
 
 /* It waits at each command, so that the first one says all. */
@@ -122,9 +122,9 @@ TEST(a_client_without_a_time_limit_is_one_failure, struct fixture *f)
     add(f, "hang", "B", 1, TRIAL_HUNG, "no reply");
     add(f, "reply-late", "A", 1, TRIAL_HUNG, "a reply");
     add(f, "reply-late", "B", 1, TRIAL_HUNG, "a reply");
-    assert_true(bytes_begin(bytes_of(report(f)), "             A       B\n"
-                                                 "hang         1 hung  1 same hang\n"
-                                                 "reply-late   1 hung  1 hung\n"));
+    assert_true(bytes_has_prefix(bytes_of(report(f)), "             A       B\n"
+                                                      "hang         1 hung  1 same hang\n"
+                                                      "reply-late   1 hung  1 hung\n"));
     assert_int_equal(results_count_new(&f->sweep.plan), 3);
 }
 
@@ -150,10 +150,10 @@ TEST(a_table_of_many_commands_has_the_faults_on_top, struct fixture *f)
 
     for (size_t i = 0; i < 6; i++)
         add(f, "closed", commands[i], 1, TRIAL_PASSED, "");
-    assert_true(bytes_begin(bytes_of(report(f)),
-                            "         A   B   C   D   E   F\nclosed   ok  ok  ok  ok  ok  ok\n"));
+    assert_true(bytes_has_prefix(bytes_of(report(f)),
+                                 "         A   B   C   D   E   F\nclosed   ok  ok  ok  ok  ok  ok\n"));
     add(f, "closed", commands[6], 1, TRIAL_PASSED, "");
-    assert_true(bytes_begin(bytes_of(report(f)), "    closed\nA   ok\n"));
+    assert_true(bytes_has_prefix(bytes_of(report(f)), "    closed\nA   ok\n"));
 }
 
 /* ---- Failures ---- */
@@ -507,7 +507,7 @@ TEST(an_entry_that_makes_no_sense_is_refused, struct fixture *f)
         buffer_printf(&file, "# why\n\n%s\n", entries[i]);
         if (allow_list_apply(&f->sweep.plan, buffer_bytes(&file), '\n', "known.txt", &error))
             fail_msg("%s is accepted", entries[i]);
-        assert_true(bytes_begin(buffer_bytes(&error), "known.txt:3: "));
+        assert_true(bytes_has_prefix(buffer_bytes(&error), "known.txt:3: "));
         buffer_fini(&error);
         buffer_fini(&file);
     }

@@ -24,7 +24,7 @@ static ssize_t read_value(struct arena *arena, const char *bytes, size_t size, s
     ssize_t read;
 
     memcpy(copy, bytes, size);
-    read = value_read((struct bytes){copy, size}, arena, value);
+    read = value_parse((struct bytes){copy, size}, arena, value);
     free(copy);
     return read;
 }
@@ -94,7 +94,7 @@ static ssize_t read_nested(struct arena *arena, int depth)
     for (int i = 0; i < depth; i++)
         buffer_add_text(&nested, "*1\r\n");
     buffer_add_text(&nested, ":7\r\n");
-    read = value_read(buffer_bytes(&nested), arena, &value);
+    read = value_parse(buffer_bytes(&nested), arena, &value);
     buffer_fini(&nested);
     return read;
 }

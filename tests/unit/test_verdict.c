@@ -168,7 +168,7 @@ TEST(the_conversation_begins_shortly_before_the_fault, struct fixture *f)
     assert_string_equal(talk(f, said, STEP, false),
                         "...\n" HIT "A.1> ADDJOB q a\n  later\nC.1> ADDJOB q b\n  no reply\n"
                         "wait 2s of cluster time\nA.1<\n  closed\n");
-    assert_true(bytes_begin(bytes_of(talk(f, said, NULL, true)), HEAD "A.1> HELLO\n"));
+    assert_true(bytes_has_prefix(bytes_of(talk(f, said, NULL, true)), HEAD "A.1> HELLO\n"));
     assert_non_null(strstr(f->text.data, "wait 20ms"));
 }
 
@@ -212,7 +212,7 @@ TEST(an_excerpt_has_so_many_requests, struct fixture *f)
                                "  +PONG\nA.2> PING\n  +PONG\n");
     transcript = lines(f, said.data);
     verdict_add_excerpt(&f->text, &transcript, STEP, 2);
-    assert_true(bytes_begin(buffer_bytes(&f->text), "A.1> QLEN q2\n"));
+    assert_true(bytes_has_prefix(buffer_bytes(&f->text), "A.1> QLEN q2\n"));
     assert_string_equal(strstr(f->text.data, HIT_BY),
                         HIT "A.1> ADDJOB q a\n  closed\n" SENT_AGAIN "\nA.2> ADDJOB q a\n  $job\n# 2 more\n");
     buffer_fini(&said);

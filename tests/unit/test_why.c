@@ -60,7 +60,7 @@ static int tear_down(void **state)
 static void tell(const struct fixture *f, struct buffer *out)
 {
     out->size = 0;
-    assert_true(why_tell(&f->log, bytes_of(f->id), out));
+    assert_true(why_explain(&f->log, bytes_of(f->id), out));
 }
 
 TEST_WITH(a_part_of_the_log_tells_the_same_or_that_the_cause_may_be_older, set_up, tear_down,
@@ -118,7 +118,7 @@ TEST_WITH(a_job_that_was_never_added_is_unknown_to_a_whole_log, set_up, tear_dow
 
     f->id[3] = f->id[3] == 'a' ? 'b' : 'a';
 
-    assert_false(why_tell(&f->log, bytes_of(f->id), &out));
+    assert_false(why_explain(&f->log, bytes_of(f->id), &out));
 }
 
 /* Forgets the oldest events, up to the request with this command. */
@@ -151,7 +151,7 @@ TEST_ALONE(a_fault_that_the_log_has_forgotten_is_told_as_such)
     f.log = f.cluster->log;
     forget_until(&f.log, "ADDJOB");
 
-    assert_true(why_tell(&f.log, bytes_of(job.id), &out));
+    assert_true(why_explain(&f.log, bytes_of(job.id), &out));
     snprintf(
         expected, sizeof(expected),
         "duplicate %s: A.w acknowledged it by FASTACK, but DELJOB from A to B was held back (a fault that "
@@ -175,12 +175,12 @@ TEST_ALONE(nothing_is_told_of_a_job_that_was_done_at_once)
     snprintf(request, sizeof(request), "ACKJOB %s\r\n", job.id);
     ask(&f, worker, request);
     f.log = f.cluster->log;
-    assert_true(why_tell(&f.log, bytes_of(job.id), &out));
+    assert_true(why_explain(&f.log, bytes_of(job.id), &out));
     assert_int_equal(out.size, 0);
 
     /* Without its beginning, it may have been delivered before. */
     forget_until(&f.log, "GETJOB");
-    assert_true(why_tell(&f.log, bytes_of(job.id), &out));
+    assert_true(why_explain(&f.log, bytes_of(job.id), &out));
     snprintf(expected, sizeof(expected), "unknown %s: it may be older than the log\n", job.id);
     assert_string_equal(out.data, expected);
     buffer_fini(&out);
@@ -191,14 +191,14 @@ TEST_ALONE(nothing_is_told_of_a_job_that_was_done_at_once)
 TEST_WITH(the_events_of_a_cause_are_named, set_up, tear_down, struct fixture *f)
 {
     struct buffer out = {0}, address = {0};
-    const struct life life = {.shown = &address};
+    const struct job_history history = {.shown = &address};
     size_t count;
     const struct event *events = log_events(&f->log, &count),
-                       *again = event_first(events, events + count, LIKE(EVENT_JOB, "queued", "RETRY"));
+                       *again = event_first(events, events + count, FILTER(EVENT_JOB, "queued", "RETRY"));
 
-    life_show(&life, again);
+    history_cite(&history, again);
     buffer_add_text(&address, " advice=no-ack\n");
-    why_tell_all(&f->log, &out);
+    why_explain_all(&f->log, &out);
 
     assert_non_null(strstr(out.data, ", so B queued it again\nevents "));
     assert_non_null(strstr(strstr(out.data, "\nevents "), address.data));
@@ -234,7 +234,7 @@ static void assert_clients_told(struct mockd *cluster, const char *expected)
 {
     struct buffer out = {0};
 
-    why_tell_clients(cluster, &out);
+    why_explain_clients(cluster, &out);
     assert_string_equal(buffer_bytes(&out).data, expected);
     buffer_fini(&out);
 }
@@ -274,7 +274,7 @@ TEST_ALONE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
 
         snprintf(expected, sizeof(expected), "note C.w: ADDJOB needs 3 copies, but %s\n", cases[i].cause);
         assert_clients_told(cluster, expected);
-        assert_true(why_tell(&cluster->log, bytes_of(""), &out)); /* the job is not left over yet */
+        assert_true(why_explain(&cluster->log, bytes_of(""), &out)); /* the job is not left over yet */
         assert_int_equal(out.size, 0);
         mockd_close(conn);
         assert_int_equal(mockd_advance(cluster, 1000000), 0);
@@ -383,7 +383,7 @@ TEST_ALONE(a_job_that_was_never_added_is_not_lost)
     struct buffer out = {0};
 
     assert_int_equal(mockd_step(cluster, "crash A"), 0);
-    assert_true(why_tell(&cluster->log, bytes_of(""), &out));
+    assert_true(why_explain(&cluster->log, bytes_of(""), &out));
     assert_string_equal(buffer_bytes(&out).data, "");
     buffer_fini(&out);
     mockd_free(cluster);

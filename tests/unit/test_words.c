@@ -288,16 +288,16 @@ TEST(a_name_of_a_client_begins_with_a_small_letter)
                 {"_w", 0}, {"-w", 0},       {"", 0},   {"a.b", 1}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_int_equal(small_name_size(rows[i].text), rows[i].size);
+        assert_int_equal(lowercase_name_size(rows[i].text), rows[i].size);
 }
 
 TEST(a_string_is_read_as_a_whole, struct fixture *f)
 {
     struct bytes text;
 
-    assert_true(string_read("\"a \\x41$job\"", &f->arena, &text) && bytes_is(text, "a A$job"));
-    assert_false(string_read("\"a\" ", &f->arena, &text));
-    assert_false(string_read("\"a", &f->arena, &text));
+    assert_true(string_parse("\"a \\x41$job\"", &f->arena, &text) && bytes_is(text, "a A$job"));
+    assert_false(string_parse("\"a\" ", &f->arena, &text));
+    assert_false(string_parse("\"a", &f->arena, &text));
 }
 
 RUN_TESTS

@@ -22,7 +22,7 @@ static bool read_profile(const char *value, void *field)
 {
     static const struct output_kind profile = {"^# callgrind format\n", "file exists and is not a profile"};
 
-    return cli_read_text(value, field) && output_obstacle(value, &profile) == NULL;
+    return cli_read_text(value, field) && output_check(value, &profile) == NULL;
 }
 
 /* clang-format off */

@@ -96,8 +96,8 @@ static int spawn_child(pid_t *pid, const struct measure_options *options, char *
 
     /* Inherit only what scn and valgrind may need in order to start. */
     for (char **variable = environ; *variable != NULL; variable++)
-        if (count < 4 && (bytes_begin(bytes_of(*variable), "LD_LIBRARY_PATH=") ||
-                          bytes_begin(bytes_of(*variable), "VALGRIND_LIB=")))
+        if (count < 4 && (bytes_has_prefix(bytes_of(*variable), "LD_LIBRARY_PATH=") ||
+                          bytes_has_prefix(bytes_of(*variable), "VALGRIND_LIB=")))
             environment[count++] = *variable;
     buffer_printf(&out_file, "--callgrind-out-file=%s", options->profile);
     posix_spawn_file_actions_init(&actions);

@@ -25,7 +25,7 @@ static struct bytes skip_licence(struct bytes text)
         struct bytes paragraph = {text.data, end != NULL ? (size_t)(end - text.data) : text.size};
         bool is_licence = false;
 
-        for (size_t i = 0; i < ARRAY_LEN(words) && bytes_begin(bytes_trim(paragraph), "--"); i++)
+        for (size_t i = 0; i < ARRAY_LEN(words) && bytes_has_prefix(bytes_trim(paragraph), "--"); i++)
             is_licence |= memmem(paragraph.data, paragraph.size, words[i], strlen(words[i])) != NULL;
         if (!is_licence || end == NULL)
             break;

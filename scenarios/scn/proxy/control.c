@@ -86,7 +86,7 @@ static void add_fault(struct proxy *proxy, struct bytes line, struct buffer *out
     struct bytes rest = line, name = bytes_cut(&rest, ' ');
     struct buffer step = {0}, problem = {0};
 
-    if (bytes_begin(rest, "= "))
+    if (bytes_has_prefix(rest, "= "))
         line = bytes_after(rest, 2);
     else
         name = bytes_of("");
@@ -112,7 +112,7 @@ static bool answer_hits(struct proxy *proxy, struct bytes line, int64_t asked_us
         reply_error(out, "ERR there is no fault with the name %.*s", BYTES_ARG(name));
     else if (wanted.size == 0)
         reply_integer(out, hits);
-    else if (!bytes_to_integer(wanted, &count) || (line.size > 0 && !duration_read(line, &within_us)))
+    else if (!bytes_to_integer(wanted, &count) || (line.size > 0 && !duration_parse(line, &within_us)))
         reply_error(out, "ERR expected `hits NAME 3 within 10s`");
     else if (hits >= count)
         reply_status(out, "OK");
@@ -171,7 +171,7 @@ static bool answer(struct proxy *proxy, struct bytes question, int64_t asked_us,
 
     if (bytes_is(word, "new")) {
         begin_trial(proxy, line, out);
-    } else if (bytes_is(word, "advance") && duration_read(line, &duration_us)) {
+    } else if (bytes_is(word, "advance") && duration_parse(line, &duration_us)) {
         proxy->refused_us -= duration_us;
         proxy_open_or_close(proxy);
         reply_status(out, "OK");

@@ -124,7 +124,7 @@ static void find_action(struct exchanges *all, struct exchange *exchange)
 static void find_action_on_reply(struct exchanges *all, struct exchange *exchange, struct bytes reply)
 {
     struct value value;
-    bool is_nothing = value_read(reply, &all->arena, &value) <= 0 || is_empty(&value);
+    bool is_nothing = value_parse(reply, &all->arena, &value) <= 0 || is_empty(&value);
 
     for (struct waiting_step *step = all->steps; step != NULL && exchange->action == NULL;
          step = step->next) {

@@ -223,13 +223,13 @@ static bool is_reply_to(const struct exchange *exchange, struct bytes reply, str
         return !is_list ||
                memmem(version2.data, version2.size < 21 ? version2.size : 21, "subscribe", 9) != NULL;
     return reply.data[0] != '>' &&
-           !(is_list && bytes_is(exchange->name, "PING") && !bytes_begin(reply, "*2"));
+           !(is_list && bytes_is(exchange->name, "PING") && !bytes_has_prefix(reply, "*2"));
 }
 
 /* Redis Cluster and Sentinel tell clients where to connect. Who then goes past the proxy meets no fault. */
 static void check_addresses(struct proxy *proxy, const struct exchange *exchange, struct bytes version2)
 {
-    bool is_moved = bytes_begin(version2, "-MOVED ") || bytes_begin(version2, "-ASK ");
+    bool is_moved = bytes_has_prefix(version2, "-MOVED ") || bytes_has_prefix(version2, "-ASK ");
 
     const char *port = strchr(proxy->server.address, ':'); /* a node may not know its own host */
     bool names_server = memmem(version2.data, version2.size, "127.0.0.1", 9) != NULL ||

@@ -96,7 +96,7 @@ static void forget(struct proxy *proxy, struct link *link, struct exchange *exch
     proxy->saves_before_requests = false;
     link_release(proxy, link);
     link_reply(link, reply);
-    if (!bytes_begin(reply, "+QUEUED") && real_server_has_changed(&proxy->server))
+    if (!bytes_has_prefix(reply, "+QUEUED") && real_server_has_changed(&proxy->server))
         proxy->restart = RESTART_FROM_SAVED;
     else
         exchange->action = NULL; /* there is nothing to forget */
@@ -149,7 +149,7 @@ static const struct action any_error = {"error", .on_reply = reply_error, .inste
 
 static bool take_text(struct bytes *rest, const char *text)
 {
-    if (!bytes_begin(*rest, text))
+    if (!bytes_has_prefix(*rest, text))
         return false;
     *rest = bytes_after(*rest, strlen(text));
     return true;
@@ -199,7 +199,7 @@ static bool is_name(struct bytes text, const char *name, int64_t *lasts_us)
 
     if (name[size - 1] != ' ')
         return bytes_is(text, name);
-    return bytes_begin(text, name) && duration_read(bytes_after(text, size), lasts_us);
+    return bytes_has_prefix(text, name) && duration_parse(bytes_after(text, size), lasts_us);
 }
 
 static const struct action *find_in_table(struct bytes text, struct proxy_step *step)
@@ -233,7 +233,7 @@ bool proxy_step_read(struct bytes text, struct proxy_step *step, struct buffer *
     step->needs_request = take_text(&rest, "fault any");
     if (step->needs_request && !read_conditions(&rest, step, error))
         return false;
-    if (step->needs_request && bytes_begin(rest, "error \"-") && rest.data[rest.size - 1] == '"') {
+    if (step->needs_request && bytes_has_prefix(rest, "error \"-") && rest.data[rest.size - 1] == '"') {
         step->action = &any_error;
         step->error = (struct bytes){rest.data + 7, rest.size - 8};
         return true;

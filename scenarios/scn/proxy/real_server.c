@@ -90,14 +90,15 @@ static bool answers_ping(struct real_server *server)
 {
     struct value reply = real_server_query(server, "PING", NULL);
 
-    return reply.kind != VALUE_FAILURE && !(reply.kind == VALUE_ERROR && bytes_begin(reply.text, "LOADING"));
+    return reply.kind != VALUE_FAILURE &&
+           !(reply.kind == VALUE_ERROR && bytes_has_prefix(reply.text, "LOADING"));
 }
 
 /* True if the server would not do it, although it knows the command. */
 static bool is_refusal(const struct value *reply)
 {
     return reply->kind == VALUE_FAILURE ||
-           (reply->kind == VALUE_ERROR && !bytes_begin(reply->text, "ERR unknown command"));
+           (reply->kind == VALUE_ERROR && !bytes_has_prefix(reply->text, "ERR unknown command"));
 }
 
 static bool fail(struct real_server *server, const char *what, struct buffer *error)

@@ -13,7 +13,7 @@ static bool take_name(struct parser *parser)
     struct cursor *cursor = &parser->cursor;
     struct bytes name = cursor_take_word(cursor);
 
-    if (name.size == 0 || small_name_size(name.data) != name.size)
+    if (name.size == 0 || lowercase_name_size(name.data) != name.size)
         return cursor_fail(cursor, name.data,
                            "expected a client's name: a small letter, then a-z, 0-9, _ or -");
     if (line_kind_find(STEP_BARE, name) != NULL)
@@ -44,7 +44,7 @@ static struct bytes addresses_of(struct run *run, struct bytes names)
 
     while (names.size > 0) {
         struct bytes name = bytes_cut(&names, ',');
-        int node = node_name_read(name);
+        int node = node_name_parse(name);
 
         buffer_add_text(&addresses, addresses.size > 0 ? "," : "");
         if (node >= 0 && node < run->target->node_count)
@@ -135,7 +135,7 @@ static struct value node_value(struct run *run, const char *id)
 
     for (int i = 0; i < run->target->node_count; i++) {
         if (strcmp(run->target->nodes[i].id, id) == 0) {
-            node_name_write(i, name);
+            node_name_format(i, name);
             return value_string(&run->arena, VALUE_BULK, bytes_of(name));
         }
     }
@@ -163,7 +163,7 @@ bool ask_parse(struct parser *parser)
     struct words *words = &parser->step->words;
     const char *at;
 
-    cursor_skip_blanks(&parser->cursor);
+    cursor_skip_spaces(&parser->cursor);
     at = parser->cursor.at;
     if (!words_take(words, &parser->cursor, false))
         return false;

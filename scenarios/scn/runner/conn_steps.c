@@ -20,7 +20,7 @@ bool raw_parse(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
 
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     if (cursor_peek(cursor) != '"')
         return cursor_fail(cursor, cursor->at, "expected bytes in double quotes");
     return word_take_quoted(words_add(&parser->step->words, cursor), cursor) && parse_end_of_line(parser);

@@ -10,9 +10,9 @@ static const struct output_kind report_kind = {
     "^<!doctype html>.*<meta name=\"generator\" content=\"mockd\">",
     "the file exists, and is no report of scn"};
 
-const char *html_report_obstacle(const char *path)
+const char *html_report_check(const char *path)
 {
-    return output_obstacle(path, &report_kind);
+    return output_check(path, &report_kind);
 }
 
 const char *html_report_open(struct output *out, const char *path, const unsigned char *page, size_t size)

@@ -9,7 +9,7 @@
 #include "scenarios/scn/runner/report.h"
 
 /* Returns why html_report_open cannot write a report there, or NULL. Changes nothing. */
-const char *html_report_obstacle(const char *path);
+const char *html_report_check(const char *path);
 
 /* Creates the file, and writes a page to it. Returns NULL, or why that fails. */
 const char *html_report_open(struct output *out, const char *path, const unsigned char *page, size_t size);

@@ -34,7 +34,7 @@ bool option_read_faults(const char *value, void *field)
 
 static bool read_timeout(const char *value, void *field)
 {
-    return duration_read(bytes_of(value), field);
+    return duration_parse(bytes_of(value), field);
 }
 
 bool option_read_duration(const char *value, void *field)
@@ -52,7 +52,7 @@ bool option_read_dir(const char *value, void *field)
 /* Before hours of work, not after them. */
 bool option_read_html(const char *value, void *field)
 {
-    return cli_read_text(value, field) && html_report_obstacle(value) == NULL;
+    return cli_read_text(value, field) && html_report_check(value) == NULL;
 }
 
 bool option_read_junit(const char *value, void *field)

@@ -13,7 +13,7 @@ bool parse_end_of_line(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
 
-    cursor_skip_blanks(cursor);
+    cursor_skip_spaces(cursor);
     return cursor_is_at_end(cursor) ||
            cursor_fail(cursor, cursor->at, "expected the end of the line, got %.*s",
                        (int)(cursor->end - cursor->at), cursor->at);
@@ -84,15 +84,15 @@ static bool take_client(struct parser *parser)
     struct scenario *scenario = parser->scenario;
     struct cursor *cursor = &parser->cursor;
     struct bytes letters = {cursor->at, strspn(cursor->at, "ABCDEFGHIJKLMNOPQRSTUVWXYZ")}, name = letters;
-    int node = letters.size > 0 ? node_name_read(letters) : -1;
+    int node = letters.size > 0 ? node_name_parse(letters) : -1;
 
     cursor->at += letters.size;
     if (node < 0) {
-        cursor->at += small_name_size(cursor->at);
+        cursor->at += lowercase_name_size(cursor->at);
     } else if (cursor_take(cursor, ".")) {
         size_t digits = strspn(cursor->at, "0123456789"); /* as in the transcripts of a control port */
 
-        cursor->at += digits > 0 ? digits : small_name_size(cursor->at);
+        cursor->at += digits > 0 ? digits : lowercase_name_size(cursor->at);
         if (cursor->at[-1] == '.')
             return cursor_fail(cursor, cursor->at,
                                "the name of a connection begins with a small letter, or is a number");
@@ -186,7 +186,7 @@ const char *variable_find(struct bytes text, struct bytes name)
     struct bytes before;
 
     while (bytes_split(&text, '$', &before))
-        if (bytes_equal(name_at(text.data + bytes_begin(text, "{"), text.data + text.size), name))
+        if (bytes_equal(name_at(text.data + bytes_has_prefix(text, "{"), text.data + text.size), name))
             return text.data - 1;
     return NULL;
 }

@@ -27,7 +27,7 @@ void bind_nodes(struct vars *vars, const struct target_node *nodes, int count)
                      {"host", {node->address, (size_t)(port - node->address - 1)}},
                      {"port", bytes_of(port)}};
 
-        node_name_write(i, name);
+        node_name_format(i, name);
         for (size_t j = 0; j < ARRAY_LEN(facts); j++) {
             snprintf(variable, sizeof(variable), "%s.%s", name, facts[j].name);
             vars_bind(vars, bytes_of(variable), facts[j].value);

@@ -97,10 +97,11 @@ static size_t note_jobs(struct real *real, struct bytes replies)
     size_t done = 0;
     ssize_t size;
 
-    while ((size = value_read((struct bytes){replies.data + done, replies.size - done}, &arena, &value)) >
+    while ((size = value_parse((struct bytes){replies.data + done, replies.size - done}, &arena, &value)) >
            0) {
         done += (size_t)size;
-        if (value.kind == VALUE_STATUS && value.text.size == DISQ_ID_SIZE && bytes_begin(value.text, "D-"))
+        if (value.kind == VALUE_STATUS && value.text.size == DISQ_ID_SIZE &&
+            bytes_has_prefix(value.text, "D-"))
             add_request(real, (struct bytes[]){bytes_of("DELJOB"), value.text}, 2);
     }
     arena_fini(&arena);

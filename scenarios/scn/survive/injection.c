@@ -115,7 +115,7 @@ void injection_format(const struct injection *injection, int nodes, struct buffe
     }
     buffer_add_text(line, injection->line);
     for (int i = 0; i < nodes && sscanf(injection->line, "partition %7s", cut_off) == 1; i++) {
-        node_name_write(i, name);
+        node_name_format(i, name);
         if (strcmp(name, cut_off) != 0)
             buffer_printf(line, " %s", name);
     }
@@ -173,7 +173,7 @@ static void strike_nodes(struct injection_builder *builder, const struct injecti
     char name[NODE_NAME_SIZE];
 
     for (int i = 0; i < builder->scenario->cluster.nodes; i++) {
-        node_name_write(i, name);
+        node_name_format(i, name);
         for (int kind = 0; kind < INJECTION_KIND_COUNT; kind++)
             if (injection_kinds[kind].target == TARGET_NODE &&
                 (kind != PARTITION || builder->scenario->cluster.nodes > 1))

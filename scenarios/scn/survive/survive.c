@@ -47,7 +47,7 @@ static bool read_durations(const char *value, void *field)
     struct bytes rest = bytes_of(value);
     int64_t duration_us;
 
-    while (rest.size > 0 && duration_read(bytes_cut(&rest, ','), &duration_us) && duration_us > 0)
+    while (rest.size > 0 && duration_parse(bytes_cut(&rest, ','), &duration_us) && duration_us > 0)
         durations_add(durations, duration_us);
     return rest.size == 0 && durations->count > 0;
 }

@@ -20,7 +20,7 @@ static void add_workers(struct buffer *text, int nodes)
 
     buffer_add_text(text, "\nrepeat 1 as rest_queue");
     for (int i = 0; i < nodes; i++) {
-        node_name_write(i, name);
+        node_name_format(i, name);
         buffer_printf(
             text, "\n%s.rest> GETJOB NOHANG FROM $rest_queue\n  [[_, $rest, _]]\n%s.rest> ACKJOB $rest\n  _",
             name, name);

@@ -46,7 +46,7 @@ static struct bytes message_of(struct bytes line)
     line = bytes_trim(line);
     if (line.size > 0 && line.data[line.size - 1] == ',') /* between the elements of a list */
         line.size--;
-    if (bytes_begin(line, "FAILED ") && dash != NULL)
+    if (bytes_has_prefix(line, "FAILED ") && dash != NULL)
         return bytes_after(line, (size_t)(dash + 3 - line.data));
     return line;
 }
@@ -57,7 +57,7 @@ static bool has_message(struct bytes line)
         return false;
     if (matches(line, DIFFERENCE))
         return true;
-    return is_blank(line.data[0]) ? matches(line, INDENTED) : !matches(line, TRAILER);
+    return is_space(line.data[0]) ? matches(line, INDENTED) : !matches(line, TRAILER);
 }
 
 static struct bytes first_line(struct bytes text)

@@ -64,7 +64,7 @@ void fault_print(const struct fault *fault, struct buffer *out)
 const struct fault_kind *fault_find(const char *action)
 {
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        if (bytes_begin(bytes_of(action), kinds[i].action))
+        if (bytes_has_prefix(bytes_of(action), kinds[i].action))
             return &kinds[i];
     return NULL;
 }

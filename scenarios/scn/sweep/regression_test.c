@@ -66,7 +66,7 @@ void regression_test_write(struct buffer *out, const char *title, const char *st
     const char *slash = strrchr(argv[0], '/');
     struct bytes fault = bytes_of(step);
 
-    if (!bytes_begin(fault, "fault "))
+    if (!bytes_has_prefix(fault, "fault "))
         return;
     fault = bytes_after(fault, strlen("fault "));
     if (bytes_have_word(bytes_of("node,npm,npx,yarn,pnpm"), ',', slash != NULL ? slash + 1 : argv[0]))

@@ -108,7 +108,7 @@ static size_t find_hit(const struct value *requests)
 static bool was_hit(const struct value *requests, const struct trial *trial)
 {
     return find_hit(requests) < requests->count ||
-           (requests->count > 0 && !bytes_begin(bytes_of(trial->step), "fault "));
+           (requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault "));
 }
 
 /* True if another worker has sent anything since one was killed: a new one, or one that was there before. */

@@ -285,7 +285,7 @@ static bool read_repeat_option(const char *value, void *field)
 
 static bool read_summary_option(const char *value, void *field)
 {
-    return cli_read_text(value, field) && output_obstacle(value, &summary_kind) == NULL;
+    return cli_read_text(value, field) && output_check(value, &summary_kind) == NULL;
 }
 
 /* clang-format off */

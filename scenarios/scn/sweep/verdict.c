@@ -261,7 +261,7 @@ void verdict_add_reasons(struct buffer *out, const struct value *why, const stru
 static size_t find_fault(const struct value *lines, const char *step)
 {
     for (size_t i = 0; i < lines->count; i++)
-        if (bytes_begin(lines->items[i].text, HIT_BY))
+        if (bytes_has_prefix(lines->items[i].text, HIT_BY))
             return i;
     for (size_t i = 0; i < lines->count; i++)
         if (bytes_is(lines->items[i].text, step))
@@ -274,7 +274,7 @@ static struct bytes request_in(const struct value *line)
 {
     const char *sign = memmem(line->text.data, line->text.size, "> ", 2);
 
-    if (sign == NULL || is_blank(line->text.data[0]) || line->text.data[0] == '#')
+    if (sign == NULL || is_space(line->text.data[0]) || line->text.data[0] == '#')
         return bytes_of("");
     return bytes_after(line->text, (size_t)(sign + 2 - line->text.data));
 }
@@ -288,10 +288,10 @@ static bool is_noise(const struct value *transcript, size_t i, size_t fault)
 
     if (bytes_is(request_in(&transcript->items[i]), CONNECTS))
         return true;
-    if (!bytes_begin(line, WAIT))
+    if (!bytes_has_prefix(line, WAIT))
         return i > fault && bytes_equal(line, transcript->items[fault].text);
     bytes_cut(&line, ' ');
-    return i < fault || (duration_read(line, &wait_us) && wait_us < SHORT_WAIT_US);
+    return i < fault || (duration_parse(line, &wait_us) && wait_us < SHORT_WAIT_US);
 }
 
 /* True if the client whose request is before this line gets no reply later. */
@@ -316,7 +316,9 @@ static void add_said(struct buffer *out, const struct value *transcript, size_t 
     if (bytes_is(line, "  later") && is_never_answered(transcript, i))
         line = bytes_of("  no reply");
     buffer_add_bytes(out, (struct bytes){line.data, line.size < max ? line.size : max});
-    buffer_add_text(out, line.size > max ? "...\n" : bytes_begin(line, WAIT) ? " of cluster time\n" : "\n");
+    buffer_add_text(out, line.size > max                ? "...\n"
+                         : bytes_has_prefix(line, WAIT) ? " of cluster time\n"
+                                                        : "\n");
 }
 
 /* Returns the index of this request, from `from` on; or the number of lines. */
@@ -388,7 +390,7 @@ void verdict_add_transcript(struct buffer *out, const struct value *transcript, 
 
     for (int before = 0; from > HEAD_LINES && before < TALK_BEFORE && shows_others;)
         before += transcript->items[--from].text.data[0] != ' ' &&
-                  !bytes_begin(transcript->items[from].text, WAIT) &&
+                  !bytes_has_prefix(transcript->items[from].text, WAIT) &&
                   !bytes_is(request_in(&transcript->items[from]), CONNECTS);
     if (from > HEAD_LINES)
         buffer_add_text(out, "...\n");
