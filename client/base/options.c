@@ -53,7 +53,7 @@ bool disq_number_complete(const struct disq_number *number, void *options, char 
     if (!disq_check_number(why, number->name, *value, number->min, number->max))
         return false;
     if (*value == 0)
-        *value = number->by_default;
+        *value = number->default_value;
     else if (*value < 0)
         *value = 0;
     return true;

@@ -37,7 +37,7 @@ struct disq_number {
     size_t offset;
     int64_t min;
     int64_t max;
-    int64_t by_default; /* replaces 0 */
+    int64_t default_value; /* replaces 0 */
 };
 
 /* Replaces 0 with the default, and -1 with 0. False if the number is out of range; `why` then says so. */

@@ -84,7 +84,7 @@ int disq_call_wait(struct disq *client, int rc, enum disq_result result, void *t
     if (rc != 0)
         return rc;
     assert(client->calls_last != NULL);
-    disq_calls_wait(client, client->calls_last);
+    disq_scheduler_wait(client, client->calls_last);
     return finish_call(client, client->calls_last, result, to);
 }
 

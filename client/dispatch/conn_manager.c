@@ -13,7 +13,7 @@
 /* While a search fails because nodes refuse our password, other errors must not hide that. */
 static void set_connect_error(struct disq *client, const char *text)
 {
-    if (!client->search.is_on || client->search.failure != DISQ_NOAUTH)
+    if (!client->discovery.is_on || client->discovery.failure != DISQ_NOAUTH)
         snprintf(client->connect_error, sizeof(client->connect_error), "%s", text);
 }
 
@@ -113,7 +113,7 @@ static void give_up(struct disq *client, struct disq_node *node)
 static void on_unreachable(struct disq *client, const char *address, int rc)
 {
     set_connect_error(client, disq_strerror(rc));
-    disq_tell(client, DISQ_EVENT_UNREACHABLE, NULL, address, rc);
+    disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, address, rc);
 }
 
 /* Fills in node->hosts. */
@@ -212,7 +212,7 @@ static void on_failed_handshake(struct disq *client, struct disq_conn *conn, int
 
     if (client->connect_error[0] == '\0')
         set_connect_error(client, disq_strerror(why));
-    disq_tell(client, DISQ_EVENT_UNREACHABLE, NULL, conn->address, why);
+    disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, conn->address, why);
     if (node->conn != NULL) /* the node has another connection */
         return;
     if (disq_error_is_reply(why) && node->hosts_tried == node->host_count)
@@ -234,7 +234,7 @@ void disq_conns_drop(struct disq *client, struct disq_conn *conn, int why)
     if (is_in_use)
         conn->node->conn = NULL;
     if (conn->is_ready) {
-        disq_tell(client, DISQ_EVENT_DISCONNECTED, conn->address, NULL, why);
+        disq_emit_event(client, DISQ_EVENT_DISCONNECTED, conn->address, NULL, why);
         if (is_in_use)
             disq_pool_leave(client, conn->node, why);
     } else {
@@ -256,8 +256,8 @@ static void change_node(struct disq *client, struct disq_conn *conn, struct disq
     dialled->conn = NULL;
     if (dialled->id[0] != '\0') /* else it was another name of this node */
         give_up(client, dialled);
-    if (client->search.node == dialled)
-        client->search.node = node;
+    if (client->discovery.node == dialled)
+        client->discovery.node = node;
     conn->node = node;
     if (node->conn == NULL)
         node->conn = conn;
@@ -288,7 +288,7 @@ static int on_table(struct disq *client, struct disq_conn *conn, const struct di
     node->retry_at_us = 0;
     conn->hello_at_us = client->now_us;
     if (!conn->is_ready)
-        disq_tell(client, DISQ_EVENT_CONNECTED, NULL, conn->address, DISQ_OK);
+        disq_emit_event(client, DISQ_EVENT_CONNECTED, NULL, conn->address, DISQ_OK);
     conn->is_ready = true;
     return node->conn == conn ? 0 : DISQ_CLOSED; /* the node already has another connection */
 }
@@ -297,7 +297,7 @@ static int on_greeted(struct disq *client, struct disq_conn *conn, const struct 
 {
     int rc;
 
-    if (conn->is_ready && conn->node == client->search.from) /* we search for a better node than it */
+    if (conn->is_ready && conn->node == client->discovery.from) /* we search for a better node than it */
         return 0;
     if (reply->type != DISQ_REPLY_ERROR)
         return on_table(client, conn, reply);
@@ -306,8 +306,8 @@ static int on_greeted(struct disq *client, struct disq_conn *conn, const struct 
     rc = disq_error_of_reply(reply->text, reply->size);
     if (!disq_has_password(client) || rc != DISQ_NOAUTH)
         set_connect_error(client, reply->text);
-    if (rc == DISQ_NOAUTH && client->search.node == conn->node)
-        client->search.failure = DISQ_NOAUTH;
+    if (rc == DISQ_NOAUTH && client->discovery.node == conn->node)
+        client->discovery.failure = DISQ_NOAUTH;
     return rc;
 }
 

@@ -17,10 +17,10 @@ static bool has_refused(const struct disq *client, const struct disq_node *node)
  * know. */
 static bool is_untried(const struct disq *client, const struct disq_node *node)
 {
-    if (node->tried_round == client->search.round || has_refused(client, node) ||
+    if (node->tried_round == client->discovery.round || has_refused(client, node) ||
         (!node->is_listed && node->given_address[0] == '\0'))
         return false;
-    return client->search.rounds > 0 || node->id[0] == '\0' ||
+    return client->discovery.rounds > 0 || node->id[0] == '\0' ||
            (node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY);
 }
 
@@ -43,7 +43,7 @@ static struct disq_node *pick_node(const struct disq *client, size_t *candidates
     }
     if (*candidates == 0)
         return NULL;
-    skip = (size_t)(client->search.choice % equals);
+    skip = (size_t)(client->discovery.choice % equals);
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
         if (is_untried(client, node) && node->priority == best && skip-- == 0)
             return node;
@@ -54,23 +54,23 @@ static void begin_round(struct disq *client)
 {
     const struct disq_env *env = disq_env_of(client);
 
-    client->search.round++;
-    client->search.tried = 0;
-    client->search.pause_until_us = 0;
-    client->search.choice = env->random(env->ctx);
+    client->discovery.round++;
+    client->discovery.tried = 0;
+    client->discovery.pause_until_us = 0;
+    client->discovery.choice = env->random(env->ctx);
 }
 
 static int search_found(struct disq *client, struct disq_node *node)
 {
-    const struct disq_node *from = client->search.from;
+    const struct disq_node *from = client->discovery.from;
 
     assert(client->home == NULL && node->conn->is_ready);
     client->home = node;
     if (from != NULL && from != node)
-        disq_tell(client, DISQ_EVENT_MOVED, disq_node_address(from, false), node->conn->address,
-                  client->search.why);
-    client->search.from = NULL;
-    client->search.is_on = false;
+        disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(from, false), node->conn->address,
+                        client->discovery.reason);
+    client->discovery.from = NULL;
+    client->discovery.is_on = false;
     return 0;
 }
 
@@ -78,86 +78,87 @@ static int search_found(struct disq *client, struct disq_node *node)
  * error of the search. */
 static int end_round(struct disq *client)
 {
-    struct disq_search *search = &client->search;
+    struct disq_discovery *discovery = &client->discovery;
     int64_t attempts = client->settings.options.connect_attempts;
-    bool was_empty = search->tried == 0;
+    bool was_empty = discovery->tried == 0;
 
-    search->rounds++;
-    if (was_empty && search->rounds == 1) { /* no healthy node is known: try the others */
+    discovery->rounds++;
+    if (was_empty && discovery->rounds == 1) { /* no healthy node is known: try the others */
         begin_round(client);
         return 0;
     }
-    if (was_empty || search->failure == DISQ_NOAUTH || (attempts > 0 && search->rounds >= attempts))
-        return search->failure;
-    search->pause_until_us = client->now_us + disq_settings_backoff_us(&client->settings, search->rounds);
+    if (was_empty || discovery->failure == DISQ_NOAUTH || (attempts > 0 && discovery->rounds >= attempts))
+        return discovery->failure;
+    discovery->pause_until_us =
+        client->now_us + disq_settings_backoff_us(&client->settings, discovery->rounds);
     return 0;
 }
 
 /* Dials the next node, which becomes search->node if that is possible. 0, or the error of the search. */
 static int dial_next(struct disq *client)
 {
-    struct disq_search *search = &client->search;
-    int64_t left_us = search->deadline_us - client->now_us;
+    struct disq_discovery *discovery = &client->discovery;
+    int64_t left_us = discovery->deadline_us - client->now_us;
     size_t candidates;
     struct disq_node *node = pick_node(client, &candidates);
     int rc = 0;
 
     if (node == NULL)
         return end_round(client);
-    node->tried_round = search->round;
-    search->tried++;
+    node->tried_round = discovery->round;
+    discovery->tried++;
     if (!disq_conns_check_ready(client, node) && node->conn == NULL)
         rc = disq_conns_dial(client, node, client->now_us + left_us / (int64_t)candidates);
     if (rc == 0)
-        search->node = node;
+        discovery->node = node;
     else if (rc == DISQ_AGAIN) /* its name is being resolved: begins the round again a little later */
-        search->pause_until_us = client->now_us + disq_settings_backoff_us(&client->settings, 1);
+        discovery->pause_until_us = client->now_us + disq_settings_backoff_us(&client->settings, 1);
     return rc == DISQ_NO_MEMORY ? rc : 0;
 }
 
-int disq_search_step(struct disq *client)
+int disq_discovery_step(struct disq *client)
 {
-    struct disq_search *search = &client->search;
+    struct disq_discovery *discovery = &client->discovery;
     int rc = 0;
 
     assert(client->home == NULL);
-    if (!search->is_on) {
-        search->is_on = true;
-        search->deadline_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
-        search->rounds = 0;
-        search->failure = DISQ_CANNOT_CONNECT;
-        search->node = NULL;
+    if (!discovery->is_on) {
+        discovery->is_on = true;
+        discovery->deadline_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
+        discovery->rounds = 0;
+        discovery->failure = DISQ_CANNOT_CONNECT;
+        discovery->node = NULL;
         begin_round(client);
     }
     for (;;) {
-        const struct disq_conn *conn = search->node != NULL ? search->node->conn : NULL;
+        const struct disq_conn *conn = discovery->node != NULL ? discovery->node->conn : NULL;
 
         if (conn != NULL && !conn->is_ready)
             return DISQ_AGAIN;
-        if (conn != NULL && !has_refused(client, search->node)) /* else an address led back to it */
-            return search_found(client, search->node);
-        search->node = NULL;
-        if (rc == 0 && client->now_us >= search->deadline_us)
-            rc = search->failure;
+        if (conn != NULL && !has_refused(client, discovery->node)) /* else an address led back to it */
+            return search_found(client, discovery->node);
+        discovery->node = NULL;
+        if (rc == 0 && client->now_us >= discovery->deadline_us)
+            rc = discovery->failure;
         if (rc != 0) {
-            search->is_on = false;
-            search->failure = rc;
-            search->failed_in = client->call_serial;
+            discovery->is_on = false;
+            discovery->failure = rc;
+            discovery->failed_in = client->call_serial;
             return rc;
         }
-        if (client->now_us < search->pause_until_us)
+        if (client->now_us < discovery->pause_until_us)
             return DISQ_AGAIN;
-        if (search->pause_until_us > 0)
+        if (discovery->pause_until_us > 0)
             begin_round(client);
         rc = dial_next(client);
     }
 }
 
-int64_t disq_search_deadline(const struct disq *client)
+int64_t disq_discovery_deadline(const struct disq *client)
 {
-    const struct disq_search *search = &client->search;
+    const struct disq_discovery *discovery = &client->discovery;
 
-    if (!search->is_on || search->node != NULL)
+    if (!discovery->is_on || discovery->node != NULL)
         return DISQ_NEVER;
-    return disq_min(search->pause_until_us, search->deadline_us);
+    return disq_min(discovery->pause_until_us, discovery->deadline_us);
 }

@@ -10,9 +10,9 @@
 
 /* Starts or continues the search. 0: client->home is connected. DISQ_AGAIN: it goes on. Otherwise it failed:
  * DISQ_CANNOT_CONNECT, DISQ_NOAUTH or DISQ_NO_MEMORY. */
-int disq_search_step(struct disq *client);
+int disq_discovery_step(struct disq *client);
 
-/* When to call disq_search_step again although no connection is ready, or DISQ_NEVER. */
-int64_t disq_search_deadline(const struct disq *client);
+/* When to call disq_discovery_step again although no connection is ready, or DISQ_NEVER. */
+int64_t disq_discovery_deadline(const struct disq *client);
 
 #endif

@@ -37,7 +37,7 @@ static struct disq_node *pick_witness(const struct disq *client)
     return witness;
 }
 
-bool disq_suspect_ask(struct disq *client)
+bool disq_isolation_probe(struct disq *client)
 {
     struct disq_suspicion *suspicion = &client->suspicion;
     struct disq_node *witness;
@@ -58,7 +58,7 @@ bool disq_suspect_ask(struct disq *client)
     return false;
 }
 
-int64_t disq_suspect_deadline(const struct disq *client)
+int64_t disq_isolation_deadline(const struct disq *client)
 {
     const struct disq_suspicion *suspicion = &client->suspicion;
 

@@ -12,9 +12,9 @@
 
 /* Asks another node about the suspected one. Returns true while the reply is awaited, which takes at most
  * DISQ_GRACE_US. Then there is no suspicion any more. */
-bool disq_suspect_ask(struct disq *client);
+bool disq_isolation_probe(struct disq *client);
 
-/* When to call disq_suspect_ask again although no connection is ready, or DISQ_NEVER. */
-int64_t disq_suspect_deadline(const struct disq *client);
+/* When to call disq_isolation_probe again although no connection is ready, or DISQ_NEVER. */
+int64_t disq_isolation_deadline(const struct disq *client);
 
 #endif

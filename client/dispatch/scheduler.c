@@ -34,15 +34,15 @@ static bool is_idle(const struct disq *client)
 /* ---- Making progress ---- */
 
 /* If a connection is lost during the flush, its requests may be waiting again: then repeat everything. */
-void disq_calls_step(struct disq *client)
+void disq_scheduler_step(struct disq *client)
 {
     do {
         if (client->runnable != NULL || client->has_blocked)
             disq_send_requests(client);
     } while (!disq_conns_flush(client));
     if (is_idle(client))
-        client->search.is_on = false;
-    disq_check(client);
+        client->discovery.is_on = false;
+    disq_check_invariants(client);
     assert(is_idle(client) || disq_poll_handles(client, NULL, 0) > 0 ||
            disq_next_deadline(client) != DISQ_NEVER);
 }
@@ -58,7 +58,7 @@ int disq_process(struct disq *client)
         next = conn->next;
         disq_conns_serve(client, conn);
     }
-    disq_calls_step(client);
+    disq_scheduler_step(client);
     return disq_is_done(client) ? 0 : DISQ_AGAIN;
 }
 
@@ -87,13 +87,13 @@ static void fail_calls(struct disq *client, int rc)
             disq_heap_remove(&request->unsent);
         disq_call_done(call, rc == DISQ_CANCELLED ? rc : failure_of_call(call, rc));
     }
-    client->search.is_on = false;
+    client->discovery.is_on = false;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
         next = conn->next;
         if (conn->expected != NULL && conn->is_ready)
             disq_conns_drop(client, conn, DISQ_CANCELLED);
     }
-    disq_check(client);
+    disq_check_invariants(client);
 }
 
 void disq_cancel(struct disq *client)
@@ -145,7 +145,7 @@ int64_t disq_next_deadline(const struct disq *client)
         return DISQ_NEVER;
     if (client->runnable != NULL)
         return client->now_us;
-    deadline_us = disq_min(disq_search_deadline(client), disq_suspect_deadline(client));
+    deadline_us = disq_min(disq_discovery_deadline(client), disq_isolation_deadline(client));
     for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next)
         if (conn->due != NULL)
             deadline_us = disq_min(deadline_us, conn->due->deadline_us);
@@ -153,7 +153,7 @@ int64_t disq_next_deadline(const struct disq *client)
 }
 
 /* Waits for a single connection and receives from it in the same system call, if there is nothing to send. */
-int disq_calls_poll(struct disq *client, int64_t deadline_us)
+int disq_scheduler_poll(struct disq *client, int64_t deadline_us)
 {
     const struct disq_env *env = disq_env_of(client);
     struct disq_conn *waiting = NULL;
@@ -171,12 +171,12 @@ int disq_calls_poll(struct disq *client, int64_t deadline_us)
                      deadline_us);
 }
 
-void disq_calls_wait(struct disq *client, const struct disq_call *call)
+void disq_scheduler_wait(struct disq *client, const struct disq_call *call)
 {
     if (client->runnable != NULL)
-        disq_calls_step(client);
+        disq_scheduler_step(client);
     while (!call->is_done) {
-        int rc = disq_calls_poll(client, disq_next_deadline(client));
+        int rc = disq_scheduler_poll(client, disq_next_deadline(client));
 
         if (rc >= 0)
             disq_process(client);
@@ -188,7 +188,7 @@ void disq_calls_wait(struct disq *client, const struct disq_call *call)
 void disq_wait(struct disq *client)
 {
     if (client != NULL && client->calls != NULL)
-        disq_calls_wait(client, client->calls);
+        disq_scheduler_wait(client, client->calls);
 }
 
 int disq_flush(struct disq *client, int64_t timeout_ms)
@@ -212,7 +212,7 @@ int disq_flush(struct disq *client, int64_t timeout_ms)
             return disq_explain(client->refusal, DISQ_TIMEOUT,
                                 "%zu calls are still pending after %" PRId64 " ms", client->call_count,
                                 timeout_ms);
-        rc = disq_calls_poll(client, disq_min(deadline_us, disq_next_deadline(client)));
+        rc = disq_scheduler_poll(client, disq_min(deadline_us, disq_next_deadline(client)));
         if (rc < 0)
             fail_calls(client, rc);
     }

@@ -16,13 +16,13 @@
 #include "client/state/client.h"
 
 /* Sends all requests that can be sent, oldest first. */
-void disq_calls_step(struct disq *client);
+void disq_scheduler_step(struct disq *client);
 
 /* Blocks until a connection is ready or the deadline is over. Call disq_process afterwards. 0 or more; or an
  * error of the environment itself. */
-int disq_calls_poll(struct disq *client, int64_t deadline_us);
+int disq_scheduler_poll(struct disq *client, int64_t deadline_us);
 
 /* Blocks until this call is done. */
-void disq_calls_wait(struct disq *client, const struct disq_call *call);
+void disq_scheduler_wait(struct disq *client, const struct disq_call *call);
 
 #endif

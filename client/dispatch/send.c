@@ -59,8 +59,8 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
     }
     request->state = DISQ_REQUEST_SENT;
     if (request->resends > 0 || request->refusal != 0)
-        disq_tell(client, DISQ_EVENT_RESENT, NULL, conn->address,
-                  request->refusal != 0 ? request->refusal : DISQ_CLOSED);
+        disq_emit_event(client, DISQ_EVENT_RESENT, NULL, conn->address,
+                        request->refusal != 0 ? request->refusal : DISQ_CLOSED);
 }
 
 static bool goes_to_reading_node(const struct disq_request *request)
@@ -82,8 +82,8 @@ static struct disq_node *node_of(const struct disq_request *request)
 static void search_home(struct disq_request *request)
 {
     struct disq *client = request->call->client;
-    bool has_failed = request->call->serial <= client->search.failed_in;
-    int rc = has_failed ? client->search.failure : disq_search_step(client);
+    bool has_failed = request->call->serial <= client->discovery.failed_in;
+    int rc = has_failed ? client->discovery.failure : disq_discovery_step(client);
 
     if (rc == DISQ_CANNOT_CONNECT && request->refusal != 0)
         rc = request->refusal;
@@ -107,7 +107,7 @@ static bool send_step(struct disq_request *request)
         disq_routes_decide(request);
         return true;
     }
-    if (node == client->suspicion.node && request->node == NULL && disq_suspect_ask(client))
+    if (node == client->suspicion.node && request->node == NULL && disq_isolation_probe(client))
         return false;
     if (disq_conns_check_ready(client, node)) {
         if (node == client->origins.target && goes_to_reading_node(request))

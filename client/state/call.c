@@ -35,7 +35,7 @@ int disq_call_begin(struct disq *client, const struct disq_command *command, str
     begun->client = client;
     begun->command = command;
     begun->serial = ++client->call_serial;
-    begun->begun_at_us = client->now_us;
+    begun->started_at_us = client->now_us;
     begun->timeout_ms = client->settings.options.call_timeout_ms;
     begun->error_text[0] = '\0';
     client->refusal[0] = '\0';
@@ -132,7 +132,7 @@ void disq_call_done(struct disq_call *call, int rc)
                           &(struct disq_event){.kind = DISQ_EVENT_DONE,
                                                .command = call->command->name,
                                                .error = rc,
-                                               .took_us = client->now_us - call->begun_at_us,
+                                               .took_us = client->now_us - call->started_at_us,
                                                .now_us = client->now_us});
 }
 

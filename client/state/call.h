@@ -79,7 +79,7 @@ struct disq_call {
     bool is_done;
     bool allow_resend; /* the user allows to send it again, though the command is not idempotent */
     int rc;
-    int64_t begun_at_us;
+    int64_t started_at_us;
 
     disq_done *done; /* the function that disq_on_done has set, until it is called; or NULL */
     void *done_ctx;  /* passed to `done`; a worker stores its slot here instead */
@@ -108,11 +108,11 @@ int disq_call_begin(struct disq *client, const struct disq_command *command, str
 /* Adds a request whose writer already contains the command's name. NULL: out of memory. */
 struct disq_request *disq_call_add(struct disq_call *call, struct disq_node *node);
 
-/* Queues the call; disq_calls_step sends it. If rc is not 0, drops the call instead. Returns rc, or
+/* Queues the call; disq_scheduler_step sends it. If rc is not 0, drops the call instead. Returns rc, or
  * DISQ_NO_MEMORY if a request is incomplete for want of memory. */
 int disq_call_send(struct disq_call *call, int rc);
 
-/* Makes an unsent request runnable: the next disq_calls_step tries to send it. */
+/* Makes an unsent request runnable: the next disq_scheduler_step tries to send it. */
 static inline void disq_request_schedule(struct disq_request *request)
 {
     disq_heap_insert(&request->call->client->runnable, &request->unsent, request->unsent.key);

@@ -36,7 +36,7 @@
 #define DISQ_GRACE_US INT64_C(1500000)
 
 /* The search for a home node. All zeros if there was none yet. */
-struct disq_search {
+struct disq_discovery {
     bool is_on;
     int64_t deadline_us;
     int64_t pause_until_us; /* 0: no pause */
@@ -50,7 +50,7 @@ struct disq_search {
     uint64_t failed_in; /* serial number of the newest call when a search last failed */
 
     const struct disq_node *from; /* the previous home node, or NULL */
-    int why;                      /* why it was left: an error */
+    int reason;                   /* why it was left: an error */
 };
 
 /* The node that may be cut off from the others: see isolation.h. */
@@ -95,7 +95,7 @@ struct disq {
 
     struct disq_node *home;         /* NULL: none yet, or it was lost */
     struct disq_node *reading_node; /* NULL: the home node */
-    struct disq_search search;
+    struct disq_discovery discovery;
     struct disq_suspicion suspicion;
     struct disq_origins origins;
     struct disq_job *spare_jobs; /* jobs that were freed, to be used again */
@@ -151,8 +151,8 @@ static inline int64_t disq_after_ms(const struct disq *client, int64_t ms)
 }
 
 /* Calls options.on_event for all kinds but DISQ_EVENT_DONE. `from` and `to` are NULL if the kind has none. */
-static inline void disq_tell(const struct disq *client, enum disq_event_kind kind, const char *from,
-                             const char *to, int error)
+static inline void disq_emit_event(const struct disq *client, enum disq_event_kind kind, const char *from,
+                                   const char *to, int error)
 {
     const struct disq_options *options = &client->settings.options;
     const struct disq_event event = {

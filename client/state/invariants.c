@@ -30,7 +30,7 @@ static void check_nodes(const struct disq *client)
         assert(node->id[0] == '\0' || disq_pool_find(client, node->id, DISQ_ID_SIZE) == node);
     }
     assert(is_known(client, client->home) && is_known(client, client->reading_node));
-    assert(is_known(client, client->search.node) && is_known(client, client->search.from));
+    assert(is_known(client, client->discovery.node) && is_known(client, client->discovery.from));
     assert(is_known(client, client->suspicion.node) && is_known(client, origins->target));
     for (size_t i = 0; i < DISQ_DELIVERIES; i++)
         assert(origins->deliveries[i].by == NULL || is_known(client, origins->deliveries[i].by));
@@ -85,7 +85,7 @@ static size_t check_calls(const struct disq *client)
     return sent;
 }
 
-void disq_check(const struct disq *client)
+void disq_check_invariants(const struct disq *client)
 {
     check_nodes(client);
     assert(client->call_count > DISQ_CHECKED_MAX || check_calls(client) == check_conns(client));

@@ -12,9 +12,9 @@
 enum { DISQ_CHECKED_MAX = 256 };
 
 #ifdef NDEBUG
-#define disq_check(client) ((void)0)
+#define disq_check_invariants(client) ((void)0)
 #else
-void disq_check(const struct disq *client);
+void disq_check_invariants(const struct disq *client);
 #endif
 
 #endif

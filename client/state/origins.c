@@ -97,6 +97,6 @@ void disq_origins_move(struct disq *client)
         return;
     client->reading_node = target;
     client->origins.may_move_at_us = disq_after_ms(client, client->settings.options.move_dwell_ms);
-    disq_tell(client, DISQ_EVENT_MOVED, from != NULL ? disq_node_address(from, false) : NULL,
-              target->conn->address, DISQ_OK);
+    disq_emit_event(client, DISQ_EVENT_MOVED, from != NULL ? disq_node_address(from, false) : NULL,
+                    target->conn->address, DISQ_OK);
 }

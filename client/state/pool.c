@@ -152,8 +152,8 @@ struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node
 static bool is_used(const struct disq *client, const struct disq_node *node)
 {
     if (node->given_address[0] != '\0' || node->is_listed || node->conn != NULL || node->lookup >= 0 ||
-        node == client->home || node == client->reading_node || node == client->search.node ||
-        node == client->search.from || node == client->suspicion.node || node == client->origins.target)
+        node == client->home || node == client->reading_node || node == client->discovery.node ||
+        node == client->discovery.from || node == client->suspicion.node || node == client->origins.target)
         return true;
     for (size_t i = 0; i < DISQ_DELIVERIES; i++)
         if (client->origins.deliveries[i].by == node)
@@ -235,14 +235,14 @@ void disq_pool_leave(struct disq *client, const struct disq_node *node, int why)
     assert(why != 0);
     if (client->home == node) {
         client->home = NULL;
-        client->search.from = node;
-        client->search.why = why;
+        client->discovery.from = node;
+        client->discovery.reason = why;
     }
     if (client->reading_node == node) {
         client->reading_node = NULL;
         if (client->home != NULL)
-            disq_tell(client, DISQ_EVENT_MOVED, disq_node_address(node, false),
-                      disq_node_address(client->home, false), why);
+            disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(node, false),
+                            disq_node_address(client->home, false), why);
     }
     if (client->origins.target == node)
         client->origins.target = NULL;

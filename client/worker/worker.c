@@ -245,7 +245,7 @@ int disq_worker_step(struct disq_worker *worker)
     handle_next(worker);
     disq_read_clock(worker->client); /* the handler may have taken long */
     disq_worker_start_calls(worker);
-    disq_calls_step(worker->client);
+    disq_scheduler_step(worker->client);
     assert(worker->held_end > DISQ_CHECKED_MAX || is_sound(worker));
     return worker->is_stopping && worker->held_count == 0 && worker->call_count == 0 ? 0 : DISQ_AGAIN;
 }
@@ -260,7 +260,7 @@ int64_t disq_worker_next_deadline(struct disq_worker *worker)
 
     if (client == NULL)
         return deadline_us;
-    is_waiting = client->search.is_on || worker->retrying != NULL;
+    is_waiting = client->discovery.is_on || worker->retrying != NULL;
     pauses = worker->pause_until_us > client->now_us;
     if ((worker->call_count > 0 && disq_is_done(client)) || (!pauses && disq_worker_can_fetch(worker)))
         return client->now_us;
@@ -285,7 +285,7 @@ int disq_worker_run(struct disq_worker *worker)
         int64_t deadline_us = disq_worker_next_deadline(worker);
 
         if (deadline_us > worker->client->now_us)
-            rc = disq_calls_poll(worker->client, deadline_us);
+            rc = disq_scheduler_poll(worker->client, deadline_us);
         if (rc < 0 && rc != DISQ_AGAIN)
             return rc;
     }
@@ -305,8 +305,8 @@ void disq_worker_heartbeat(struct disq_worker *worker)
     disq_process(worker->client);
     disq_worker_finish_calls(worker);
     disq_read_clock(worker->client);
-    disq_worker_start_beats(worker);
-    disq_calls_step(worker->client);
+    disq_worker_start_heartbeats(worker);
+    disq_scheduler_step(worker->client);
 }
 
 struct disq_worker_counts disq_worker_counts(const struct disq_worker *worker)

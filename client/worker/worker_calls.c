@@ -25,7 +25,7 @@ static struct held *first_held(struct disq_heap *heap)
 
 void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state)
 {
-    int64_t due_us = held->beat == 0 ? held->beat_at_us : DISQ_NEVER;
+    int64_t due_us = held->beat == 0 ? held->heartbeat_at_us : DISQ_NEVER;
 
     held->state = state;
     if (held->call != 0) {
@@ -111,7 +111,7 @@ static void hold(struct disq_worker *worker, struct disq_job *job)
     disq_heap_remove(&held->by_state);
     *held = (struct held){
         .job = job,
-        .beat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_BEAT_US,
+        .heartbeat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_BEAT_US,
     };
     worker->held_count++;
     *disq_held_find(worker, job) = held;
@@ -178,11 +178,12 @@ static void finish_beat(struct disq_worker *worker, struct held *held, int rc, i
     held->beat = 0;
     if (rc == 0 && retry_s > 0 && retry_s <= INT32_MAX) {
         held->has_retry = true;
-        held->beat_at_us = worker->client->now_us + retry_s * 1000000 / 2;
+        held->heartbeat_at_us = worker->client->now_us + retry_s * 1000000 / 2;
     } else if (rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_CANNOT_CONNECT || rc == DISQ_NO_MEMORY)
-        held->beat_at_us = worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, 1);
+        held->heartbeat_at_us =
+            worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, 1);
     else
-        held->beat_at_us = DISQ_NEVER;
+        held->heartbeat_at_us = DISQ_NEVER;
     disq_held_set_state(worker, held, held->state);
 }
 
@@ -228,7 +229,7 @@ static void end_retry_pause(struct disq_worker *worker, struct held *held)
     disq_held_set_state(worker, held, HELD_TO_NACK);
 }
 
-void disq_worker_start_beats(struct disq_worker *worker)
+void disq_worker_start_heartbeats(struct disq_worker *worker)
 {
     struct disq *client = worker->client;
 
@@ -384,7 +385,7 @@ void disq_worker_start_calls(struct disq_worker *worker)
                      : worker->options.fast_ack ? disq_fastack_start
                                                 : disq_ackjob_start;
 
-    disq_worker_start_beats(worker);
+    disq_worker_start_heartbeats(worker);
     if (disq_worker_next(worker) != NULL || worker->pause_until_us > worker->client->now_us)
         return;
     start_batch(worker, HELD_TO_ACK, ack);

@@ -26,11 +26,11 @@ enum held_state {
 struct held {
     enum held_state state;
     struct disq_job *job;
-    uint64_t call;      /* adds, acknowledges or puts back the job, as its state says */
-    uint64_t beat;      /* the serial number of its WORKING that is under way, or 0 */
-    int64_t beat_at_us; /* when to send WORKING. DISQ_NEVER: not any more */
-    int64_t nack_at_us; /* when to put back a pending job, set by disq_worker_retry. 0: never */
-    bool has_retry;     /* it has a retry time: if it is left, it comes again */
+    uint64_t call;           /* adds, acknowledges or puts back the job, as its state says */
+    uint64_t beat;           /* the serial number of its WORKING that is under way, or 0 */
+    int64_t heartbeat_at_us; /* when to send WORKING. DISQ_NEVER: not any more */
+    int64_t nack_at_us;      /* when to put back a pending job, set by disq_worker_retry. 0: never */
+    bool has_retry;          /* it has a retry time: if it is left, it comes again */
 
     struct disq_heap by_state; /* in worker->in_state, ->sent or ->retrying */
     struct disq_heap by_time;  /* in worker->timers or ->untimed while HELD_FETCHED or HELD_PENDING */
@@ -82,7 +82,7 @@ void disq_worker_finish_calls(struct disq_worker *worker);
 
 /* Starts all calls that are due, or only WORKING. Jobs whose pause is over are then to be put back. */
 void disq_worker_start_calls(struct disq_worker *worker);
-void disq_worker_start_beats(struct disq_worker *worker);
+void disq_worker_start_heartbeats(struct disq_worker *worker);
 
 /* The next job to handle, or NULL. */
 struct held *disq_worker_next(struct disq_worker *worker);

@@ -145,7 +145,7 @@ TEST(a_call_does_not_wait_for_hundreds_of_silent_nodes)
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     char ids[SILENT][DISQ_ID_SIZE + 1], freeze[64];
     const char *jobs[SILENT];
-    int64_t begun_at_us;
+    int64_t started_at_us;
 
     assert_int_equal(disq_ping(client), 0);
     for (int i = 0; i < SILENT; i++) {
@@ -156,10 +156,10 @@ TEST(a_call_does_not_wait_for_hundreds_of_silent_nodes)
         assert_int_equal(mockd_step(lab->cluster, freeze), 0);
     }
     assert_int_equal(disq_ackjob_start(client, jobs, SILENT), 0);
-    begun_at_us = mockd_now_us(lab->cluster);
+    started_at_us = mockd_now_us(lab->cluster);
     assert_int_equal(disq_ping(client), 0);
 
-    assert_in_range(mockd_now_us(lab->cluster) - begun_at_us, 0, 100 * MILLISECONDS);
+    assert_in_range(mockd_now_us(lab->cluster) - started_at_us, 0, 100 * MILLISECONDS);
     disq_free(client);
     lab_free(lab);
 }
