@@ -70,7 +70,7 @@ static struct tracked_job *track(struct delivery_check *check, const struct job_
  * a message, until the job expires. */
 static bool is_finished(const struct delivery_check *check, const struct tracked_job *tracked)
 {
-    bool is_done = tracked->is_over && check->had_no_fault(check->ctx, tracked->added_at_us);
+    bool is_done = tracked->done && check->had_no_fault(check->ctx, tracked->added_at_us);
 
     return (is_done || tracked->ends_at_us <= check->now_us) && !check->is_held(check->ctx, &tracked->id);
 }
@@ -114,7 +114,7 @@ static void judge(const struct delivery_check *check, const struct tracked_job *
         /* A job is not lost while any node has it. Whether that node will deliver it is not checked. It may
          * be lost if all nodes that had it lost it. */
         [DELIVERY_LOST] = tracked->deliveries == 0 && tracked->has_reply && !tracked->is_at_most_once &&
-                          !tracked->is_over && tracked->ends_at_us > check->now_us &&
+                          !tracked->done && tracked->ends_at_us > check->now_us &&
                           tracked->forgotten < tracked->repl && !check->is_held(check->ctx, &tracked->id),
         [DELIVERY_UNEXPECTED] = tracked->deliveries == 1 && !tracked->is_added,
         [DELIVERY_TWICE] = is_again && tracked->is_at_most_once,
@@ -163,9 +163,9 @@ static void end(struct delivery_check *check, struct tracked_job *tracked, enum 
         tracked->forgotten++;
         return;
     }
-    tracked->is_deleted |= !tracked->is_over && (event == GONE_DELJOB || event == GONE_TTL);
-    tracked->is_expired |= !tracked->is_over && event == GONE_TTL && tracked->deliveries == 0;
-    tracked->is_over = true;
+    tracked->is_deleted |= !tracked->done && (event == GONE_DELJOB || event == GONE_TTL);
+    tracked->is_expired |= !tracked->done && event == GONE_TTL && tracked->deliveries == 0;
+    tracked->done = true;
     if (event == ACKED_BY_CLIENT && tracked->acked_at_us == 0)
         tracked->acked_at_us = check->now_us;
 }

@@ -60,7 +60,7 @@ struct tracked_job {
     bool has_reply;
     bool is_at_most_once;
     bool is_imported;
-    bool is_over;       /* acknowledged, deleted or expired */
+    bool done;          /* acknowledged, deleted or expired */
     bool is_deleted;    /* it was over by a DELJOB, not by an acknowledgement */
     bool is_expired;    /* its time to live was over before a client had got it */
     bool was_forgotten; /* a node has forgotten it; a restart does not undo that */

@@ -22,7 +22,7 @@
 struct request {
     struct task task;
     struct mockd_server *server;
-    bool is_over;
+    bool done;
 
     void (*fn)(struct mockd *cluster, void *ctx); /* what mockd_server_call has to call; or NULL */
     void *ctx;
@@ -79,7 +79,7 @@ static int64_t run_request(struct task *task)
     if (again_at_us != TASK_OVER)
         return again_at_us;
     pthread_mutex_lock(&server->mutex);
-    request->is_over = true;
+    request->done = true;
     pthread_cond_broadcast(&server->changed);
     pthread_mutex_unlock(&server->mutex);
     return TASK_OVER;
@@ -118,7 +118,7 @@ static int do_here(struct mockd_server *server, struct request *request)
         return MOCKD_INVALID;
     host_enter(server->loop);
     loop_start_task(server->loop, &request->task);
-    while (!request->is_over && event_base_loop(base, EVLOOP_ONCE) >= 0)
+    while (!request->done && event_base_loop(base, EVLOOP_ONCE) >= 0)
         continue;
     list_remove(&request->task.in_loop);
     return 0;
@@ -138,14 +138,14 @@ static int do_request(struct mockd_server *server, struct request *request)
     server->waiting++;
     if (write(server->new_requests[1], &request, sizeof(request)) != sizeof(request))
         abort(); /* a pipe takes it at once or never */
-    while (!request->is_over && !server->is_ending)
+    while (!request->done && !server->is_ending)
         pthread_cond_wait(&server->changed, &server->mutex);
-    if (!request->is_over) /* the server has ended, and its tasks with it */
+    if (!request->done) /* the server has ended, and its tasks with it */
         list_remove(&request->task.in_loop);
     server->waiting--;
     pthread_cond_broadcast(&server->changed);
     pthread_mutex_unlock(&server->mutex);
-    return request->is_over ? 0 : MOCKD_RESET;
+    return request->done ? 0 : MOCKD_RESET;
 }
 
 int mockd_server_call(struct mockd_server *server, void (*fn)(struct mockd *cluster, void *ctx), void *ctx)

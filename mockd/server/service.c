@@ -318,12 +318,12 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
 static bool save_as(void *ctx, const char *path, struct buffer *answer)
 {
     const struct service *service = ctx;
-    char *folder = getcwd(NULL, 0), *real;
-    size_t size = strlen(path), folder_size = folder != NULL ? strlen(folder) : 0;
-    bool is_below = path[0] != '/' || (folder != NULL && strncmp(path, folder, folder_size) == 0 &&
+    char *dir = getcwd(NULL, 0), *real;
+    size_t size = strlen(path), folder_size = dir != NULL ? strlen(dir) : 0;
+    bool is_below = path[0] != '/' || (dir != NULL && strncmp(path, dir, folder_size) == 0 &&
                                        (folder_size == 1 || path[folder_size] == '/'));
 
-    free(folder);
+    free(dir);
     if (size < 5 || strcmp(path + size - 4, ".scn") != 0 || !is_below || strstr(path, "..") != NULL) {
         buffer_printf(answer,
                       "cannot save %s: expected a file *.scn in the folder in which mockd runs, or below",

@@ -45,7 +45,7 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     struct activity *older = name != NULL ? activity_find(activity, name) : NULL;
 
     /* The new entry hides the older one from activity_find. */
-    if (older != NULL && older->is_over && older->unfinished == NULL)
+    if (older != NULL && older->done && older->unfinished == NULL)
         free_entry(older);
     entry->log = activity->log;
     entry->name = name != NULL ? xmemdup(name, strlen(name) + 1) : NULL;
@@ -67,14 +67,14 @@ void activity_hit(struct activity *entry)
 
 void activity_stop(struct activity *entry)
 {
-    if (!entry->is_over && entry->stop != NULL)
+    if (!entry->done && entry->stop != NULL)
         entry->stop(entry->owner);
 }
 
 void activity_end(struct activity *entry)
 {
-    assert(!entry->is_over);
-    entry->is_over = true;
+    assert(!entry->done);
+    entry->done = true;
     tell(entry, "ends", "");
     if (entry->name == NULL && entry->unfinished == NULL)
         free_entry(entry);

@@ -23,7 +23,7 @@ struct activity {
     char *name;             /* what the test calls it; or NULL */
     char *text;             /* the step that began it */
     const char *unfinished; /* why the test must not end yet, such as ACTIVE_NEVER_HIT; NULL: it may */
-    bool is_over;
+    bool done;
     uint64_t hits; /* messages or requests that the fault has hit; jobs that the client has handled */
     void *owner;   /* the fault or background client */
     void (*stop)(void *owner); /* ends the owner, which then calls activity_end */

@@ -46,7 +46,7 @@ static struct job_state_now find_state(const struct mockd *cluster, const struct
         now.word = "queued";
     else if (tracked->is_expired && tracked->has_reply)
         now.word = "lost";
-    else if (tracked->is_over)
+    else if (tracked->done)
         now.word = tracked->is_deleted ? "deleted" : "acknowledged";
     else if (tracked->deliveries > 0 && (is_held || is_once))
         now.word = "delivered";
@@ -54,7 +54,7 @@ static struct job_state_now find_state(const struct mockd *cluster, const struct
         now.word = "queued";
     else if (tracked->deliveries > 0 || tracked->has_reply)
         now.word = "lost";
-    now.is_left = is_queued || (is_held && !tracked->is_over && !(is_once && tracked->deliveries > 0));
+    now.is_left = is_queued || (is_held && !tracked->done && !(is_once && tracked->deliveries > 0));
     if (is_queued)
         now.queued_at_us = CLOCK_NEVER;
     return now;

@@ -40,7 +40,7 @@ bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
     size_t at = out->size, count = 0;
 
     LIST_FOR_EACH (struct activity, entry, &cluster->activities.entries, in_list) {
-        if (entry->is_over)
+        if (entry->done)
             continue;
         reply_array(out, 6);
         reply_named_text(out, "name", entry->name != NULL ? entry->name : "");

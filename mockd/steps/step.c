@@ -240,7 +240,7 @@ static int name_fault(struct mockd *cluster, struct mockd_step *step, struct moc
         step->name = arena_copy(&step->arena, bytes_of(name)).data;
     }
     older = step->name != NULL ? activity_find(&cluster->activities, step->name) : NULL;
-    if (older == NULL || older->is_over)
+    if (older == NULL || older->done)
         return 0;
     outcome->word = 1;
     return step_fail(outcome, MOCKD_INVALID, "an active fault has the name %s already", step->name);

@@ -23,7 +23,7 @@ struct explore_options {
     } seeds;
     int64_t duration_us; /* of real time; 0: until all seeds were tried */
     uint64_t jobs;
-    const char *folder;
+    const char *dir;
     bool ends_early;  /* at the first failure */
     bool is_as_drawn; /* do not shorten scenarios */
     bool shows_help;
@@ -65,7 +65,7 @@ static const struct cli_option table[] = {
     {"--seeds",    "FROM..TO", "a range such as 1..5000 or 1..", "try these seeds; without TO all from FROM on (1..)", read_seeds, offsetof(struct explore_options, seeds)},
     {"--budget",      "DURATION", "a duration such as 10m",         "stop after this time (1m, unless there is a last seed)", option_read_duration, offsetof(struct explore_options, duration_us)},
     {"--jobs",     "N",        "a number from 1 to 1024",        "run so many processes (one for each processor)", option_read_jobs, offsetof(struct explore_options, jobs)},
-    {"--output-dir",     "DIR",   "a folder to write to",           "write the scenarios that fail to this folder (.)", option_read_dir, offsetof(struct explore_options, folder)},
+    {"--output-dir",     "DIR",   "a folder to write to",           "write the scenarios that fail to this folder (.)", option_read_dir, offsetof(struct explore_options, dir)},
     {"--first",    NULL,       NULL,                             "end at the first failure", NULL, offsetof(struct explore_options, ends_early)},
     {"--as-drawn", NULL,       NULL,                             "do not make scenarios shorter", NULL, offsetof(struct explore_options, is_as_drawn)},
     {"--help",     NULL,       NULL,                             "print this help", NULL, offsetof(struct explore_options, shows_help)},
@@ -95,7 +95,7 @@ static bool try_seed(void *ctx, uint64_t seed)
     struct buffer scenario = {0};
     struct verdict verdict;
 
-    draft_scenario(&choices, &scenario);
+    generator_scenario(&choices, &scenario);
     trial_run(&scenario, TRIAL_US, &verdict);
     buffer_fini(&scenario);
     choices_fini(&choices);
@@ -131,7 +131,7 @@ static bool fails_alike(void *ctx, struct choices *candidate)
     struct finding *shortest = ctx, finding = {.verdict = shortest->verdict};
     bool is_same;
 
-    draft_scenario(candidate, &finding.scenario);
+    generator_scenario(candidate, &finding.scenario);
     candidate->count = candidate->at < candidate->count ? candidate->at : candidate->count;
     is_same = bytes_equal(buffer_bytes(&finding.scenario), buffer_bytes(&shortest->scenario));
     if (!is_same && count_lines(&finding.scenario) <= count_lines(&shortest->scenario)) {
@@ -154,7 +154,7 @@ static void write_short(const struct exploration *exploration, struct choices *c
 {
     struct buffer path = {0};
 
-    buffer_printf(&path, "%s/%s-%" PRIu64 ".scn", exploration->options.folder, finding->verdict.name, seed);
+    buffer_printf(&path, "%s/%s-%" PRIu64 ".scn", exploration->options.dir, finding->verdict.name, seed);
     write_file(path.data, finding);
     if (!exploration->options.is_as_drawn) {
         choices->is_random = false;
@@ -174,7 +174,7 @@ static void report_seed(void *ctx, uint64_t seed)
     struct finding finding = {0};
     size_t same = 0;
 
-    draft_scenario(&choices, &finding.scenario);
+    generator_scenario(&choices, &finding.scenario);
     trial_run_apart(&finding.scenario, &finding.verdict);
     if (finding.verdict.name[0] == '\0')
         finding.verdict =
@@ -210,7 +210,7 @@ static void show_progress(void *ctx, uint64_t tried)
 int main(int argc, char **argv)
 {
     struct exploration exploration = {
-        .options = {.seeds = {1, UINT64_MAX}, .jobs = process_pool_default_size(), .folder = "."},
+        .options = {.seeds = {1, UINT64_MAX}, .jobs = process_pool_default_size(), .dir = "."},
         .start_us = real_now_us(),
     };
     struct explore_options *options = &exploration.options;

@@ -73,14 +73,14 @@ static const char *const troubles[][2] = {
 };
 
 struct storm {
-    struct draft *draft;
-    const char *cures[DRAFT_NODES_MAX]; /* the step that ends a node's trouble, or NULL */
-    bool is_leaving[DRAFT_NODES_MAX];
+    struct generator *draft;
+    const char *cures[GENERATOR_NODES_MAX]; /* the step that ends a node's trouble, or NULL */
+    bool is_leaving[GENERATOR_NODES_MAX];
     bool has_client;
     bool has_jobs; /* in the queue `storm` */
 };
 
-static int draft_well_node(struct storm *storm)
+static int generator_well_node(struct storm *storm)
 {
     int nodes = storm->draft->nodes;
     int first = (int)choose(storm->draft->choices, (unsigned)nodes);
@@ -102,17 +102,17 @@ static bool may_lose_acks(const struct storm *storm, const char *format)
 }
 
 /* Writes one of the lines above. Writes nothing if it needs a node or a job that there is not. */
-static void draft_from(struct storm *storm, const char *format, bool has_reply)
+static void generator_from(struct storm *storm, const char *format, bool has_reply)
 {
-    struct draft *draft = storm->draft;
-    struct choices *choices = draft->choices;
+    struct generator *gen = storm->draft;
+    struct choices *choices = gen->choices;
     struct buffer line = {0};
-    int node = (int)choose(choices, (unsigned)draft->nodes);
-    int well = draft_well_node(storm), other_well = draft_well_node(storm);
-    const int nodes[] = {node, (node + 1) % draft->nodes, well, other_well};
-    bool is_possible = !may_lose_acks(storm, format) && (draft->nodes > 1 || strstr(format, "%a") == NULL) &&
+    int node = (int)choose(choices, (unsigned)gen->nodes);
+    int well = generator_well_node(storm), other_well = generator_well_node(storm);
+    const int nodes[] = {node, (node + 1) % gen->nodes, well, other_well};
+    bool is_possible = !may_lose_acks(storm, format) && (gen->nodes > 1 || strstr(format, "%a") == NULL) &&
                        (well >= 0 || strstr(format, "%W") == NULL) &&
-                       (draft->job_count > 0 || strstr(format, "%j") == NULL);
+                       (gen->job_count > 0 || strstr(format, "%j") == NULL);
 
     for (const char *p = format; *p != '\0'; p++) {
         static const char kinds[] = "AaWw";
@@ -121,95 +121,96 @@ static void draft_from(struct storm *storm, const char *format, bool has_reply)
         if (*p != '%' || *++p == '%')
             buffer_add_char(&line, *p);
         else if ((kind = strchr(kinds, *p)) != NULL)
-            buffer_add_char(&line, DRAFT_NODE(nodes[kind - kinds]));
+            buffer_add_char(&line, GENERATOR_NODE(nodes[kind - kinds]));
         else if (*p == 't')
             buffer_printf(&line, "%ums", 1 + choose(choices, 200));
         else
-            buffer_printf(&line, "%u", 1 + choose(choices, *p == 'j' ? (unsigned)draft->job_count : 5));
+            buffer_printf(&line, "%u", 1 + choose(choices, *p == 'j' ? (unsigned)gen->job_count : 5));
     }
     if (is_possible && !storm->has_client && strchr("wf", format[0]) != NULL) {
-        draft_line(draft, "client w nodes=A");
+        generator_line(gen, "client w nodes=A");
         storm->has_client = true;
     }
     if (is_possible)
-        draft_line(draft, "%s%s", line.data, has_reply ? "\n  _" : "");
+        generator_line(gen, "%s%s", line.data, has_reply ? "\n  _" : "");
     storm->has_jobs |= strstr(format, "ADDJOB") != NULL || strstr(format, "addjob") != NULL ||
                        strstr(format, "produce") != NULL;
     buffer_fini(&line);
 }
 
-static void draft_storm_step(struct storm *storm)
+static void generator_storm_step(struct storm *storm)
 {
-    struct draft *draft = storm->draft;
-    struct choices *choices = draft->choices;
+    struct generator *gen = storm->draft;
+    struct choices *choices = gen->choices;
     unsigned what = choose(choices, 20), kind;
     int node;
 
     if (what < 8) {
-        draft_from(storm, commands[choose(choices, ARRAY_LEN(commands))], true);
+        generator_from(storm, commands[choose(choices, ARRAY_LEN(commands))], true);
     } else if (what < 11) {
-        draft_wait(draft, INT64_C(1) << choose(choices, 14));
+        generator_wait(gen, INT64_C(1) << choose(choices, 14));
     } else if (what < 14) { /* a node's trouble begins or ends */
         kind = choose(choices, ARRAY_LEN(troubles));
-        node = (int)choose(choices, (unsigned)draft->nodes);
-        draft_line(draft, "%s %c", storm->cures[node] != NULL ? storm->cures[node] : troubles[kind][0],
-                   DRAFT_NODE(node));
+        node = (int)choose(choices, (unsigned)gen->nodes);
+        generator_line(gen, "%s %c", storm->cures[node] != NULL ? storm->cures[node] : troubles[kind][0],
+                       GENERATOR_NODE(node));
         storm->cures[node] = storm->cures[node] != NULL ? NULL : troubles[kind][1];
     } else if (what < 17) {
-        draft_from(storm, faults[choose(choices, ARRAY_LEN(faults))], false);
+        generator_from(storm, faults[choose(choices, ARRAY_LEN(faults))], false);
     } else if (what < 19) {
-        draft_from(storm, loads[choose(choices, ARRAY_LEN(loads))], false);
-    } else if ((node = draft_well_node(storm)) >= 0) {
+        generator_from(storm, loads[choose(choices, ARRAY_LEN(loads))], false);
+    } else if ((node = generator_well_node(storm)) >= 0) {
         storm->is_leaving[node] = !storm->is_leaving[node];
-        draft_line(draft, "%c> CLUSTER LEAVING %s", DRAFT_NODE(node), storm->is_leaving[node] ? "yes" : "no");
+        generator_line(gen, "%c> CLUSTER LEAVING %s", GENERATOR_NODE(node),
+                       storm->is_leaving[node] ? "yes" : "no");
     }
 }
 
 /* A job that another node has fetched is not forgotten by its own node when it is acknowledged there (S-05).
  * So each node needs a consumer. */
-static void consume(struct draft *draft, const char *queue)
+static void consume(struct generator *gen, const char *queue)
 {
-    for (int i = 0; i < draft->nodes; i++)
-        draft_line(draft, "consume %c queue=%s", DRAFT_NODE(i), queue);
+    for (int i = 0; i < gen->nodes; i++)
+        generator_line(gen, "consume %c queue=%s", GENERATOR_NODE(i), queue);
 }
 
 /* Ends what `settle` does not end, and has all jobs consumed. */
 static void end_storm(struct storm *storm)
 {
-    struct draft *draft = storm->draft;
+    struct generator *gen = storm->draft;
 
-    for (int i = 0; i < draft->nodes; i++) {
+    for (int i = 0; i < gen->nodes; i++) {
         if (storm->cures[i] != NULL)
-            draft_line(draft, "%s %c", storm->cures[i], DRAFT_NODE(i));
+            generator_line(gen, "%s %c", storm->cures[i], GENERATOR_NODE(i));
         if (storm->is_leaving[i])
-            draft_line(draft, "%c> CLUSTER LEAVING no", DRAFT_NODE(i));
+            generator_line(gen, "%c> CLUSTER LEAVING no", GENERATOR_NODE(i));
     }
     if (storm->has_jobs)
-        consume(draft, "storm");
-    for (int i = 0; i < draft->job_count; i++) {
-        struct draft_job *job = &draft->jobs[i];
+        consume(gen, "storm");
+    for (int i = 0; i < gen->job_count; i++) {
+        struct generator_job *job = &gen->jobs[i];
         char queue[16];
 
         snprintf(queue, sizeof(queue), "q%d", job->number);
-        if (job->place != PLACE_NOWHERE)
-            consume(draft, queue);
-        job->place = PLACE_UNKNOWN;
+        if (job->place != LOCATION_DELETED)
+            consume(gen, queue);
+        job->place = LOCATION_UNTRACKED;
     }
-    draft_line(draft, "settle within 10m");
-    draft_line(draft, "check delivery");
+    generator_line(gen, "settle within 10m");
+    generator_line(gen, "check delivery");
 }
 
-void draft_storm(struct draft *draft)
+void generator_fault_phase(struct generator *gen)
 {
-    struct storm storm = {.draft = draft};
+    struct storm storm = {.draft = gen};
 
-    for (int i = 0; i < draft->job_count; i++)
-        if (draft->jobs[i].told_ms > draft->now_ms) /* a fault may keep nodes from learning of its end */
-            draft->jobs[i].place = PLACE_UNKNOWN;
-    while (choose_step(draft->choices, 12))
-        draft_storm_step(&storm);
-    if (choose_rarely(draft->choices, 30)) /* a clock that changes brings timers forward */
-        draft_from(&storm, "skew %W +%ns", false);
+    for (int i = 0; i < gen->job_count; i++)
+        if (gen->jobs[i].told_ms > gen->now_ms) /* a fault may keep nodes from learning of its end */
+            gen->jobs[i].place = LOCATION_UNTRACKED;
+    while (choose_step(gen->choices, 12))
+        generator_storm_step(&storm);
+    if (choose_rarely(gen->choices, 30)) /* a clock that changes brings timers forward */
+        generator_from(&storm, "skew %W +%ns", false);
     end_storm(&storm);
-    draft->had_storm = true;
+    gen->had_fault_phase = true;
 }

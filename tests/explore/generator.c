@@ -8,84 +8,84 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-void draft_line(struct draft *draft, const char *format, ...)
+void generator_line(struct generator *gen, const char *format, ...)
 {
     va_list args;
 
-    if (draft->waiting_ms > 0) {
-        buffer_add_text(draft->out, "wait ");
-        duration_print(draft->waiting_ms * 1000, draft->out);
-        buffer_add_char(draft->out, '\n');
-        draft->waiting_ms = 0;
+    if (gen->waiting_ms > 0) {
+        buffer_add_text(gen->out, "wait ");
+        duration_print(gen->waiting_ms * 1000, gen->out);
+        buffer_add_char(gen->out, '\n');
+        gen->waiting_ms = 0;
     }
     va_start(args, format);
-    buffer_vprintf(draft->out, format, args);
+    buffer_vprintf(gen->out, format, args);
     va_end(args);
-    buffer_add_char(draft->out, '\n');
+    buffer_add_char(gen->out, '\n');
 }
 
-void draft_wait(struct draft *draft, int64_t ms)
+void generator_wait(struct generator *gen, int64_t ms)
 {
-    draft->now_ms += ms;
-    draft->waiting_ms += ms;
+    gen->now_ms += ms;
+    gen->waiting_ms += ms;
 }
 
-static void draft_cluster(struct draft *draft)
+static void generator_cluster(struct generator *gen)
 {
-    struct choices *choices = draft->choices;
+    struct choices *choices = gen->choices;
     bool has_jitter = choose(choices, 2) == 1;
     unsigned seed = 1 + choose(choices, 1000);
 
-    draft->nodes = 1 + (int)choose(choices, DRAFT_NODES_MAX);
-    draft->jitter_ms = has_jitter ? 250 : 0;
-    draft->link_ms = 1 + choose_rarely(choices, 20) * 9;
-    buffer_printf(draft->out, "cluster %d allow_unfinished=yes", draft->nodes);
+    gen->nodes = 1 + (int)choose(choices, GENERATOR_NODES_MAX);
+    gen->jitter_ms = has_jitter ? 250 : 0;
+    gen->link_ms = 1 + choose_rarely(choices, 20) * 9;
+    buffer_printf(gen->out, "cluster %d allow_unfinished=yes", gen->nodes);
     if (seed != 1)
-        buffer_printf(draft->out, " seed=%u", seed);
+        buffer_printf(gen->out, " seed=%u", seed);
     if (!has_jitter)
-        buffer_add_text(draft->out, " jitter=off");
-    if (draft->link_ms != 1)
-        buffer_printf(draft->out, " link_delay=%" PRId64 "ms", draft->link_ms);
-    draft->has_file = choose_rarely(choices, 20);
-    if (draft->has_file)
-        buffer_add_text(draft->out, " config.appendonly=yes");
-    buffer_add_char(draft->out, '\n');
+        buffer_add_text(gen->out, " jitter=off");
+    if (gen->link_ms != 1)
+        buffer_printf(gen->out, " link_delay=%" PRId64 "ms", gen->link_ms);
+    gen->has_file = choose_rarely(choices, 20);
+    if (gen->has_file)
+        buffer_add_text(gen->out, " config.appendonly=yes");
+    buffer_add_char(gen->out, '\n');
 }
 
 /* A node forgets another one, or all others, and meets them again. This comes before the first job, since
  * nodes do not tell a node that they have forgotten about their jobs (S-18). */
-static void draft_membership(struct draft *draft)
+static void generator_membership(struct generator *gen)
 {
-    struct choices *choices = draft->choices;
-    unsigned nodes = (unsigned)draft->nodes;
+    struct choices *choices = gen->choices;
+    unsigned nodes = (unsigned)gen->nodes;
     unsigned node = choose(choices, nodes), other = (node + 1 + choose(choices, nodes - 1)) % nodes;
 
     if (choose(choices, 2) == 0)
-        draft_line(draft, "%c> CLUSTER FORGET $%c.id\n  +OK", DRAFT_NODE(node), DRAFT_NODE(other));
+        generator_line(gen, "%c> CLUSTER FORGET $%c.id\n  +OK", GENERATOR_NODE(node), GENERATOR_NODE(other));
     else
-        draft_line(draft, "%c> CLUSTER RESET\n  +OK", DRAFT_NODE(node));
-    draft_wait(draft, choose(choices, 2000));
-    draft_line(draft, "%c> CLUSTER MEET $%c.host $%c.port\n  +OK", DRAFT_NODE(node), DRAFT_NODE(other),
-               DRAFT_NODE(other));
-    draft_line(draft, "check converged within 1m");
+        generator_line(gen, "%c> CLUSTER RESET\n  +OK", GENERATOR_NODE(node));
+    generator_wait(gen, choose(choices, 2000));
+    generator_line(gen, "%c> CLUSTER MEET $%c.host $%c.port\n  +OK", GENERATOR_NODE(node),
+                   GENERATOR_NODE(other), GENERATOR_NODE(other));
+    generator_line(gen, "check converged within 1m");
 }
 
-static void draft_job_steps(struct draft *draft)
+static void generator_job_steps(struct generator *gen)
 {
-    while (choose_step(draft->choices, 16))
-        draft_job_step(draft);
+    while (choose_step(gen->choices, 16))
+        generator_job_step(gen);
 }
 
-void draft_scenario(struct choices *choices, struct buffer *out)
+void generator_scenario(struct choices *choices, struct buffer *out)
 {
-    struct draft draft = {.choices = choices, .out = out};
+    struct generator gen = {.choices = choices, .out = out};
 
-    draft_cluster(&draft);
-    if (draft.nodes > 1 && choose_rarely(choices, 10))
-        draft_membership(&draft);
-    draft_job_steps(&draft);
+    generator_cluster(&gen);
+    if (gen.nodes > 1 && choose_rarely(choices, 10))
+        generator_membership(&gen);
+    generator_job_steps(&gen);
     if (choose_rarely(choices, 30)) {
-        draft_storm(&draft);
-        draft_job_steps(&draft);
+        generator_fault_phase(&gen);
+        generator_job_steps(&gen);
     }
 }

@@ -6,22 +6,22 @@
 
 #include "tests/explore/choices.h"
 
-enum { DRAFT_JOBS_MAX = 12, DRAFT_NODES_MAX = 5 };
+enum { GENERATOR_JOBS_MAX = 12, GENERATOR_NODES_MAX = 5 };
 
-#define DRAFT_NODE(index) ((char)('A' + (index)))
+#define GENERATOR_NODE(index) ((char)('A' + (index)))
 
 /* Where a job is. */
-enum draft_place {
-    PLACE_KNOWN,   /* draft_job says where */
-    PLACE_ASTRAY,  /* some node has it, and will deliver it */
-    PLACE_NOWHERE, /* it was acknowledged, deleted, or has expired */
-    PLACE_UNKNOWN, /* nothing is certain any more */
+enum generator_place {
+    LOCATION_KNOWN,     /* generator_job says where */
+    LOCATION_UNKNOWN,   /* some node has it, and will deliver it */
+    LOCATION_DELETED,   /* it was acknowledged, deleted, or has expired */
+    LOCATION_UNTRACKED, /* nothing is certain any more */
 };
 
 /* A job of the queue qN, where N is its number. Times are in ms. */
-struct draft_job {
+struct generator_job {
     int number;
-    enum draft_place place;
+    enum generator_place place;
     int home;           /* the node that created it */
     bool is_everywhere; /* all nodes have a copy; otherwise only `home` */
     bool is_delayed;    /* it was not queued yet */
@@ -38,35 +38,35 @@ struct draft_job {
     int deliveries; /* additional ones */
 };
 
-struct draft {
+struct generator {
     struct choices *choices;
     struct buffer *out;
     int nodes;
     int64_t link_ms;   /* how long a message takes from node to node */
     int64_t jitter_ms; /* how much earlier or later than planned a job may be queued again */
     int64_t now_ms;
-    int64_t waiting_ms;               /* the `wait` that is to be written before the next step */
-    bool has_file;                    /* nodes have an append-only file */
-    bool has_client[DRAFT_NODES_MAX]; /* of the library, which uses only this node */
-    bool had_storm;                   /* clients of the library may use any node now */
-    int batch_count;                  /* of queues with several jobs */
+    int64_t waiting_ms;                   /* the `wait` that is to be written before the next step */
+    bool has_file;                        /* nodes have an append-only file */
+    bool has_client[GENERATOR_NODES_MAX]; /* of the library, which uses only this node */
+    bool had_fault_phase;                 /* clients of the library may use any node now */
+    int batch_count;                      /* of queues with several jobs */
     int job_count;
-    struct draft_job jobs[DRAFT_JOBS_MAX];
+    struct generator_job jobs[GENERATOR_JOBS_MAX];
 };
 
 /* Writes a line, after the `wait` that is due. */
-void draft_line(struct draft *draft, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void generator_line(struct generator *gen, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Lets time pass before the next line. */
-void draft_wait(struct draft *draft, int64_t ms);
+void generator_wait(struct generator *gen, int64_t ms);
 
 /* Writes a step about a job, in a cluster without faults: a command with the reply that Disque promises. */
-void draft_job_step(struct draft *draft);
+void generator_job_step(struct generator *gen);
 
 /* Writes faults, commands that run during them, and checks that the cluster recovers. */
-void draft_storm(struct draft *draft);
+void generator_fault_phase(struct generator *gen);
 
 /* Writes a whole scenario. */
-void draft_scenario(struct choices *choices, struct buffer *out);
+void generator_scenario(struct choices *choices, struct buffer *out);
 
 #endif

@@ -33,7 +33,7 @@ static const char *const steps[] = {
     "fault any on HELLO x2 : error \"-NOAUTH no\"",
 };
 
-struct world {
+struct fuzz_state {
     struct lab *lab;
     struct disq *client;
     char ids[IDS][DISQ_ID_SIZE + 1];
@@ -46,13 +46,13 @@ static void require(bool is_true)
         abort();
 }
 
-static void note_id(struct world *world, const char *id)
+static void note_id(struct fuzz_state *world, const char *id)
 {
     if (id[0] != '\0')
         strcpy(world->ids[world->id_count++ % IDS], id);
 }
 
-static void finish_calls(struct world *world)
+static void finish_calls(struct fuzz_state *world)
 {
     while (disq_pending(world->client) > 0 && disq_is_done(world->client)) {
         char id[DISQ_ID_SIZE + 1] = "";
@@ -68,7 +68,7 @@ static void finish_calls(struct world *world)
     }
 }
 
-static void wait_for_replies(struct world *world, int64_t duration_us)
+static void wait_for_replies(struct fuzz_state *world, int64_t duration_us)
 {
     const struct disq_env *env = &world->lab->env;
     int64_t until_us = disq_now_us(world->client) + duration_us;
@@ -81,7 +81,7 @@ static void wait_for_replies(struct world *world, int64_t duration_us)
     finish_calls(world);
 }
 
-static void do_step(struct world *world, unsigned what, unsigned with)
+static void do_step(struct fuzz_state *world, unsigned what, unsigned with)
 {
     const char *const ids[] = {world->ids[with % IDS], world->ids[with / IDS % IDS]};
     const size_t id_count = ids[0][0] != '\0' && ids[1][0] != '\0' ? 2 : 0;
@@ -131,7 +131,7 @@ static void do_step(struct world *world, unsigned what, unsigned with)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct world world = {.lab = lab_new(&(struct mockd_options){.nodes = NODES, .seed = 7})};
+    struct fuzz_state world = {.lab = lab_new(&(struct mockd_options){.nodes = NODES, .seed = 7})};
     bool is_counting = size > 0 && data[0] % 2 == 1;
     int64_t start_us;
 

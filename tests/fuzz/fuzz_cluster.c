@@ -116,7 +116,7 @@ struct program {
     const uint8_t *end;
 };
 
-struct world {
+struct fuzz_state {
     struct mockd *cluster;
     struct mockd_conn *clients[CLIENTS];
     struct buffer replies[CLIENTS];
@@ -147,7 +147,7 @@ static struct bytes take_bytes(struct program *program, unsigned below)
     return taken;
 }
 
-static void note_ids(struct world *world, struct bytes reply)
+static void note_ids(struct fuzz_state *world, struct bytes reply)
 {
     for (size_t i = 0; i + ID_SIZE <= reply.size; i++) {
         if (memcmp(reply.data + i, "D-", 2) == 0) {
@@ -158,7 +158,7 @@ static void note_ids(struct world *world, struct bytes reply)
 }
 
 /* Takes whole replies off the front; what is left waits for the rest. */
-static void check_replies(struct world *world, struct buffer *replies)
+static void check_replies(struct fuzz_state *world, struct buffer *replies)
 {
     struct arena arena = {0};
     struct value value;
@@ -179,7 +179,7 @@ static void check_replies(struct world *world, struct buffer *replies)
     replies->size -= done;
 }
 
-static void close_client(struct world *world, int client)
+static void close_client(struct fuzz_state *world, int client)
 {
     mockd_close(world->clients[client]);
     world->clients[client] = NULL;
@@ -187,7 +187,7 @@ static void close_client(struct world *world, int client)
     world->replies[client] = (struct buffer){0};
 }
 
-static void read_replies(struct world *world, int client)
+static void read_replies(struct fuzz_state *world, int client)
 {
     char bytes[4096];
     ssize_t n = 0;
@@ -202,7 +202,7 @@ static void read_replies(struct world *world, int client)
         close_client(world, client);
 }
 
-static void let_pass(struct world *world, int64_t duration_us)
+static void let_pass(struct fuzz_state *world, int64_t duration_us)
 {
     require(mockd_advance(world->cluster, duration_us) == 0);
     for (int client = 0; client < CLIENTS; client++)
@@ -220,7 +220,7 @@ static bool has_word(struct bytes bytes, const char *word)
     return false;
 }
 
-static void submit(struct world *world, int client, struct bytes bytes)
+static void submit(struct fuzz_state *world, int client, struct bytes bytes)
 {
     const char *node = mockd_node_name(world->cluster, client % NODES);
 
@@ -232,7 +232,7 @@ static void submit(struct world *world, int client, struct bytes bytes)
     world->may_be_silent |= has_word(bytes, "pause") || has_word(bytes, "sleep");
 }
 
-static struct bytes take_argument(const struct world *world, struct program *program)
+static struct bytes take_argument(const struct fuzz_state *world, struct program *program)
 {
     size_t known = world->id_count < IDS ? world->id_count : IDS;
 
@@ -250,7 +250,7 @@ static struct bytes take_argument(const struct world *world, struct program *pro
     }
 }
 
-static void send_request(struct world *world, struct program *program)
+static void send_request(struct fuzz_state *world, struct program *program)
 {
     int client = (int)take(program, CLIENTS);
     const char *name = command_table[take(program, (unsigned)command_count)].name;
@@ -266,7 +266,7 @@ static void send_request(struct world *world, struct program *program)
 }
 
 /* What bytes would seldom get together by chance. */
-static void send_line(struct world *world, struct program *program)
+static void send_line(struct fuzz_state *world, struct program *program)
 {
     static const char *const lines[] = {
         "ADDJOB q body 0\r\n",
@@ -286,14 +286,14 @@ static void send_line(struct world *world, struct program *program)
     submit(world, client, bytes_of(lines[take(program, ARRAY_LEN(lines))]));
 }
 
-static void send_bytes(struct world *world, struct program *program)
+static void send_bytes(struct fuzz_state *world, struct program *program)
 {
     int client = (int)take(program, CLIENTS);
 
     submit(world, client, take_bytes(program, 64));
 }
 
-static void do_step(struct world *world, struct program *program)
+static void do_step(struct fuzz_state *world, struct program *program)
 {
     switch (take(program, 8)) {
     case 0:
@@ -316,7 +316,7 @@ static void do_step(struct world *world, struct program *program)
 }
 
 /* A new client is answered, if only that it must give a password or that there are too many. */
-static void check_node(struct world *world, int node)
+static void check_node(struct fuzz_state *world, int node)
 {
     struct mockd_conn *client = mockd_connect(world->cluster, mockd_node_name(world->cluster, node));
     char byte = '\0';
@@ -331,7 +331,7 @@ static void check_node(struct world *world, int node)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct world world = {0};
+    struct fuzz_state world = {0};
     struct program program = {data, data + size};
 
     world.cluster = mockd_new(&(struct mockd_options){.nodes = NODES, .seed = 7});

@@ -12,74 +12,74 @@ static void on_event(void *ctx, const struct disq_event *event)
         [DISQ_EVENT_UNREACHABLE] = "unreachable", [DISQ_EVENT_MOVED] = "moved",
         [DISQ_EVENT_RESENT] = "resent",
     };
-    struct play *play = ctx;
-    size_t used = strlen(play->events);
+    struct client_fixture *f = ctx;
+    size_t used = strlen(f->events);
 
-    play->last[event->kind] = *event;
+    f->last[event->kind] = *event;
     if (event->kind == DISQ_EVENT_DONE) {
-        play->calls_done++;
+        f->calls_done++;
         return;
     }
-    snprintf(play->events + used, sizeof(play->events) - used, "%s%s%s%s%s%s%s|", kinds[event->kind],
+    snprintf(f->events + used, sizeof(f->events) - used, "%s%s%s%s%s%s%s|", kinds[event->kind],
              event->from != NULL ? " " : "", event->from != NULL ? event->from : "",
              event->to != NULL ? " " : "", event->to != NULL ? event->to : "", event->error != 0 ? " " : "",
              event->error != 0 ? disq_error_name(event->error) : "");
 }
 
-int play_setup(void **state)
+int fixture_setup(void **state)
 {
-    struct play *play = calloc(1, sizeof(*play));
+    struct client_fixture *f = calloc(1, sizeof(*f));
 
-    play->world = scripted_new();
-    play->a = scripted_listen(play->world, "a:1", 'a');
-    play->b = scripted_listen(play->world, "b:1", 'b');
-    play->c = scripted_listen(play->world, "c:1", 'c');
-    scripted_table(play->a, "a a 1 1,b b 1 1,c c 1 1");
-    scripted_table(play->b, "b b 1 1,a a 1 1,c c 1 1");
-    scripted_table(play->c, "c c 1 1,a a 1 1,b b 1 1");
-    *state = play;
+    f->world = scripted_new();
+    f->a = scripted_listen(f->world, "a:1", 'a');
+    f->b = scripted_listen(f->world, "b:1", 'b');
+    f->c = scripted_listen(f->world, "c:1", 'c');
+    scripted_table(f->a, "a a 1 1,b b 1 1,c c 1 1");
+    scripted_table(f->b, "b b 1 1,a a 1 1,c c 1 1");
+    scripted_table(f->c, "c c 1 1,a a 1 1,b b 1 1");
+    *state = f;
     return 0;
 }
 
-int play_teardown(void **state)
+int fixture_teardown(void **state)
 {
-    struct play *play = *state;
+    struct client_fixture *f = *state;
 
-    disq_worker_free(play->worker);
-    disq_free(play->client);
-    scripted_free(play->world);
-    free(play);
+    disq_worker_free(f->worker);
+    disq_free(f->client);
+    scripted_free(f->world);
+    free(f);
     return 0;
 }
 
-struct disq *play_client(struct play *play, struct disq_options options)
+struct disq *fixture_client(struct client_fixture *f, struct disq_options options)
 {
-    disq_free(play->client);
+    disq_free(f->client);
     options.nodes = options.nodes != NULL ? options.nodes : "a:1";
-    options.env = scripted_env(play->world);
+    options.env = scripted_env(f->world);
     options.on_event = on_event;
-    options.event_ctx = play;
-    play->client = disq_new(&options);
-    return play->client;
+    options.event_ctx = f;
+    f->client = disq_new(&options);
+    return f->client;
 }
 
-struct disq *play_connected(struct play *play, struct disq_options options)
+struct disq *fixture_connected(struct client_fixture *f, struct disq_options options)
 {
-    struct disq *client = play_client(play, options);
+    struct disq *client = fixture_client(f, options);
 
     if (client == NULL || disq_hello(client, NULL) != 0)
         abort();
-    scripted_forget(play->a);
-    play_forget(play);
+    scripted_forget(f->a);
+    fixture_forget(f);
     return client;
 }
 
-void play_forget(struct play *play)
+void fixture_forget(struct client_fixture *f)
 {
-    play->events[0] = '\0';
+    f->events[0] = '\0';
 }
 
-int64_t play_ms(const struct play *play)
+int64_t fixture_ms(const struct client_fixture *f)
 {
-    return (scripted_now_us(play->world) - SCRIPTED_START_US) / 1000;
+    return (scripted_now_us(f->world) - SCRIPTED_START_US) / 1000;
 }

@@ -10,10 +10,10 @@
 #define SECONDS      INT64_C(1000000)
 #define MILLISECONDS INT64_C(1000)
 
-struct play {
+struct client_fixture {
     struct scripted *world;
     struct scripted_server *a, *b, *c;
-    struct disq *client;        /* NULL until play_client */
+    struct disq *client;        /* NULL until fixture_client */
     struct disq_worker *worker; /* set by the test; freed before the client */
     char events[8192];          /* "connected a:1|moved a:1 b:1 leaving|", without DISQ_EVENT_DONE */
     int calls_done;             /* number of DISQ_EVENT_DONE */
@@ -21,19 +21,19 @@ struct play {
 };
 
 /* For cmocka: *state is a struct play. */
-int play_setup(void **state);
-int play_teardown(void **state);
+int fixture_setup(void **state);
+int fixture_teardown(void **state);
 
 /* Creates the client and frees the previous one. options.nodes is "a:1" by default. */
-struct disq *play_client(struct play *play, struct disq_options options);
+struct disq *fixture_client(struct client_fixture *f, struct disq_options options);
 
 /* The same, but the client is connected to a, and the requests and events so far are cleared. */
-struct disq *play_connected(struct play *play, struct disq_options options);
+struct disq *fixture_connected(struct client_fixture *f, struct disq_options options);
 
 /* Clears the events. */
-void play_forget(struct play *play);
+void fixture_forget(struct client_fixture *f);
 
 /* The time since the start. */
-int64_t play_ms(const struct play *play);
+int64_t fixture_ms(const struct client_fixture *f);
 
 #endif

@@ -20,12 +20,12 @@ enum { PATIENCE_MS = 30000, WORDS_MAX = 24 };
 
 int daemon_setup(void **state)
 {
-    struct world *world = calloc(1, sizeof(*world));
+    struct daemon_fixture *world = calloc(1, sizeof(*world));
 
     world->in = world->out = world->err = -1;
     *state = world;
-    strcpy(world->folder, "/tmp/mockd-test-XXXXXX");
-    return mkdtemp(world->folder) == NULL;
+    strcpy(world->dir, "/tmp/mockd-test-XXXXXX");
+    return mkdtemp(world->dir) == NULL;
 }
 
 static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *place)
@@ -33,13 +33,13 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
     return remove(path);
 }
 
-void close_clients(struct world *world)
+void close_clients(struct daemon_fixture *world)
 {
     while (world->client_count > 0)
         close(world->clients[--world->client_count]);
 }
 
-void close_streams(struct world *world)
+void close_streams(struct daemon_fixture *world)
 {
     if (world->out >= 0)
         close(world->out);
@@ -50,7 +50,7 @@ void close_streams(struct world *world)
 
 int daemon_teardown(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     close_clients(world);
     close_streams(world);
@@ -58,17 +58,17 @@ int daemon_teardown(void **state)
         kill(world->pid, SIGKILL);
         waitpid(world->pid, NULL, 0);
     }
-    nftw(world->folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    nftw(world->dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
     free(world);
     return 0;
 }
 
-static void run_daemon(const struct world *world, int out, int err, const char *const *words)
+static void run_daemon(const struct daemon_fixture *world, int out, int err, const char *const *words)
 {
     const char *argv[WORDS_MAX + 2] = {world->program != NULL ? world->program : MOCKD};
     int program = open(argv[0], O_RDONLY | O_CLOEXEC); /* the path may begin in this folder */
 
-    if (world->starts_in_folder && chdir(world->folder) != 0)
+    if (world->starts_in_dir && chdir(world->dir) != 0)
         _exit(127);
     for (int i = 0; words[i] != NULL; i++)
         argv[i + 1] = words[i];
@@ -80,7 +80,7 @@ static void run_daemon(const struct world *world, int out, int err, const char *
     _exit(127);
 }
 
-void start_process(struct world *world, const char *const *words)
+void start_process(struct daemon_fixture *world, const char *const *words)
 {
     int out[2], err[2];
 
@@ -138,7 +138,7 @@ static int port_of(const char *ready, const char *name)
     return at != NULL ? atoi(at + strlen(name)) : 0;
 }
 
-void read_ports(struct world *world, const char *ready)
+void read_ports(struct daemon_fixture *world, const char *ready)
 {
     int count = 0;
 
@@ -150,7 +150,7 @@ void read_ports(struct world *world, const char *ready)
     world->web = port_of(ready, "\"web\": ");
 }
 
-void start(struct world *world, const char *const *words)
+void start(struct daemon_fixture *world, const char *const *words)
 {
     char ready[4096];
 
@@ -161,7 +161,7 @@ void start(struct world *world, const char *const *words)
 }
 
 /* Waits until it has ended: its streams end with it. */
-int end_of(struct world *world, char *err, size_t err_size)
+int end_of(struct daemon_fixture *world, char *err, size_t err_size)
 {
     char rest[4096];
     int status;
@@ -176,7 +176,7 @@ int end_of(struct world *world, char *err, size_t err_size)
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-void assert_ends_well(struct world *world, int number)
+void assert_clean_shutdown(struct daemon_fixture *world, int number)
 {
     char err[4096];
     int code;
@@ -188,7 +188,7 @@ void assert_ends_well(struct world *world, int number)
     assert_int_equal(code, 0);
 }
 
-int connect_to(struct world *world, const struct sockaddr *address, socklen_t size)
+int connect_to(struct daemon_fixture *world, const struct sockaddr *address, socklen_t size)
 {
     struct timeval timeout = {.tv_sec = PATIENCE_MS / 1000}; /* for connect and send */
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -207,14 +207,14 @@ static struct sockaddr_in address_of(int port)
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }
 
-int connect_port(struct world *world, int port)
+int connect_port(struct daemon_fixture *world, int port)
 {
     struct sockaddr_in address = address_of(port);
 
     return connect_to(world, (struct sockaddr *)&address, sizeof(address));
 }
 
-int connect_v6_port(struct world *world, int port)
+int connect_v6_port(struct daemon_fixture *world, int port)
 {
     struct sockaddr_in6 address = {
         .sin6_family = AF_INET6, .sin6_port = htons((uint16_t)port), .sin6_addr = IN6ADDR_LOOPBACK_INIT};
@@ -277,7 +277,7 @@ void assert_refused(int port)
     close(fd);
 }
 
-int new_client(struct world *world, int node)
+int new_client(struct daemon_fixture *world, int node)
 {
     return connect_port(world, world->ports[node]);
 }
@@ -304,7 +304,7 @@ void assert_reply(int fd, const char *expected)
     assert_string_equal(got, expected);
 }
 
-void assert_asks(int fd, const char *line, const char *expected)
+void assert_roundtrip(int fd, const char *line, const char *expected)
 {
     say(fd, line);
     say(fd, "\r\n");
@@ -330,7 +330,7 @@ void assert_end(int fd)
     assert_int_equal(read(fd, &byte, 1), 0);
 }
 
-void reset_newest(struct world *world)
+void reset_newest(struct daemon_fixture *world)
 {
     int fd = world->clients[--world->client_count];
 
@@ -338,9 +338,9 @@ void reset_newest(struct world *world)
     close(fd);
 }
 
-const char *path_in(struct world *world, const char *name, char *path, size_t path_size)
+const char *path_in(struct daemon_fixture *world, const char *name, char *path, size_t path_size)
 {
-    snprintf(path, path_size, "%s/%s", world->folder, name);
+    snprintf(path, path_size, "%s/%s", world->dir, name);
     return path;
 }
 

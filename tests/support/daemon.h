@@ -11,7 +11,7 @@
 /* A daemon as a process, and clients of it. Functions fail the test where something is not as they say. */
 enum { NODES_MAX = 8, NODE_PORT_MAX = 55535, CLIENTS_MAX = 64 };
 
-struct world {
+struct daemon_fixture {
     pid_t pid; /* 0: none runs */
     int out;
     int err;
@@ -22,8 +22,8 @@ struct world {
     int web;     /* 0: none */
     int clients[CLIENTS_MAX];
     int client_count;
-    char folder[64];       /* for files of the test */
-    bool starts_in_folder; /* the next one does, not in the folder of this process */
+    char dir[64];       /* for files of the test */
+    bool starts_in_dir; /* the next one does, not in the folder of this process */
 };
 
 int daemon_setup(void **state);
@@ -32,22 +32,22 @@ int daemon_teardown(void **state);
 #define DAEMON_TEST(name) cmocka_unit_test_setup_teardown(name, daemon_setup, daemon_teardown)
 
 /* Starts one with these words, which end with NULL. */
-void start_process(struct world *world, const char *const *words);
+void start_process(struct daemon_fixture *world, const char *const *words);
 
 /* The same, and waits until it is ready: ports, control and web are set. */
-void start(struct world *world, const char *const *words);
+void start(struct daemon_fixture *world, const char *const *words);
 
 #define START(world, ...) start(world, (const char *const[]){__VA_ARGS__, NULL})
 
-void read_ports(struct world *world, const char *ready);
+void read_ports(struct daemon_fixture *world, const char *ready);
 
 /* Waits until it has ended, and reads what it has said on standard error. Its exit code, or -1. */
-int end_of(struct world *world, char *err, size_t err_size);
+int end_of(struct daemon_fixture *world, char *err, size_t err_size);
 
-void close_streams(struct world *world);
+void close_streams(struct daemon_fixture *world);
 
 /* Sends it a signal, of which it ends without a word. */
-void assert_ends_well(struct world *world, int number);
+void assert_clean_shutdown(struct daemon_fixture *world, int number);
 
 /* Waits until one of poll's events is there. */
 void wait_for(int fd, short events);
@@ -59,10 +59,10 @@ void read_until(int fd, const char *text, char *got, size_t got_size);
 void read_bytes(int fd, char *bytes, size_t size);
 
 /* A connection to a node or to a port; the world closes it. */
-int new_client(struct world *world, int node);
-int connect_to(struct world *world, const struct sockaddr *address, socklen_t size);
-int connect_port(struct world *world, int port);
-int connect_v6_port(struct world *world, int port);
+int new_client(struct daemon_fixture *world, int node);
+int connect_to(struct daemon_fixture *world, const struct sockaddr *address, socklen_t size);
+int connect_port(struct daemon_fixture *world, int port);
+int connect_v6_port(struct daemon_fixture *world, int port);
 void assert_refused(int port);
 
 /* Returns the first of `count` ports in a row that nobody uses, nor the bus ports that belong to them. No
@@ -80,7 +80,7 @@ void say(int fd, const char *text);
 void assert_reply(int fd, const char *expected);
 
 /* Sends a line, and gets exactly that. */
-void assert_asks(int fd, const char *line, const char *expected);
+void assert_roundtrip(int fd, const char *line, const char *expected);
 
 /* Sends a line, and gets an error that starts with this code and has this text in it. */
 void assert_error(int fd, const char *line, const char *code, const char *text);
@@ -88,11 +88,11 @@ void assert_error(int fd, const char *line, const char *code, const char *text);
 void assert_end(int fd);
 
 /* Closes the newest client with a reset instead of an end. */
-void reset_newest(struct world *world);
-void close_clients(struct world *world);
+void reset_newest(struct daemon_fixture *world);
+void close_clients(struct daemon_fixture *world);
 
 /* The path of a file in the world's folder, which goes with it. */
-const char *path_in(struct world *world, const char *name, char *path, size_t path_size);
+const char *path_in(struct daemon_fixture *world, const char *name, char *path, size_t path_size);
 
 /* What a file holds; false if it is not there. */
 bool read_file(const char *path, char *got, size_t got_size);

@@ -53,19 +53,19 @@ static int is_visible(const struct dirent *entry)
 }
 
 /* How many files there were, or -1. */
-static int replay_folder(const char *folder)
+static int replay_folder(const char *dir)
 {
     struct dirent **entries;
-    int count = scandir(folder, &entries, is_visible, alphasort);
+    int count = scandir(dir, &entries, is_visible, alphasort);
     int rc = count;
     char path[4096];
 
     if (count < 0) {
-        perror(folder);
+        perror(dir);
         return -1;
     }
     for (int i = 0; i < count; i++) {
-        snprintf(path, sizeof(path), "%s/%s", folder, entries[i]->d_name);
+        snprintf(path, sizeof(path), "%s/%s", dir, entries[i]->d_name);
         if (replay(path) != 0)
             rc = -1;
         free(entries[i]);

@@ -17,7 +17,7 @@
 enum { RUNS_MAX = 300, WORDS_MAX = 30, STEP_MS = 100, LONG_MS = 10000 };
 
 struct test_run {
-    const struct act *act;
+    const struct behavior *act;
     char fault[100], step[100];
     int64_t start_us, chatted_ms;
     bool is_killed;
@@ -26,7 +26,7 @@ struct test_run {
 
 /* The functions that are replaced have no other way to it. */
 static struct {
-    struct world *world;
+    struct sweep_fixture *world;
     struct test_run runs[RUNS_MAX]; /* the supervisor of a command is the index */
     int count;
     char step[100]; /* the fault in the latest cluster */
@@ -65,16 +65,16 @@ static int64_t ran_ms(const struct test_run *run)
     return (all.world->now_us - run->start_us) / 1000;
 }
 
-static bool fits(const struct act *act, const char *fault, int turn)
+static bool fits(const struct behavior *act, const char *fault, int turn)
 {
     return (act->fault == NULL ||
             (act->fault[0] == '\0' ? fault[0] == '\0' : bytes_has_prefix(bytes_of(fault), act->fault))) &&
            (act->from == 0 || (turn >= act->from && turn <= act->to));
 }
 
-static const struct act *find_act(const char *fault)
+static const struct behavior *find_act(const char *fault)
 {
-    const struct act *act = all.world->acts;
+    const struct behavior *act = all.world->acts;
     int turn = 1;
 
     for (int i = 0; i < all.count; i++)
@@ -116,7 +116,7 @@ bool subprocess_has_exited(struct subprocess *command)
     if (!run->is_killed && run->act->error == 0 && (takes_ms < 0 || ran_ms(run) < takes_ms))
         return false;
     run->ending = (struct exit_info){
-        .status = run->is_killed ? 0 : run->act->status, .error = run->act->error, .is_over = true};
+        .status = run->is_killed ? 0 : run->act->status, .error = run->act->error, .done = true};
     buffer_printf(&all.world->ended, "%s: %" PRId64 " to %" PRId64 "%s\n", run->fault, run->start_us / 1000,
                   all.world->now_us / 1000, run->is_killed ? ", killed" : "");
     return true;
@@ -192,7 +192,7 @@ static struct sent read_request(struct bytes text)
 /* Returns what the test has sent until now, and stores how much that is. The caller frees it. */
 static struct sent *list_requests(const struct test_run *run, size_t *count)
 {
-    const struct act *act = run->act;
+    const struct behavior *act = run->act;
     int64_t asked_ms = act->asks == NULL ? 0 : ran_ms(run), left;
     struct sent *list = xcalloc(strlen(act->sends) + (size_t)(asked_ms / STEP_MS) + 1, sizeof(*list));
     const char *on = strstr(run->step, " on "), *after = strstr(run->step, " after ");
@@ -351,7 +351,7 @@ static void restore(FILE *stream, FILE *file, int before, struct buffer *text)
     fclose(file);
 }
 
-int sweep_in(struct world *world, const char *arguments)
+int sweep_in(struct sweep_fixture *world, const char *arguments)
 {
     static char name[] = "sweep", end[] = "--", test[] = "./test";
     char *words = strdup(arguments), *rest = words, *argv[WORDS_MAX] = {name};
@@ -382,7 +382,7 @@ int sweep_in(struct world *world, const char *arguments)
     return code;
 }
 
-void world_fini(struct world *world)
+void sweep_fixture_fini(struct sweep_fixture *world)
 {
     buffer_fini(&world->begun);
     buffer_fini(&world->ended);

@@ -8,7 +8,7 @@
 #include "mockd/base/bytes.h"
 
 /* What the test does in some of its runs. Times are those of the run. */
-struct act {
+struct behavior {
     const char *fault; /* what the name of the fault begins with; "": there is none; NULL: all runs */
     int from, to;      /* only in these of the runs with the same fault, from 1 on; 0: in all */
     int64_t takes_ms;  /* 0: 50; -1: it never ends */
@@ -26,8 +26,8 @@ struct act {
     bool is_missed;                      /* the fault strikes nothing */
 };
 
-struct world {
-    const struct act *acts;  /* the first that fits is taken. One of them always does */
+struct sweep_fixture {
+    const struct behavior *acts; /* the first that fits is taken. One of them always does */
     const char *unsupported; /* a fault that the real server cannot have, and in the next line why; or NULL */
     int64_t stop_ms;         /* when a signal comes; 0: never */
     int signal;              /* which; 0: SIGTERM */
@@ -47,7 +47,7 @@ struct world {
 
 /* Runs `scn sweep` with these arguments and the command `./test`. Returns the exit status. Blanks are between
  * the arguments; in one of them `~` stands for a blank. */
-int sweep_in(struct world *world, const char *arguments);
-void world_fini(struct world *world);
+int sweep_in(struct sweep_fixture *world, const char *arguments);
+void sweep_fixture_fini(struct sweep_fixture *world);
 
 #endif

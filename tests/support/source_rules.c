@@ -112,7 +112,7 @@ static const struct {
 struct source {
     const char *path;
     int line;
-    source_complaint *complain;
+    source_violation_fn *complain;
     void *ctx;
 };
 
@@ -269,7 +269,7 @@ static char *cut_line(char *text)
     return end + 1;
 }
 
-void source_check(const char *path, const char *text, source_complaint *complain_to, void *ctx)
+void source_check(const char *path, const char *text, source_violation_fn *complain_to, void *ctx)
 {
     struct source source = {.path = path, .complain = complain_to, .ctx = ctx};
     char *lines = strdup(text), *line = lines;

@@ -4,8 +4,8 @@
 
 /* cmocka, the headers that it needs before its own, and tests that need no list:
  *
- *     #define SET_UP    play_setup
- *     #define TEAR_DOWN play_teardown
+ *     #define SET_UP    fixture_setup
+ *     #define TEAR_DOWN fixture_teardown
  *
  *     TEST(a_node_that_refuses_is_skipped, struct play *play)
  *     {
@@ -36,7 +36,7 @@ static __attribute__((unused)) size_t test_count;
 #define TEST(name, ...) TEST_WITH(name, SET_UP, TEAR_DOWN, __VA_ARGS__)
 
 /* One without a fixture. */
-#define TEST_ALONE(name) TEST_WITH(name, NULL, NULL)
+#define TEST_NO_FIXTURE(name) TEST_WITH(name, NULL, NULL)
 
 #define TEST_WITH(test, set_up, tear_down, ...)                                                              \
     static void test(void **state __VA_OPT__(, ) __VA_ARGS__);                                               \

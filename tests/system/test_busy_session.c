@@ -48,7 +48,7 @@ static bool has_reply(struct worker *worker)
 }
 
 /* Each worker connects when it is its turn to begin, while others are at work. */
-static void work(struct world *world, int workers, int requests)
+static void work(struct daemon_fixture *world, int workers, int requests)
 {
     static struct worker all[WORKERS];
     struct pollfd ready[WORKERS];
@@ -67,14 +67,14 @@ static void work(struct world *world, int workers, int requests)
     }
 }
 
-static void record_and_replay(struct world *world, int workers, int requests, const char *clock)
+static void record_and_replay(struct daemon_fixture *world, int workers, int requests, const char *clock)
 {
     char path[96], command[256];
 
     START(world, "--nodes", "3", "--port", "0", "--clock", clock, "--record",
           path_in(world, "session.scn", path, sizeof(path)));
     work(world, workers, requests);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
     snprintf(command, sizeof(command), SCN " run --timeout 0s %s >&2", path);
     assert_int_equal(system(command), 0);
 }

@@ -17,7 +17,7 @@
 static void nodes_can_meet_at_each_address_they_listen_at(void **state)
 {
     static const char *const binds[] = {"127.0.0.1,127.0.0.2", "0.0.0.0"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char meet[64], answer[1024];
 
     for (size_t i = 0; i < ARRAY_LEN(binds); i++) {
@@ -26,57 +26,57 @@ static void nodes_can_meet_at_each_address_they_listen_at(void **state)
         START(world, "--nodes", "2", "--port", "0", "--joined", "no", "--control", "0", "--bind", binds[i]);
         client = new_client(world, 0);
         snprintf(meet, sizeof(meet), "CLUSTER MEET 127.0.0.2 %d", world->ports[1]);
-        assert_asks(client, meet, "+OK\r\n");
+        assert_roundtrip(client, meet, "+OK\r\n");
         do {
             say(client, "ADDJOB q body 0 REPLICATE 2\r\n");
             read_until(client, "\r\n", answer, sizeof(answer));
         } while (answer[0] == '-');
         assert_memory_equal(answer, "+D-", 3);
-        assert_asks(connect_port(world, world->control), "partition A | B", "+OK\r\n");
+        assert_roundtrip(connect_port(world, world->control), "partition A | B", "+OK\r\n");
         assert_error(client, "ADDJOB q body 100 REPLICATE 2", "NOREPL", "");
         close_clients(world);
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
     }
 }
 
 static void sigint_ends_the_daemon(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0");
     say(new_client(world, 0), "GETJOB FROM q\r\n");
 
-    assert_ends_well(world, SIGINT);
+    assert_clean_shutdown(world, SIGINT);
 }
 
 static void sighup_ends_the_daemon(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     signal(SIGHUP, SIG_DFL); /* nohup may run this test */
     START(world, "--port", "0");
 
-    assert_ends_well(world, SIGHUP);
+    assert_clean_shutdown(world, SIGHUP);
 }
 
 static void nohup_protects_the_daemon_from_sighup(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     signal(SIGHUP, SIG_IGN);
     START(world, "--port", "0");
     signal(SIGHUP, SIG_DFL);
     kill(world->pid, SIGHUP);
 
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* The seed may come from the command line or from the step `new`. */
 static void the_same_seed_gives_the_same_ids(void **state)
 {
     static const char *const seeds[] = {"18446744073709551615", "7"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char ids[4][40], line[64];
 
     for (int i = 0; i < 4; i++) {
@@ -86,11 +86,11 @@ static void the_same_seed_gives_the_same_ids(void **state)
             START(world, "--port", "0", "--control", "0");
         snprintf(line, sizeof(line), "new 1 seed=%s", seeds[i % 2]);
         if (i >= 2)
-            assert_asks(connect_port(world, world->control), line, "+OK\r\n");
-        assert_asks(new_client(world, 0), "CLUSTER MYID", "$40\r\n");
+            assert_roundtrip(connect_port(world, world->control), line, "+OK\r\n");
+        assert_roundtrip(new_client(world, 0), "CLUSTER MYID", "$40\r\n");
         read_bytes(world->clients[world->client_count - 1], ids[i], sizeof(ids[i]));
         close_clients(world);
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
     }
 
     assert_memory_equal(ids[0], ids[2], sizeof(ids[0]));
@@ -108,20 +108,20 @@ static void the_seed_is_reported_if_it_repeats_the_run(void **state)
         {{"--port", "0", "--clock", "auto"}, "\"seed\": 1}"},
         {{"--port", "0"}, "\"seed\": null}"},
     };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char ready[256];
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         start_process(world, cases[i].words);
         read_until(world->out, "}\n", ready, sizeof(ready));
         assert_non_null(strstr(ready, cases[i].seed));
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
     }
 }
 
 static void the_line_of_json_names_every_address(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char ready[4096], ids[2][41];
     struct buffer expected = {0};
 
@@ -132,7 +132,7 @@ static void the_line_of_json_names_every_address(void **state)
     for (int i = 0; i < 2; i++) {
         int client = new_client(world, i);
 
-        assert_asks(client, "CLUSTER MYID", "$40\r\n");
+        assert_roundtrip(client, "CLUSTER MYID", "$40\r\n");
         read_bytes(client, ids[i], 40);
         ids[i][40] = '\0';
     }
@@ -146,14 +146,14 @@ static void the_line_of_json_names_every_address(void **state)
     assert_string_equal(ready, expected.data);
     buffer_fini(&expected);
     connect_port(world, world->web);
-    assert_asks(connect_port(world, world->control), "heal", "+OK\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(connect_port(world, world->control), "heal", "+OK\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* "localhost" can mean either address. */
 static void every_port_is_at_ipv6_too(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char list[256];
     int client;
 
@@ -162,36 +162,36 @@ static void every_port_is_at_ipv6_too(void **state)
     START(world, "--nodes", "2", "--port", own_ports(), "--control", "0", "--web", "0");
     connect_v6_port(world, world->web);
     client = connect_v6_port(world, world->ports[1]);
-    assert_asks(client, "PING", "+PONG\r\n");
+    assert_roundtrip(client, "PING", "+PONG\r\n");
     say(client, "CLIENT LIST\r\n");
     read_until(client, "cmd=client\n", list, sizeof(list));
     assert_non_null(strstr(list, "addr=[::1]:"));
 
-    assert_asks(connect_v6_port(world, world->control), "stop B", "+OK\r\n");
+    assert_roundtrip(connect_v6_port(world, world->control), "stop B", "+OK\r\n");
     assert_end(client);
     assert_refused(world->ports[1]);
-    assert_asks(connect_v6_port(world, world->control), "restart B", "+OK\r\n");
-    assert_asks(connect_v6_port(world, world->ports[1]), "PING", "+PONG\r\n");
-    assert_asks(new_client(world, 1), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(connect_v6_port(world, world->control), "restart B", "+OK\r\n");
+    assert_roundtrip(connect_v6_port(world, world->ports[1]), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(world, 1), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* A minus before an address means that the machine need not have it. */
 static void an_optional_address_may_come_first(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     if (!has_v6())
         skip();
     START(world, "--port", "0", "--bind", "-::1 -192.0.2.1 127.0.0.1");
-    assert_asks(connect_v6_port(world, world->ports[0]), "PING", "+PONG\r\n");
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(connect_v6_port(world, world->ports[0]), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_daemon_listens_only_at_the_addresses_of_bind(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char ready[1024];
 
     if (!has_v6())
@@ -202,34 +202,34 @@ static void the_daemon_listens_only_at_the_addresses_of_bind(void **state)
 
     assert_non_null(strstr(ready, "\"host\": \"::1\""));
     assert_refused(world->ports[0]);
-    assert_asks(connect_v6_port(world, world->ports[0]), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(connect_v6_port(world, world->ports[0]), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* They have no password, and a cluster may be open to a network. */
 static void the_control_port_and_the_page_have_addresses_of_their_own(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char control[8], web[8];
 
     START(world, "--port", own_ports(), "--bind", "127.0.0.2", "--control", "0", "--web", "0");
     assert_refused(world->ports[0]);
-    assert_asks(connect_port(world, world->control), "heal", "+OK\r\n");
+    assert_roundtrip(connect_port(world, world->control), "heal", "+OK\r\n");
     connect_port(world, world->web);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     snprintf(control, sizeof(control), "%s", own_ports());
     snprintf(web, sizeof(web), "%s", own_ports());
     START(world, "--port", "0", "--control-bind", "127.0.0.2", "--control", control, "--web", web);
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
     assert_refused(world->control);
     assert_refused(world->web);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void speed_makes_time_pass_faster(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char answer[256];
     int client;
 
@@ -240,12 +240,12 @@ static void speed_makes_time_pass_faster(void **state)
     say(client, "GETJOB FROM q\r\n");
 
     read_until(client, "body\r\n", answer, sizeof(answer));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_event_log_of_each_cluster_ends_with_what_is_left(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], log[8192], expected[2][128], answer[64], *at = log;
 
     START(world, "--port", "0", "--control", "0", "--log", path_in(world, "log", path, sizeof(path)));
@@ -256,9 +256,9 @@ static void the_event_log_of_each_cluster_ends_with_what_is_left(void **state)
         read_until(client, "\r\n", answer, sizeof(answer));
         snprintf(expected[i], sizeof(expected[i]), " why leftover %.40s: A has queued it, ", answer + 1);
         if (i == 0)
-            assert_asks(connect_port(world, world->control), "new", "+OK\r\n");
+            assert_roundtrip(connect_port(world, world->control), "new", "+OK\r\n");
     }
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     assert_true(read_file(path, log, sizeof(log)));
     for (int i = 0; i < 2; i++) {
@@ -273,7 +273,7 @@ static void the_event_log_of_each_cluster_ends_with_what_is_left(void **state)
 
 static void the_ready_line_is_written_to_ready_fd(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char number[16], ready[4096], rest[16];
     int ends[2];
 
@@ -294,7 +294,7 @@ static void the_ready_line_is_written_to_ready_fd(void **state)
 
 static void the_pidfile_exists_while_the_daemon_runs(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], number[32], expected[32];
     FILE *older = fopen(path_in(world, "pid", path, sizeof(path)), "w");
 
@@ -304,7 +304,7 @@ static void the_pidfile_exists_while_the_daemon_runs(void **state)
     snprintf(expected, sizeof(expected), "%d\n", (int)world->pid);
     assert_true(read_file(path, number, sizeof(number)));
     assert_string_equal(number, expected);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     assert_int_not_equal(access(path, F_OK), 0);
 }
@@ -312,7 +312,7 @@ static void the_pidfile_exists_while_the_daemon_runs(void **state)
 /* With --exit-with-parent the daemon ends even if this test fails. */
 static void daemonize_returns_when_the_nodes_are_ready(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], number[32], ready[4096], err[4096];
 
     path_in(world, "pid", path, sizeof(path));
@@ -334,7 +334,7 @@ static void daemonize_returns_when_the_nodes_are_ready(void **state)
 
 static void daemonize_reports_an_error_at_the_start(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], err[4096];
 
     path_in(world, "no/such", path, sizeof(path));
@@ -380,14 +380,14 @@ static void with_parent_ends_the_daemon_with_its_parent(void **state)
 /* Ctrl-C signals the tests and the daemon that they have started. */
 static void with_parent_leaves_ctrl_c_to_the_parent(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--exit-with-parent");
     kill(world->pid, SIGINT);
 
     say(new_client(world, 0), "PING\r\n");
     assert_reply(world->clients[0], "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* The parent may have ended before the daemon could look for it. */
@@ -413,7 +413,7 @@ static void with_parent_ends_the_daemon_if_nobody_reads_its_ports(void **state)
 /* Only --exit-with-parent would end it. The command returns when the daemon is in the background. */
 static void a_daemon_serves_though_nobody_reads_its_ports(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char port[16], path[96], fd[16], pid[32], err[4096];
     int ends[2], client;
 
@@ -428,7 +428,7 @@ static void a_daemon_serves_though_nobody_reads_its_ports(void **state)
     assert_string_equal(err, "");
     client = connect_port(world, atoi(port));
     assert_true(read_file(path, pid, sizeof(pid)));
-    assert_asks(client, "PING", "+PONG\r\n");
+    assert_roundtrip(client, "PING", "+PONG\r\n");
     kill(atoi(pid), SIGTERM);
     assert_end(client);
 }
@@ -436,7 +436,7 @@ static void a_daemon_serves_though_nobody_reads_its_ports(void **state)
 /* Each client needs a descriptor. */
 static void a_daemon_opens_as_many_files_as_it_may(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     struct rlimit before, few, own;
 
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
@@ -446,7 +446,7 @@ static void a_daemon_opens_as_many_files_as_it_may(void **state)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_int_equal(prlimit(world->pid, RLIMIT_NOFILE, NULL, &own), 0);
     assert_int_equal(own.rlim_cur, before.rlim_max);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 int main(void)

@@ -15,7 +15,7 @@
 
 static void a_client_that_shuts_down_writing_still_gets_replies(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int client;
 
     START(world, "--port", "0");
@@ -25,14 +25,14 @@ static void a_client_that_shuts_down_writing_still_gets_replies(void **state)
 
     assert_reply(client, "+PONG\r\n$3\r\ntwo\r\n");
     assert_end(client);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* Most of the reply waits when the client's end arrives. */
 static void a_long_reply_is_sent_after_the_end_of_the_requests(void **state)
 {
     enum { SIZE = 16 << 20 };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char *text = xmalloc(SIZE + 1), head[64];
     int client;
 
@@ -50,13 +50,13 @@ static void a_long_reply_is_sent_after_the_end_of_the_requests(void **state)
     read_bytes(client, text, SIZE);
     assert_reply(client, "\r\n+PONG\r\n");
     assert_end(client);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
     free(text);
 }
 
 static void a_client_is_known_by_its_own_address(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     struct sockaddr_in address;
     socklen_t size = sizeof(address);
     char line[64];
@@ -64,25 +64,25 @@ static void a_client_is_known_by_its_own_address(void **state)
 
     START(world, "--port", "0");
     client = new_client(world, 0);
-    assert_asks(client, "PING", "+PONG\r\n");
+    assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_int_equal(getsockname(client, (struct sockaddr *)&address, &size), 0);
     snprintf(line, sizeof(line), "CLIENT KILL 127.0.0.1:%d", ntohs(address.sin_port));
 
-    assert_asks(new_client(world, 0), line, "+OK\r\n");
+    assert_roundtrip(new_client(world, 0), line, "+OK\r\n");
     assert_end(client);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* SHUTDOWN ends one node. The others of the process stay. */
 static void the_process_ends_with_its_last_node(void **state)
 {
     static const int nodes[] = {0, 2, 1};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char err[256];
 
     START(world, "--port", "0", "--nodes", "3");
     for (int i = 0; i < 3; i++) {
-        assert_asks(new_client(world, nodes[i]), "PING", "+PONG\r\n");
+        assert_roundtrip(new_client(world, nodes[i]), "PING", "+PONG\r\n");
         say(world->clients[world->client_count - 1], "SHUTDOWN\r\n");
         assert_end(world->clients[world->client_count - 1]);
     }
@@ -93,7 +93,7 @@ static void the_process_ends_with_its_last_node(void **state)
 static void a_protocol_error_arrives_while_the_client_still_sends(void **state)
 {
     static char junk[1 << 20];
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int client;
 
     START(world, "--port", "0");
@@ -102,13 +102,13 @@ static void a_protocol_error_arrives_while_the_client_still_sends(void **state)
     send(client, junk, sizeof(junk), MSG_NOSIGNAL | MSG_DONTWAIT);
 
     assert_reply(client, "-ERR Protocol error: too big inline request\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void clients_can_disconnect_at_any_byte(void **state)
 {
     static const char request[] = "PING\r\n*3\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n$1\r\nq\r\nPING\r\n";
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int client;
 
     START(world, "--port", "0");
@@ -122,33 +122,33 @@ static void clients_can_disconnect_at_any_byte(void **state)
     client = new_client(world, 0);
     say(client, "PING\r\n");
     assert_reply(client, "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* The reset may arrive after the next question. */
 static void a_client_that_resets_its_connection_is_forgotten(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char list[1024];
     int client;
 
     START(world, "--port", "0");
     client = new_client(world, 0);
     for (int i = 0; i < 2; i++) {
-        assert_asks(new_client(world, 0), i == 0 ? "PING" : "CLIENT SETNAME goer",
-                    i == 0 ? "+PONG\r\n" : "+OK\r\n");
+        assert_roundtrip(new_client(world, 0), i == 0 ? "PING" : "CLIENT SETNAME goer",
+                         i == 0 ? "+PONG\r\n" : "+OK\r\n");
         reset_newest(world);
     }
     do {
         say(client, "CLIENT LIST\r\n");
         read_until(client, "\n\r\n", list, sizeof(list));
     } while (strstr(strstr(list, " cmd=") + 1, " cmd=") != NULL);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_blocked_client_that_disconnects_gets_no_job(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char answer[4096];
     int watcher;
 
@@ -162,7 +162,7 @@ static void a_blocked_client_that_disconnects_gets_no_job(void **state)
     say(watcher, "QSTAT q\r\n");
     read_until(watcher, "$5\r\npause", answer, sizeof(answer));
     assert_null(strstr(answer, "$7\r\nblocked\r\n:1"));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 int main(void)

@@ -28,7 +28,7 @@ static void assert_has(const char *text, const char *part)
 }
 
 /* Reads a reply up to this text. */
-static void ask(struct world *world, const char *command, const char *end, char *answer, size_t size)
+static void ask(struct daemon_fixture *world, const char *command, const char *end, char *answer, size_t size)
 {
     int client = new_client(world, 0);
 
@@ -38,16 +38,16 @@ static void ask(struct world *world, const char *command, const char *end, char 
 
 static void a_restarted_daemon_has_the_same_node_id_and_jobs(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], id[128], job[128], answer[4096], show[256];
 
     write_file(path_in(world, "disque.conf", path, sizeof(path)), "appendonly yes\n");
-    START(world, "--port", "0", "--dir", world->folder);
+    START(world, "--port", "0", "--dir", world->dir);
     ask(world, "CLUSTER MYID\r\n", "\r\n", id, sizeof(id));
     ask(world, "ADDJOB mail hello 0 RETRY 60\r\n", "\r\n", job, sizeof(job));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
-    START(world, "--port", "0", "--dir", world->folder);
+    START(world, "--port", "0", "--dir", world->dir);
     ask(world, "CLUSTER MYID\r\n", "\r\n", answer, sizeof(answer));
     assert_string_equal(answer, id);
     snprintf(show, sizeof(show), "SHOW %s", job + 1);
@@ -58,21 +58,21 @@ static void a_restarted_daemon_has_the_same_node_id_and_jobs(void **state)
     ask(world, "CLUSTER LEAVING yes\r\n", "+OK\r\n", answer, sizeof(answer));
     assert_true(read_file(path_in(world, "nodes.conf", path, sizeof(path)), answer, sizeof(answer)));
     assert_has(answer, "myself,leaving");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* A virtual clock begins at the same moment each time. */
 static void a_new_job_never_has_the_id_of_an_older_one(void **state)
 {
     enum { RUNS = 5 };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], ids[RUNS][128];
 
     write_file(path_in(world, "disque.conf", path, sizeof(path)), "appendonly yes\n");
     for (int run = 0; run < RUNS; run++) {
-        START(world, "--port", "0", "--clock", "auto", "--dir", world->folder);
+        START(world, "--port", "0", "--clock", "auto", "--dir", world->dir);
         ask(world, "ADDJOB mail hello 0 RETRY 60\r\n", "\r\n", ids[run], sizeof(ids[run]));
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
         for (int older = 0; older < run; older++)
             assert_string_not_equal(ids[run], ids[older]);
         if (run == RUNS - 2) /* only the jobs are left */
@@ -83,20 +83,20 @@ static void a_new_job_never_has_the_id_of_an_older_one(void **state)
 /* After a restart they also know each other's new ports. */
 static void each_of_several_nodes_has_a_directory(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], first[4096], again[4096], name[32], port[32];
 
     path_in(world, "deep", path, sizeof(path));
     START(world, "--port", "0", "--nodes", "2", "--dir", path);
     ask(world, "HELLO\r\n", "\r\n$1\r\n1\r\n", first, sizeof(first));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
     START(world, "--port", "0", "--nodes", "2", "--dir", path);
     ask(world, "HELLO\r\n", "\r\n$1\r\n1\r\n", again, sizeof(again));
     assert_memory_equal(again, first, strlen("*4\r\n:1\r\n$40\r\n") + 40);
     snprintf(port, sizeof(port), "\r\n%d\r\n", world->ports[1]);
     assert_has(again, port);
     ask(world, "CLUSTER INFO\r\n", "cluster_size:2", again, sizeof(again));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
     for (const char *node = "AB"; *node != '\0'; node++) {
         snprintf(name, sizeof(name), "deep/%c/nodes.conf", *node);
         assert_true(read_file(path_in(world, name, path, sizeof(path)), again, sizeof(again)));
@@ -107,11 +107,11 @@ static void each_of_several_nodes_has_a_directory(void **state)
 /* The first daemon ends with this process. */
 static void two_servers_cannot_use_one_directory(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char err[4096];
 
-    START(world, "--port", "0", "--exit-with-parent", "--dir", world->folder);
-    start_process(world, (const char *const[]){"--port", "0", "--dir", world->folder, NULL});
+    START(world, "--port", "0", "--exit-with-parent", "--dir", world->dir);
+    start_process(world, (const char *const[]){"--port", "0", "--dir", world->dir, NULL});
 
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
     assert_has(err, "nodes.conf: another server");
@@ -122,7 +122,7 @@ static void two_servers_cannot_use_one_directory(void **state)
 static void two_servers_cannot_use_one_empty_directory(void **state)
 {
     enum { ROUNDS = 10 };
-    struct world *world = *state, other = {.in = -1, .out = -1, .err = -1};
+    struct daemon_fixture *world = *state, other = {.in = -1, .out = -1, .err = -1};
     char path[96], name[16], ready[2][4096], err[2][4096];
 
     for (int i = 0; i < ROUNDS; i++) {
@@ -142,7 +142,7 @@ static void two_servers_cannot_use_one_empty_directory(void **state)
 
 static void an_unusable_file_is_named(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], err[4096];
 
     write_file(path_in(world, "file", path, sizeof(path)), "");
@@ -151,27 +151,27 @@ static void an_unusable_file_is_named(void **state)
     assert_has(err, path);
 
     write_file(path_in(world, "disque.conf", path, sizeof(path)), "appendonly maybe\n");
-    start_process(world, (const char *const[]){"--port", "0", "--dir", world->folder, NULL});
+    start_process(world, (const char *const[]){"--port", "0", "--dir", world->dir, NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
     assert_string_equal(err, "mockd: node A cannot start: its configuration file is broken\n");
 
     unlink(path);
     write_file(path_in(world, "nodes.conf", path, sizeof(path)),
                OTHER " 127.0.0.1:7712 noflags 0 0 connected\n");
-    start_process(world, (const char *const[]){"--port", "0", "--dir", world->folder, NULL});
+    start_process(world, (const char *const[]){"--port", "0", "--dir", world->dir, NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
     assert_string_equal(err, "mockd: node A cannot start: corrupted cluster config file\n");
 
     unlink(path);
     assert_int_equal(mkfifo(path_in(world, "disque.aof", path, sizeof(path)), 0600), 0);
-    start_process(world, (const char *const[]){"--port", "0", "--dir", world->folder, NULL});
+    start_process(world, (const char *const[]){"--port", "0", "--dir", world->dir, NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
     assert_has(err, "disque.aof: it is not a regular file");
 }
 
 static void the_daemon_ends_when_clients_have_shut_down_all_nodes(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char err[4096];
 
     START(world, "--port", "0", "--nodes", "2");

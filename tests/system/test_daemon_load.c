@@ -18,7 +18,7 @@ enum { ECHOES = 40, ECHO_SIZE = 1 << 20 };
  * directions. */
 static void a_client_that_reads_late_gets_all_replies(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     struct buffer request = {0};
     static char answer[1 << 16];
     size_t sent = 0, got = 0, to_send, to_get;
@@ -52,7 +52,7 @@ static void a_client_that_reads_late_gets_all_replies(void **state)
     assert_int_equal(got, to_get);
     assert_memory_equal(answer, "xxxx", 4);
     buffer_fini(&request);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* Writes all bytes before it reads any. */
@@ -101,7 +101,7 @@ static struct buffer add_large_job(int client, char id[64])
 static void a_pipeline_can_be_sent_before_any_reply_is_read(void **state)
 {
     enum { JOBS = 300, PEEKS = 400000 };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     struct buffer request = {0}, add;
     char id[64];
     int client;
@@ -125,7 +125,7 @@ static void a_pipeline_can_be_sent_before_any_reply_is_read(void **state)
     read_replies(client, "over\r\n", PEEKS);
     buffer_fini(&request);
     buffer_fini(&add);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 enum { FLOOD_SIZE = 256 << 20 }; /* more than any system keeps for a connection */
@@ -159,7 +159,7 @@ static void wait_until_it_sleeps(int client)
 /* The socket buffers of the system fill up, and then the client cannot send. */
 static void a_frozen_node_reads_nothing(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int client;
 
     START(world, "--port", "0");
@@ -168,7 +168,7 @@ static void a_frozen_node_reads_nothing(void **state)
     wait_until_it_sleeps(client);
 
     assert_true(flood(client, FLOOD_SIZE) < FLOOD_SIZE);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 enum { CROWD = 10000 };
@@ -178,7 +178,7 @@ static void ten_thousand_clients_come_and_go(void **state)
 {
     static const char *const requests[] = {"PING\r\n", "*2\r\n$4\r\nPI", "GETJOB FROM q\r\n", ""};
     struct rlimit limit;
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     static int crowd[CROWD];
 
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
@@ -192,14 +192,14 @@ static void ten_thousand_clients_come_and_go(void **state)
         world->client_count--;
         say(crowd[i], requests[(size_t)i % ARRAY_LEN(requests)]);
     }
-    assert_asks(crowd[CROWD - 1], "PING", "+PONG\r\n");
+    assert_roundtrip(crowd[CROWD - 1], "PING", "+PONG\r\n");
     for (int i = 0; i < CROWD; i++) {
         setsockopt(crowd[i], SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
         close(crowd[i]);
     }
 
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 int main(void)

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 /* Returns a free port that a node can have; the system also chooses higher ones. */
-static int take_a_port(struct world *world)
+static int take_a_port(struct daemon_fixture *world)
 {
     struct sockaddr_in address;
     socklen_t size = sizeof(address);
@@ -33,7 +33,7 @@ static int take_a_port(struct world *world)
 
 static void a_port_in_use_is_named(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char port[16], expected[64], err[4096];
 
     snprintf(port, sizeof(port), "%d", take_a_port(world));
@@ -65,15 +65,15 @@ static int find_high_port(void)
 
 static void a_node_without_a_cluster_bus_may_have_any_port(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int number = find_high_port();
     char port[16], err[4096];
 
     snprintf(port, sizeof(port), "%d", number);
     START(world, "--port", port, "--bus", "no", "--joined", "no");
     assert_int_equal(world->ports[0], number);
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 
     start_process(world, (const char *const[]){"--port", port, "--bus", "yes", NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 2);
@@ -83,7 +83,7 @@ static void a_node_without_a_cluster_bus_may_have_any_port(void **state)
 /* No machine has the address 192.0.2.1 (RFC 5737). */
 static void an_address_of_another_machine_is_named(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char err[4096];
 
     start_process(world, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,192.0.2.1", NULL});
@@ -98,13 +98,13 @@ static void an_address_of_another_machine_is_named(void **state)
     assert_non_null(strstr(err, "cannot listen at no:where port 0: "));
 
     START(world, "--port", "0", "--bind", "localhost,-192.0.2.1");
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_announced_host_is_what_clients_are_told(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     static const char *const wrong[] = {"two words", "localhost:7711", "[::1]:7711"};
     char expected[64], got[1024], err[4096];
     int client;
@@ -116,14 +116,14 @@ static void the_announced_host_is_what_clients_are_told(void **state)
     snprintf(expected, sizeof(expected), " cluster.example:%d ", world->ports[1]);
     say(world->clients[0], "CLUSTER NODES\r\n");
     read_until(world->clients[0], expected, got, sizeof(got));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     START(world, "--port", "0", "--announce", "::1", "--nodes", "2");
     snprintf(expected, sizeof(expected), "$3\r\n::1\r\n$5\r\n%d\r\n", world->ports[1]);
     client = new_client(world, 0);
     say(client, "HELLO\r\n");
     read_until(client, expected, got, sizeof(got));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         start_process(world, (const char *const[]){"--announce", wrong[i], NULL});
@@ -135,7 +135,7 @@ static void the_announced_host_is_what_clients_are_told(void **state)
 static void files_that_cannot_be_written_are_named(void **state)
 {
     static const char *const options[] = {"--log", "--pidfile"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         char path[96], err[4096];
@@ -152,7 +152,7 @@ static void an_output_replaces_no_other_file(void **state)
 {
     static const char *const options[] = {"--log", "--pidfile", "--record"};
     static const struct bytes files[] = {{"12 eggs\n", 8}, {"\0\0\0 ftypisom", 12}, {"0.1 1.0\n", 8}};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], text[4096];
     path_in(world, "mine", path, sizeof(path));
     for (size_t i = 0; i < ARRAY_LEN(options) * ARRAY_LEN(files); i++) {
@@ -173,7 +173,7 @@ static void an_output_replaces_no_other_file(void **state)
  * to standard error. */
 static void a_recording_that_cannot_be_saved_is_an_error(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], expected[256], err[4096];
     FILE *file;
 
@@ -184,7 +184,7 @@ static void a_recording_that_cannot_be_saved_is_an_error(void **state)
     file = fopen(path, "w");
     fputs("mine\n", file);
     fclose(file);
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
     kill(world->pid, SIGTERM);
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
     snprintf(expected, sizeof(expected),
@@ -194,7 +194,7 @@ static void a_recording_that_cannot_be_saved_is_an_error(void **state)
 
 static void an_event_log_that_is_not_whole_is_an_error(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char err[4096];
 
     START(world, "--port", "0", "--log", "/dev/full", "--pidfile", "/dev/null");
@@ -237,7 +237,7 @@ static void bad_options_are_named(void **state)
         {{"--wat"}, "--wat"},
         {{"7711"}, "7711"},
     };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char err[4096];
@@ -251,7 +251,7 @@ static void bad_options_are_named(void **state)
 static void an_option_whose_port_is_in_use_is_named(void **state)
 {
     static const char *const options[] = {"--control", "--web"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char port[16], expected[64], err[4096];
 
     snprintf(port, sizeof(port), "%d", take_a_port(world));
@@ -265,7 +265,7 @@ static void an_option_whose_port_is_in_use_is_named(void **state)
 
 static void version_names_the_program_and_disque(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char version[4096], err[4096];
 
     start_process(world, (const char *const[]){"--version", NULL});

@@ -21,10 +21,10 @@
 static int set_up(void **state)
 {
     int rc = daemon_setup(state);
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     world->program = DISQUE_SERVER;
-    return rc != 0 || chdir(world->folder) != 0;
+    return rc != 0 || chdir(world->dir) != 0;
 }
 
 static int tear_down(void **state)
@@ -50,7 +50,7 @@ static void assert_file_is(const char *path, const char *expected)
 }
 
 /* Starts a server at a free port, and returns a connection to it. */
-static int start_server(struct world *world, const char *const *words)
+static int start_server(struct daemon_fixture *world, const char *const *words)
 {
     const char *all[20] = {0};
     char port[16], log[4096];
@@ -75,12 +75,12 @@ static void assert_shows(int client, const char *name, const char *value)
     snprintf(line, sizeof(line), "CONFIG GET %s", name);
     snprintf(expected, sizeof(expected), "*2\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n", strlen(name), name,
              strlen(value), value);
-    assert_asks(client, line, expected);
+    assert_roundtrip(client, line, expected);
 }
 
 static void it_listens_at_its_port(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char port[16], ready[64], log[4096];
     int number = free_ports(1);
 
@@ -90,15 +90,15 @@ static void it_listens_at_its_port(void **state)
     read_until(world->out, ready, log, sizeof(log));
 
     assert_non_null(strstr(log, " # Server started, Disque version 1.0-rc1\n"));
-    assert_asks(connect_port(world, number), "PING", "+PONG\r\n");
+    assert_roundtrip(connect_port(world, number), "PING", "+PONG\r\n");
     assert_shows(world->clients[0], "port", port);
     assert_shows(world->clients[0], "bind", "127.0.0.1");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void it_listens_at_each_of_its_addresses_or_at_all(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char port[16], log[4096];
 
     if (!has_v6())
@@ -111,31 +111,31 @@ static void it_listens_at_each_of_its_addresses_or_at_all(void **state)
                                                    "::1", NULL});
         read_until(world->out, "now ready", log, sizeof(log));
 
-        assert_asks(connect_port(world, number), "PING", "+PONG\r\n");
-        assert_asks(connect_v6_port(world, number), "PING", "+PONG\r\n");
+        assert_roundtrip(connect_port(world, number), "PING", "+PONG\r\n");
+        assert_roundtrip(connect_v6_port(world, number), "PING", "+PONG\r\n");
         assert_shows(connect_port(world, number), "bind", has_bind ? "localhost ::1" : "");
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
     }
 }
 
 static void it_listens_at_a_unix_socket_too(void **state)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "disque.sock"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int left = socket(AF_UNIX, SOCK_STREAM, 0);
 
     assert_int_equal(bind(left, (struct sockaddr *)&address, sizeof(address)), 0);
     close(left); /* as a server that was killed */
     START_SERVER(world, "--unixsocket", "disque.sock", "--unixsocketperm", "755");
 
-    assert_asks(connect_to(world, (struct sockaddr *)&address, sizeof(address)), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(connect_to(world, (struct sockaddr *)&address, sizeof(address)), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
     assert_int_equal(access("disque.sock", F_OK), -1);
 }
 
 static void options_override_the_configuration_file(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int client;
 
     write_file("my.conf", "# of mine\ntimeout 5\nhz 20\naof-enqueue-jobs-once no\n");
@@ -143,12 +143,12 @@ static void options_override_the_configuration_file(void **state)
 
     assert_shows(client, "timeout", "6");
     assert_shows(client, "hz", "20");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_configuration_can_come_from_standard_input(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int client;
 
     write_file("text", "requirepass \"open sesame\"\n");
@@ -156,9 +156,9 @@ static void the_configuration_can_come_from_standard_input(void **state)
     client = START_SERVER(world, "-");
     close(world->in);
 
-    assert_asks(client, "PING", "-NOAUTH Authentication required.\r\n");
-    assert_asks(client, "AUTH 'open sesame'", "+OK\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(client, "PING", "-NOAUTH Authentication required.\r\n");
+    assert_roundtrip(client, "AUTH 'open sesame'", "+OK\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void errors_are_those_of_disque_server(void **state)
@@ -182,7 +182,7 @@ static void errors_are_those_of_disque_server(void **state)
         {{"--logfile", "no/such"}, "no/such: No such file or directory\n"},
         {{"--unixsocket", "bad.conf"}, "cannot listen at bad.conf: Address already in use\n"},
     };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char err[4096];
 
     write_file("bad.conf", "hz 10\n# then\nappendonly maybe");
@@ -195,7 +195,7 @@ static void errors_are_those_of_disque_server(void **state)
 
 static void files_are_in_the_configured_directory(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char id[128], again[128], job[128];
     int client;
 
@@ -207,7 +207,7 @@ static void files_are_in_the_configured_directory(void **state)
         read_until(client, "\n", i == 0 ? id : again, sizeof(id));
         say(client, "ADDJOB q body 0\r\n");
         read_until(client, "\r\n", job, sizeof(job));
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
     }
 
     assert_string_equal(id, again);
@@ -226,45 +226,45 @@ static int port_of(int client)
 
 static void a_rewrite_keeps_the_file_as_it_was_written(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char expected[512];
     int client;
 
     mkdir("data", 0777);
     write_file("my.conf", "# of mine\nhz 10\ndir ./data\n");
     client = START_SERVER(world, "my.conf");
-    assert_asks(client, "CONFIG SET hz 20", "+OK\r\n");
-    assert_asks(client, "CONFIG SET timeout 30", "+OK\r\n");
-    assert_asks(client, "CONFIG REWRITE", "+OK\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(client, "CONFIG SET hz 20", "+OK\r\n");
+    assert_roundtrip(client, "CONFIG SET timeout 30", "+OK\r\n");
+    assert_roundtrip(client, "CONFIG REWRITE", "+OK\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 
     snprintf(expected, sizeof(expected),
              "# of mine\ntimeout \"30\"\nhz \"20\"\nport \"%d\"\ndir \"%s/data\"\n", port_of(client),
-             world->folder);
+             world->dir);
     assert_file_is("my.conf", expected);
 }
 
 static void info_shows_the_process_id_and_the_configuration_file(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char expected[128], info[2048];
     int client;
 
     write_file("my.conf", "hz 10\n");
     client = START_SERVER(world, "my.conf");
     say(client, "INFO server\r\n");
-    snprintf(expected, sizeof(expected), "config_file:%s/my.conf\r\n", world->folder);
+    snprintf(expected, sizeof(expected), "config_file:%s/my.conf\r\n", world->dir);
     read_until(client, expected, info, sizeof(info));
     assert_non_null(strstr(info, expected));
 
     snprintf(expected, sizeof(expected), "\r\nprocess_id:%d\r\n", (int)world->pid);
     assert_non_null(strstr(info, expected));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void daemonize_works_as_in_disque_server(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char pid[16], log[4096], err[4096], port[16];
     int client, number = free_ports(1);
 
@@ -282,7 +282,7 @@ static void daemonize_works_as_in_disque_server(void **state)
                                                "--port", port, NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 0);
     client = connect_port(world, number);
-    assert_asks(client, "PING", "+PONG\r\n");
+    assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_true(read_file("pid", pid, sizeof(pid)));
     kill((pid_t)atoi(pid), SIGTERM);
     assert_end(client);
@@ -295,28 +295,28 @@ static void daemonize_works_as_in_disque_server(void **state)
 
 static void only_a_server_in_the_background_writes_its_pidfile(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START_SERVER(world, "--pidfile", "pid");
 
     assert_int_equal(access("pid", F_OK), -1);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void sighup_is_ignored(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int client = START_SERVER(world, "--hz", "10");
 
     kill(world->pid, SIGHUP);
 
-    assert_asks(client, "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(client, "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void options_of_mockd_are_accepted(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char ready[4096], number[16];
     int ends[2];
 
@@ -331,19 +331,19 @@ static void options_of_mockd_are_accepted(void **state)
     read_ports(world, ready);
 
     connect_port(world, world->web);
-    assert_asks(connect_port(world, world->control), "crash B", "+OK\r\n");
-    assert_asks(new_client(world, 2), "CONFIG REWRITE", "+OK\r\n");
+    assert_roundtrip(connect_port(world, world->control), "crash B", "+OK\r\n");
+    assert_roundtrip(new_client(world, 2), "CONFIG REWRITE", "+OK\r\n");
     assert_int_equal(access("C/nodes.conf", F_OK), 0);
     assert_file_is("my.conf", "appendonly yes\n");
     close(ends[0]);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 enum { PORTS_AFTER_NEW = 3 };
 
 /* Starts a server with a control port, and returns a connection to that port. The ports after its own are
  * free for the nodes that `new` adds. */
-static int start_controlled(struct world *world, const char *const *words)
+static int start_controlled(struct daemon_fixture *world, const char *const *words)
 {
     static const char *const always[] = {"--control", "0",   "--ready-fd", "1",
                                          "--logfile", "log", "--bind",     "127.0.0.1"};
@@ -372,23 +372,24 @@ static void unix_socket_reopens_with_its_node(void **state)
     static const char *const steps[][2] = {
         {"crash A", "restart A"}, {"refuse A", "accept A"}, {"ignore A", "accept A"}};
     struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "disque.sock"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = START_CONTROLLED(world, "--unixsocket", "disque.sock");
 
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
         int refused = socket(AF_UNIX, SOCK_STREAM, 0);
 
-        assert_asks(control, steps[i][0], "+OK\r\n");
+        assert_roundtrip(control, steps[i][0], "+OK\r\n");
         assert_int_equal(connect(refused, (struct sockaddr *)&address, sizeof(address)), -1);
         close(refused);
-        assert_asks(control, steps[i][1], "+OK\r\n");
-        assert_asks(connect_to(world, (struct sockaddr *)&address, sizeof(address)), "PING", "+PONG\r\n");
+        assert_roundtrip(control, steps[i][1], "+OK\r\n");
+        assert_roundtrip(connect_to(world, (struct sockaddr *)&address, sizeof(address)), "PING",
+                         "+PONG\r\n");
     }
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
     assert_int_equal(access("disque.sock", F_OK), -1);
 }
 
-static void add_job(struct world *world)
+static void add_job(struct daemon_fixture *world)
 {
     char reply[64];
 
@@ -400,12 +401,12 @@ static void add_job(struct world *world)
 static void the_log_is_appended_to_its_file(void **state)
 {
     static const char earlier[] = "of an earlier server\n";
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char log[4096];
 
     write_file("log", earlier);
     START_CONTROLLED(world, "--hz", "20");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     assert_true(read_file("log", log, sizeof(log)));
     assert_memory_equal(log, earlier, strlen(earlier));
@@ -414,7 +415,7 @@ static void the_log_is_appended_to_its_file(void **state)
 
 static void new_empties_the_files_in_the_current_directory(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char before[256] = "", after[256] = "";
     int control;
 
@@ -423,67 +424,69 @@ static void new_empties_the_files_in_the_current_directory(void **state)
         control = START_CONTROLLED(world, "--appendonly", "yes", "--hz", "20");
         add_job(world);
         assert_true(read_file("nodes.conf", before, sizeof(before)));
-        assert_asks(control, "new 1 config.timeout=7", "+OK\r\n");
+        assert_roundtrip(control, "new 1 config.timeout=7", "+OK\r\n");
         assert_file_is("disque.aof", "");
-        assert_asks(new_client(world, 0), "QLEN q", ":0\r\n");
+        assert_roundtrip(new_client(world, 0), "QLEN q", ":0\r\n");
         assert_shows(new_client(world, 0), "timeout", "7");
         assert_shows(new_client(world, 0), "hz", "20");
-        assert_asks(control, "new", "+OK\r\n");
-        assert_asks(control, "new 1", "+OK\r\n");
+        assert_roundtrip(control, "new", "+OK\r\n");
+        assert_roundtrip(control, "new 1", "+OK\r\n");
         assert_shows(new_client(world, 0), "timeout", "0");
-        assert_asks(control, "new 1 seed=99", "+OK\r\n");
+        assert_roundtrip(control, "new 1 seed=99", "+OK\r\n");
         assert_true(read_file("nodes.conf", after, sizeof(after)));
         assert_memory_not_equal(after, before, 40); /* the node's ID */
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
     }
 }
 
 static void jobs_added_after_new_survive_a_restart(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char info[4096];
 
-    assert_asks(START_CONTROLLED(world, "--appendonly", "yes"), "new", "+OK\r\n");
+    assert_roundtrip(START_CONTROLLED(world, "--appendonly", "yes"), "new", "+OK\r\n");
     add_job(world);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     START_CONTROLLED(world, "--appendonly", "yes");
     say(new_client(world, 0), "INFO jobs\r\n");
     read_until(world->clients[world->client_count - 1], "registered_jobs:1\r\n", info, sizeof(info));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void new_keeps_the_files_of_an_earlier_server(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char before[4096], id[4096], after[4096];
 
     START_CONTROLLED(world, "--appendonly", "yes");
     add_job(world);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
     assert_true(read_file("disque.aof", before, sizeof(before)));
     assert_true(read_file("nodes.conf", id, sizeof(id)));
 
-    assert_asks(START_CONTROLLED(world, "--appendonly", "no"), "new",
-                "-ERR nodes.conf is that of an earlier server: remove it, and start again\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(START_CONTROLLED(world, "--appendonly", "no"), "new",
+                     "-ERR nodes.conf is that of an earlier server: remove it, and start again\r\n");
+    assert_clean_shutdown(world, SIGTERM);
     assert_true(read_file("nodes.conf", after, sizeof(after)));
     assert_memory_equal(after, id, 40);
 
     unlink("nodes.conf");
-    assert_asks(START_CONTROLLED(world, "--appendonly", "yes"), "new",
-                "-ERR the append-only file has jobs of an earlier server: remove it, and start again\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(
+        START_CONTROLLED(world, "--appendonly", "yes"), "new",
+        "-ERR the append-only file has jobs of an earlier server: remove it, and start again\r\n");
+    assert_clean_shutdown(world, SIGTERM);
     unlink("nodes.conf");
-    assert_asks(START_CONTROLLED(world, "--appendonly", "no"), "new", "+OK\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(START_CONTROLLED(world, "--appendonly", "no"), "new", "+OK\r\n");
+    assert_clean_shutdown(world, SIGTERM);
     assert_file_is("disque.aof", before);
 }
 
 /* Each has its own nodes.conf. */
 static void two_servers_cannot_share_an_append_only_file(void **state)
 {
-    struct world *world = *state, other = {.program = world->program, .in = -1, .out = -1, .err = -1};
+    struct daemon_fixture *world = *state,
+                          other = {.program = world->program, .in = -1, .out = -1, .err = -1};
     char before[4096], text[4096], port[16];
 
     START_CONTROLLED(world, "--appendonly", "yes");
@@ -498,42 +501,42 @@ static void two_servers_cannot_share_an_append_only_file(void **state)
     start_process(&other, (const char *const[]){"--port", port, "--cluster-config-file", "other.conf", NULL});
     read_until(other.out, "ready to accept", text, sizeof(text));
     assert_error(connect_port(&other, atoi(port)), "CONFIG SET appendonly yes", "ERR", "AOF");
-    assert_ends_well(&other, SIGTERM);
+    assert_clean_shutdown(&other, SIGTERM);
     assert_file_is("disque.aof", before);
     close_streams(&other);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void new_can_have_more_nodes_than_the_server_was_started_with(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control;
 
     write_file("my.conf", "timeout 5\n");
     control = START_CONTROLLED(world, "my.conf", "--hz", "20");
-    assert_asks(control, "new 3", "+OK\r\n");
+    assert_roundtrip(control, "new 3", "+OK\r\n");
     assert_shows(new_client(world, 0), "timeout", "5");
     assert_shows(new_client(world, 0), "hz", "20");
-    assert_asks(control, "check converged within 10s", "+OK\r\n");
+    assert_roundtrip(control, "check converged within 10s", "+OK\r\n");
     assert_int_equal(access("A", F_OK), -1);
-    assert_asks(control, "new 1", "+OK\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(control, "new 1", "+OK\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void new_is_refused_in_a_configured_directory(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     assert_int_equal(mkdir("data", 0755), 0);
-    assert_asks(START_CONTROLLED(world, "--dir", "data"), "new",
-                "-ERR `new` would delete the files in --dir\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(START_CONTROLLED(world, "--dir", "data"), "new",
+                     "-ERR `new` would delete the files in --dir\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* With a bus, IDs are random: nodes of other machines may have the same port. */
 static void without_a_bus_the_port_decides_the_node_id(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int first = free_ports(2);
     char ids[3][128];
 
@@ -548,7 +551,7 @@ static void without_a_bus_the_port_decides_the_node_id(void **state)
         read_until(world->out, "ready to accept", log, sizeof(log));
         say(connect_port(world, number), "CLUSTER MYID\r\n");
         read_until(world->clients[i], "\n", ids[i], sizeof(ids[i]));
-        assert_ends_well(world, SIGTERM);
+        assert_clean_shutdown(world, SIGTERM);
     }
 
     assert_string_not_equal(ids[0], ids[1]);
@@ -558,7 +561,7 @@ static void without_a_bus_the_port_decides_the_node_id(void **state)
 static void version_is_that_of_disque_server(void **state)
 {
     static const char *const words[] = {"-v", "--version"}, *const helps[] = {"-h", "--help"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char text[4096], err[4096];
 
     for (int i = 0; i < 2; i++) {

@@ -10,7 +10,7 @@
 
 /* What the checker said of one text. */
 struct verdict {
-    int complaints;
+    int violations;
     int line;
 };
 
@@ -18,67 +18,67 @@ static void remember(void *ctx, const char *path, int line, const char *what)
 {
     struct verdict *verdict = ctx;
 
-    verdict->complaints++;
+    verdict->violations++;
     verdict->line = line;
 }
 
-static int complaints(const char *path, const char *text)
+static int violations(const char *path, const char *text)
 {
     struct verdict verdict = {0};
 
     source_check(path, text, remember, &verdict);
-    return verdict.complaints;
+    return verdict.violations;
 }
 
 static void an_include_downwards_is_fine(void **state)
 {
-    assert_int_equal(complaints("mockd/server/daemon.c", "#include \"mockd/cluster/cluster.h\"\n"), 0);
-    assert_int_equal(complaints("mockd/conn/session.c", "#include \"mockd/node/job.h\"\n"), 0);
-    assert_int_equal(complaints("mockd/server/host.c", "#include <event2/event.h>\n"), 0);
-    assert_int_equal(complaints("client/base/reply.c", "#include <hiredis/read.h>\n"), 0);
-    assert_int_equal(complaints("client/lab/lab.c", "#include \"mockd/mockd.h\"\n"), 0);
-    assert_int_equal(complaints("scenarios/scn/runner/text.h", "#include \"mockd/base/bytes.h\"\n"), 0);
+    assert_int_equal(violations("mockd/server/daemon.c", "#include \"mockd/cluster/cluster.h\"\n"), 0);
+    assert_int_equal(violations("mockd/conn/session.c", "#include \"mockd/node/job.h\"\n"), 0);
+    assert_int_equal(violations("mockd/server/host.c", "#include <event2/event.h>\n"), 0);
+    assert_int_equal(violations("client/base/reply.c", "#include <hiredis/read.h>\n"), 0);
+    assert_int_equal(violations("client/lab/lab.c", "#include \"mockd/mockd.h\"\n"), 0);
+    assert_int_equal(violations("scenarios/scn/runner/text.h", "#include \"mockd/base/bytes.h\"\n"), 0);
 }
 
 static void an_include_upwards_is_found(void **state)
 {
-    assert_int_equal(complaints("mockd/sim/bus.c", "#include \"mockd/node/node.h\"\n"), 1);
-    assert_int_equal(complaints("mockd/node/node.c", "#include \"mockd/command/command.h\"\n"), 1);
-    assert_int_equal(complaints("mockd/command/command.h", "#include \"mockd/conn/session.h\"\n"), 1);
-    assert_int_equal(complaints("mockd/conn/session.c", "#include \"mockd/cluster/cluster.h\"\n"), 1);
-    assert_int_equal(complaints("mockd/cluster/cluster.c", "#include \"mockd/steps/control.h\"\n"), 1);
+    assert_int_equal(violations("mockd/sim/bus.c", "#include \"mockd/node/node.h\"\n"), 1);
+    assert_int_equal(violations("mockd/node/node.c", "#include \"mockd/command/command.h\"\n"), 1);
+    assert_int_equal(violations("mockd/command/command.h", "#include \"mockd/conn/session.h\"\n"), 1);
+    assert_int_equal(violations("mockd/conn/session.c", "#include \"mockd/cluster/cluster.h\"\n"), 1);
+    assert_int_equal(violations("mockd/cluster/cluster.c", "#include \"mockd/steps/control.h\"\n"), 1);
 }
 
 static void a_foreign_include_is_found(void **state)
 {
-    assert_int_equal(complaints("mockd/sim/clock.c", "#include <event2/event.h>\n"), 1);
-    assert_int_equal(complaints("mockd/base/resp.c", "#include <hiredis/read.h>\n"), 1);
-    assert_int_equal(complaints("client/disq.h", "#include <hiredis/read.h>\n"), 1);
-    assert_int_equal(complaints("client/base/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
-    assert_int_equal(complaints("mockd/cluster/cluster.c", "#include \"client/disq.h\"\n"), 1);
-    assert_int_equal(complaints("client/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
-    assert_int_equal(complaints("client/base/conn.c", "#include \"tests/support/x.h\"\n"), 1);
-    assert_int_equal(complaints("client/base/conn.c", "#include \"pool.h\"\n"), 1);
+    assert_int_equal(violations("mockd/sim/clock.c", "#include <event2/event.h>\n"), 1);
+    assert_int_equal(violations("mockd/base/resp.c", "#include <hiredis/read.h>\n"), 1);
+    assert_int_equal(violations("client/disq.h", "#include <hiredis/read.h>\n"), 1);
+    assert_int_equal(violations("client/base/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
+    assert_int_equal(violations("mockd/cluster/cluster.c", "#include \"client/disq.h\"\n"), 1);
+    assert_int_equal(violations("client/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
+    assert_int_equal(violations("client/base/conn.c", "#include \"tests/support/x.h\"\n"), 1);
+    assert_int_equal(violations("client/base/conn.c", "#include \"pool.h\"\n"), 1);
 }
 
 static void time_and_chance_from_elsewhere_are_found(void **state)
 {
-    assert_int_equal(complaints("mockd/node/node.c", "long now = time(NULL);\n"), 1);
-    assert_int_equal(complaints("client/state/call.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 2);
-    assert_int_equal(complaints("mockd/sim/rng.c", "return rand();\n"), 1);
-    assert_int_equal(complaints("tests/unit/test_x.c", "usleep (10);\n"), 1);
+    assert_int_equal(violations("mockd/node/node.c", "long now = time(NULL);\n"), 1);
+    assert_int_equal(violations("client/state/call.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 2);
+    assert_int_equal(violations("mockd/sim/rng.c", "return rand();\n"), 1);
+    assert_int_equal(violations("tests/unit/test_x.c", "usleep (10);\n"), 1);
 
-    assert_int_equal(complaints("client/base/env.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 0);
-    assert_int_equal(complaints("client/state/pool.c", "env->random(env->ctx);\n"), 0);
-    assert_int_equal(complaints("client/state/pool.c", "uint64_t (*random)(void *ctx);\n"), 0);
-    assert_int_equal(complaints("mockd/node/job.c", "job_time(job); int time = 3;\n"), 0);
+    assert_int_equal(violations("client/base/env.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 0);
+    assert_int_equal(violations("client/state/pool.c", "env->random(env->ctx);\n"), 0);
+    assert_int_equal(violations("client/state/pool.c", "uint64_t (*random)(void *ctx);\n"), 0);
+    assert_int_equal(violations("mockd/node/job.c", "job_time(job); int time = 3;\n"), 0);
 }
 
 static void comments_and_literals_are_no_code(void **state)
 {
-    assert_int_equal(complaints("client/a.c", "/* time(2)\n * rand()\n */ // sleep(1)\n"), 0);
-    assert_int_equal(complaints("client/a.c", "puts(\"time( \\\" rand()\"); char c = '\"';\n"), 0);
-    assert_int_equal(complaints("client/a.c", "/* it's */ rand(); /* '\" */\n"), 1);
+    assert_int_equal(violations("client/a.c", "/* time(2)\n * rand()\n */ // sleep(1)\n"), 0);
+    assert_int_equal(violations("client/a.c", "puts(\"time( \\\" rand()\"); char c = '\"';\n"), 0);
+    assert_int_equal(violations("client/a.c", "/* it's */ rand(); /* '\" */\n"), 1);
 }
 
 static void a_complaint_names_the_line(void **state)
@@ -136,7 +136,7 @@ static void the_tree_keeps_the_rules(void **state)
         assert_int_equal(nftw(folders[i], check_file, 16, FTW_PHYS), 0);
 
     assert_true(files > 60);
-    assert_int_equal(tree.complaints, 0);
+    assert_int_equal(tree.violations, 0);
 }
 
 /* ---- What the linker sees: a file uses no symbol that a higher layer defines ---- */

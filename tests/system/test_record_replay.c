@@ -156,7 +156,7 @@ static void random_sessions_can_be_recorded_and_replayed(void **state)
         char name[32];
 
         snprintf(name, sizeof(name), "seed %" PRIu64, seed);
-        draft_scenario(&choices, &scenario);
+        generator_scenario(&choices, &scenario);
         failed += !replays(name, &scenario, true);
         choices_fini(&choices);
         buffer_fini(&scenario);

@@ -25,7 +25,7 @@ static const char *const ids[NODES] = {
 };
 
 struct play {
-    struct world *world;
+    struct daemon_fixture *world;
     int node;       /* under test */
     bool is_member; /* it knows the others from the start */
     struct {
@@ -37,13 +37,13 @@ struct play {
 };
 
 /* Any socket that the world closes. */
-static int keep(struct world *world, int fd)
+static int keep(struct daemon_fixture *world, int fd)
 {
     assert_true(fd >= 0 && world->client_count < CLIENTS_MAX);
     return world->clients[world->client_count++] = fd;
 }
 
-static int listen_at(struct world *world, int port)
+static int listen_at(struct daemon_fixture *world, int port)
 {
     struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -56,37 +56,37 @@ static int listen_at(struct world *world, int port)
 }
 
 /* Starts the node under test, with the ID that it has in the recording. */
-static void start_node(struct play *play)
+static void start_node(struct play *f)
 {
-    struct world *world = play->world;
+    struct daemon_fixture *world = f->world;
     char path[100], port[16];
     FILE *nodes_conf = fopen(path_in(world, "nodes.conf", path, sizeof(path)), "w");
     int first = free_ports(NODES);
 
     assert_non_null(nodes_conf);
     for (int i = 0; i < NODES; i++) {
-        play->peers[i].port = first + i;
-        if (i != play->node)
-            play->peers[i].listener = listen_at(world, first + i + BUS_PORT_OFFSET);
-        if (i == play->node || play->is_member)
+        f->peers[i].port = first + i;
+        if (i != f->node)
+            f->peers[i].listener = listen_at(world, first + i + BUS_PORT_OFFSET);
+        if (i == f->node || f->is_member)
             fprintf(nodes_conf, "%s 127.0.0.1:%d %s 0 0 connected\n", ids[i], first + i,
-                    i == play->node ? "myself" : "noflags");
+                    i == f->node ? "myself" : "noflags");
     }
     fclose(nodes_conf);
-    snprintf(port, sizeof(port), "%d", first + play->node);
-    START(world, "--bind", "127.0.0.1", "--port", port, "--dir", world->folder);
+    snprintf(port, sizeof(port), "%d", first + f->node);
+    START(world, "--bind", "127.0.0.1", "--port", port, "--dir", world->dir);
 }
 
 /* The link between the node under test and this peer. */
-static int link_of(struct play *play, int peer, bool is_opened_by_node)
+static int link_of(struct play *f, int peer, bool is_opened_by_node)
 {
-    int *link = is_opened_by_node ? &play->peers[peer].its_link : &play->peers[peer].own_link;
+    int *link = is_opened_by_node ? &f->peers[peer].its_link : &f->peers[peer].own_link;
 
     if (*link == 0 && is_opened_by_node) {
-        wait_for(play->peers[peer].listener, POLLIN);
-        *link = keep(play->world, accept(play->peers[peer].listener, NULL, NULL));
+        wait_for(f->peers[peer].listener, POLLIN);
+        *link = keep(f->world, accept(f->peers[peer].listener, NULL, NULL));
     } else if (*link == 0) {
-        *link = connect_port(play->world, play->peers[play->node].port + BUS_PORT_OFFSET);
+        *link = connect_port(f->world, f->peers[f->node].port + BUS_PORT_OFFSET);
     }
     return *link;
 }
@@ -108,14 +108,14 @@ static size_t read_message(int fd, char message[MESSAGE_MAX])
 }
 
 /* A member sends heartbeats at any time. */
-static void expect(const struct play *play, int link, const struct recorded *recorded)
+static void expect(const struct play *f, int link, const struct recorded *recorded)
 {
     char message[MESSAGE_MAX];
     size_t size;
 
     do
         size = read_message(link, message);
-    while (play->is_member && message[TYPE_AT] <= MEET);
+    while (f->is_member && message[TYPE_AT] <= MEET);
     if (size != recorded->bytes.size || memcmp(message, recorded->bytes.data, size) != 0)
         fail_msg("another message than %s", recorded->title);
 }
@@ -127,9 +127,9 @@ static void write_port(char *at, int port)
 }
 
 /* Replaces the recorded addresses. */
-static void move(const struct play *play, struct buffer *message, int sender)
+static void move(const struct play *f, struct buffer *message, int sender)
 {
-    write_port(message->data + PORT_AT, play->peers[sender].port);
+    write_port(message->data + PORT_AT, f->peers[sender].port);
     if (message->data[TYPE_AT] > MEET)
         return;
     for (char *entry = message->data + HEADER_SIZE; entry < message->data + message->size;
@@ -137,21 +137,21 @@ static void move(const struct play *play, struct buffer *message, int sender)
         for (int i = 0; i < NODES; i++)
             if (memcmp(entry, ids[i], strlen(ids[i])) == 0) {
                 strcpy(entry + GOSSIP_HOST_AT, "127.0.0.1");
-                write_port(entry + GOSSIP_PORT_AT, play->peers[i].port);
+                write_port(entry + GOSSIP_PORT_AT, f->peers[i].port);
             }
 }
 
 /* The recordings leave out how members answer a PING. */
-static void tell(const struct play *play, int link, const struct buffer *message)
+static void tell(const struct play *f, int link, const struct buffer *message)
 {
     char pong[MESSAGE_MAX];
 
     send_all(link, message->data, message->size);
-    if (play->is_member && message->data[TYPE_AT] == PING)
+    if (f->is_member && message->data[TYPE_AT] == PING)
         read_message(link, pong);
 }
 
-static void replay_message(struct play *play, struct recorded *recorded)
+static void replay_message(struct play *f, struct recorded *recorded)
 {
     struct buffer *message = &recorded->bytes;
     char from, to, opener;
@@ -159,45 +159,45 @@ static void replay_message(struct play *play, struct recorded *recorded)
 
     assert_int_equal(
         sscanf(recorded->title, "+%*d ms  %c -> %c on the link that %c opened", &from, &to, &opener), 3);
-    move(play, message, from - 'A');
-    peer = (from - 'A' == play->node ? to : from) - 'A';
-    if (to - 'A' == play->node)
-        tell(play, link_of(play, peer, opener == to), message);
-    else if (from - 'A' == play->node && !(play->is_member && message->data[TYPE_AT] <= MEET))
-        expect(play, link_of(play, peer, opener == from), recorded);
+    move(f, message, from - 'A');
+    peer = (from - 'A' == f->node ? to : from) - 'A';
+    if (to - 'A' == f->node)
+        tell(f, link_of(f, peer, opener == to), message);
+    else if (from - 'A' == f->node && !(f->is_member && message->data[TYPE_AT] <= MEET))
+        expect(f, link_of(f, peer, opener == from), recorded);
 }
 
-static void replay(struct play *play, const char *name)
+static void replay(struct play *f, const char *name)
 {
     struct recording recording = recording_read(name);
 
     for (size_t i = 0; i < recording.count; i++)
-        replay_message(play, &recording.messages[i]);
+        replay_message(f, &recording.messages[i]);
     recording_fini(&recording);
 }
 
 /* Once the node answers a PING, it has handled all that came before. */
-static void settle(struct play *play)
+static void settle(struct play *f)
 {
     char ping[HEADER_SIZE] = "DbuZ", pong[MESSAGE_MAX];
 
     ping[7] = (char)HEADER_SIZE;
     ping[9] = 1; /* the version */
     for (int i = 0; i < NODES; i++) {
-        if (play->peers[i].own_link == 0)
+        if (f->peers[i].own_link == 0)
             continue;
-        send_all(play->peers[i].own_link, ping, sizeof(ping));
-        read_message(play->peers[i].own_link, pong);
+        send_all(f->peers[i].own_link, ping, sizeof(ping));
+        read_message(f->peers[i].own_link, pong);
     }
 }
 
 static void a_node_answers_a_handshake_as_a_real_one(void **state)
 {
-    struct play play = {.world = *state, .node = 1};
+    struct play f = {.world = *state, .node = 1};
 
-    start_node(&play);
-    replay(&play, "handshake");
-    assert_ends_well(play.world, SIGTERM);
+    start_node(&f);
+    replay(&f, "handshake");
+    assert_clean_shutdown(f.world, SIGTERM);
 }
 
 static void a_node_answers_members_as_a_real_one(void **state)
@@ -221,24 +221,24 @@ static void a_node_answers_members_as_a_real_one(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct play play = {.world = *state, .node = rows[i].node - 'A', .is_member = true};
+        struct play f = {.world = *state, .node = rows[i].node - 'A', .is_member = true};
         char reply[4096];
         int client;
 
-        start_node(&play);
+        start_node(&f);
         for (int peer = 0; peer < NODES; peer++)
-            if (peer != play.node)
-                link_of(&play, peer, true);
-        replay(&play, rows[i].recording);
-        settle(&play);
-        client = new_client(play.world, 0);
+            if (peer != f.node)
+                link_of(&f, peer, true);
+        replay(&f, rows[i].recording);
+        settle(&f);
+        client = new_client(f.world, 0);
         say(client, rows[i].question);
         say(client, "\r\nPING\r\n");
         read_until(client, "+PONG\r\n", reply, sizeof(reply));
         if (strstr(reply, rows[i].text) == NULL)
             fail_msg("%s: expected \"%s\" in %s", rows[i].recording, rows[i].text, reply);
-        assert_ends_well(play.world, SIGTERM);
-        close_clients(play.world);
+        assert_clean_shutdown(f.world, SIGTERM);
+        close_clients(f.world);
     }
 }
 

@@ -19,7 +19,7 @@ enum { SERVERS = 3, BUS_PORT_OFFSET = 10000 };
 
 static int set_up(void **state)
 {
-    struct world **servers = calloc(SERVERS, sizeof(*servers));
+    struct daemon_fixture **servers = calloc(SERVERS, sizeof(*servers));
     int rc = 0;
 
     for (int i = 0; i < SERVERS; i++)
@@ -30,7 +30,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    struct world **servers = *state;
+    struct daemon_fixture **servers = *state;
     int rc = 0;
 
     for (int i = 0; i < SERVERS; i++)
@@ -42,7 +42,7 @@ static int tear_down(void **state)
 /* Repeats the question until the reply contains the text. The test's own timeout ends a vain one. ADDJOB
  * needs that too: on a busy machine, nodes take a process that gets no time for dead, and refuse with NOREPL.
  */
-static void wait_until(struct world *server, const char *question, const char *text)
+static void wait_until(struct daemon_fixture *server, const char *question, const char *text)
 {
     int client = new_client(server, 0);
     char reply[8192] = "";
@@ -54,15 +54,15 @@ static void wait_until(struct world *server, const char *question, const char *t
     }
 }
 
-static void meet(struct world *server, struct world *other)
+static void meet(struct daemon_fixture *server, struct daemon_fixture *other)
 {
     char line[64];
 
     snprintf(line, sizeof(line), "CLUSTER MEET 127.0.0.1 %d", other->ports[0]);
-    assert_asks(new_client(server, 0), line, "+OK\r\n");
+    assert_roundtrip(new_client(server, 0), line, "+OK\r\n");
 }
 
-static void start_cluster(struct world **servers, int count)
+static void start_cluster(struct daemon_fixture **servers, int count)
 {
     for (int i = 0; i < count; i++)
         START(servers[i], OPTIONS);
@@ -72,7 +72,7 @@ static void start_cluster(struct world **servers, int count)
         wait_until(servers[i], "CLUSTER INFO", count == 3 ? "reachable_nodes:2" : "reachable_nodes:1");
 }
 
-static void assert_gets(struct world *server, const char *question, const char *text)
+static void assert_gets(struct daemon_fixture *server, const char *question, const char *text)
 {
     char reply[1024];
     int client = new_client(server, 0);
@@ -85,7 +85,7 @@ static void assert_gets(struct world *server, const char *question, const char *
 
 static void a_job_of_a_killed_process_is_queued_by_another(void **state)
 {
-    struct world **servers = *state;
+    struct daemon_fixture **servers = *state;
 
     start_cluster(servers, 3);
     wait_until(servers[0], "ADDJOB q body 0 REPLICATE 3 RETRY 3", "+D-");
@@ -95,28 +95,28 @@ static void a_job_of_a_killed_process_is_queued_by_another(void **state)
     servers[0]->pid = 0;
     assert_gets(servers[1], "GETJOB FROM q", "body\r\n");
     wait_until(servers[2], "CLUSTER NODES", "fail");
-    assert_ends_well(servers[1], SIGTERM);
-    assert_ends_well(servers[2], SIGTERM);
+    assert_clean_shutdown(servers[1], SIGTERM);
+    assert_clean_shutdown(servers[2], SIGTERM);
 }
 
 static void a_node_has_the_address_at_which_it_was_met(void **state)
 {
-    struct world **servers = *state;
+    struct daemon_fixture **servers = *state;
     char line[64], own[64];
 
     START(servers[0], "--port", "0", "--bind", "127.0.0.1");
     START(servers[1], "--port", "0", "--bind", "127.0.0.1 127.0.0.2");
     snprintf(line, sizeof(line), "CLUSTER MEET 127.0.0.2 %d", servers[1]->ports[0]);
-    assert_asks(new_client(servers[0], 0), line, "+OK\r\n");
+    assert_roundtrip(new_client(servers[0], 0), line, "+OK\r\n");
     snprintf(own, sizeof(own), "127.0.0.2:%d myself", servers[1]->ports[0]);
     wait_until(servers[1], "CLUSTER NODES", own);
-    assert_ends_well(servers[0], SIGTERM);
-    assert_ends_well(servers[1], SIGTERM);
+    assert_clean_shutdown(servers[0], SIGTERM);
+    assert_clean_shutdown(servers[1], SIGTERM);
 }
 
 static void an_acknowledged_job_is_deleted_in_all_processes(void **state)
 {
-    struct world **servers = *state;
+    struct daemon_fixture **servers = *state;
     char reply[128], line[128];
     int client;
 
@@ -127,11 +127,11 @@ static void an_acknowledged_job_is_deleted_in_all_processes(void **state)
         read_until(client, "\r\n", reply, sizeof(reply));
     } while (reply[0] != '+');
     snprintf(line, sizeof(line), "ACKJOB %.40s", reply + 1);
-    assert_asks(new_client(servers[1], 0), line, ":1\r\n");
+    assert_roundtrip(new_client(servers[1], 0), line, ":1\r\n");
     for (int i = 0; i < 2; i++)
         wait_until(servers[i], "INFO jobs", "registered_jobs:0\r\n");
-    assert_ends_well(servers[0], SIGTERM);
-    assert_ends_well(servers[1], SIGTERM);
+    assert_clean_shutdown(servers[0], SIGTERM);
+    assert_clean_shutdown(servers[1], SIGTERM);
 }
 
 /* It takes longer than the time after which an unanswered REPLJOB is repeated, but not so long that a PING
@@ -139,7 +139,7 @@ static void an_acknowledged_job_is_deleted_in_all_processes(void **state)
 static void a_long_job_reaches_another_process(void **state)
 {
     enum { SIZE = 16 << 20 };
-    struct world **servers = *state;
+    struct daemon_fixture **servers = *state;
     char *body = malloc(SIZE), head[128], reply[128];
     int client;
 
@@ -157,67 +157,67 @@ static void a_long_job_reaches_another_process(void **state)
     say(client, "\r\n$1\r\n0\r\n$9\r\nREPLICATE\r\n$1\r\n2\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
     assert_memory_equal(reply, "+D-", 3);
-    assert_ends_well(servers[0], SIGTERM);
-    assert_ends_well(servers[1], SIGTERM);
+    assert_clean_shutdown(servers[0], SIGTERM);
+    assert_clean_shutdown(servers[1], SIGTERM);
 }
 
 static void processes_remember_each_other(void **state)
 {
-    struct world **servers = *state;
+    struct daemon_fixture **servers = *state;
     char port[16];
 
     snprintf(port, sizeof(port), "%d", free_ports(1));
-    START(servers[0], "--port", port, "--bind", "127.0.0.1", "--dir", servers[0]->folder);
+    START(servers[0], "--port", port, "--bind", "127.0.0.1", "--dir", servers[0]->dir);
     START(servers[1], "--port", "0", "--bind", "127.0.0.1");
     meet(servers[1], servers[0]);
     wait_until(servers[0], "CLUSTER INFO", "reachable_nodes:1");
-    assert_ends_well(servers[0], SIGTERM);
+    assert_clean_shutdown(servers[0], SIGTERM);
 
-    START(servers[0], "--port", port, "--bind", "127.0.0.1", "--dir", servers[0]->folder);
+    START(servers[0], "--port", port, "--bind", "127.0.0.1", "--dir", servers[0]->dir);
     wait_until(servers[0], "CLUSTER INFO", "cluster_size:2");
     wait_until(servers[0], "ADDJOB q body 0 REPLICATE 2", "+D-");
-    assert_ends_well(servers[0], SIGTERM);
-    assert_ends_well(servers[1], SIGTERM);
+    assert_clean_shutdown(servers[0], SIGTERM);
+    assert_clean_shutdown(servers[1], SIGTERM);
 }
 
 static void a_node_that_is_down_is_refused_by_its_bus_too(void **state)
 {
-    struct world *server = *(struct world **)*state;
+    struct daemon_fixture *server = *(struct daemon_fixture **)*state;
     int control;
 
     START(server, OPTIONS);
     control = connect_port(server, server->control);
-    assert_asks(control, "crash A", "+OK\r\n");
+    assert_roundtrip(control, "crash A", "+OK\r\n");
     assert_refused(server->ports[0] + BUS_PORT_OFFSET);
-    assert_asks(control, "restart A", "+OK\r\n");
+    assert_roundtrip(control, "restart A", "+OK\r\n");
     connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
-    assert_asks(control, "refuse A", "+OK\r\n");
+    assert_roundtrip(control, "refuse A", "+OK\r\n");
     connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
-    assert_asks(control, "crash A", "+OK\r\n");
+    assert_roundtrip(control, "crash A", "+OK\r\n");
     assert_refused(server->ports[0] + BUS_PORT_OFFSET);
-    assert_ends_well(server, SIGTERM);
+    assert_clean_shutdown(server, SIGTERM);
 }
 
 static void a_crash_ends_connections_on_which_nothing_was_said(void **state)
 {
-    struct world *server = *(struct world **)*state;
+    struct daemon_fixture *server = *(struct daemon_fixture **)*state;
     int control, stranger;
 
     START(server, OPTIONS);
     control = connect_port(server, server->control);
     stranger = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
-    assert_asks(control, "crash A", "+OK\r\n");
+    assert_roundtrip(control, "crash A", "+OK\r\n");
     assert_end(stranger);
-    assert_ends_well(server, SIGTERM);
+    assert_clean_shutdown(server, SIGTERM);
 }
 
 static void there_need_not_be_a_bus(void **state)
 {
-    struct world *server = *(struct world **)*state;
+    struct daemon_fixture *server = *(struct daemon_fixture **)*state;
 
     START(server, OPTIONS, "--bus", "no");
     assert_refused(server->ports[0] + BUS_PORT_OFFSET);
-    assert_ends_well(server, SIGTERM);
+    assert_clean_shutdown(server, SIGTERM);
 }
 
 /* ---- Strangers ---- */

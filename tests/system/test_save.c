@@ -12,15 +12,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int start_recorded(struct world *world)
+static int start_recorded(struct daemon_fixture *world)
 {
-    world->starts_in_folder = true;
+    world->starts_in_dir = true;
     START(world, "--nodes", "3", "--port", "0", "--control", "0");
     return connect_port(world, world->control);
 }
 
 /* The answer is the full path. */
-static void save(struct world *world, int control, char *path, size_t size)
+static void save(struct daemon_fixture *world, int control, char *path, size_t size)
 {
     char reply[PATH_MAX + 16], *full;
 
@@ -56,7 +56,7 @@ static void assert_has(const char *path, const char *const *lines)
 static void pipelines_and_binary_bodies_are_replayed(void **state)
 {
     static const char job[] = "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$9\r\n\0\r\n\"$1\\\xff\n\r\n$1\r\n0\r\n";
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), client = new_client(world, 0);
     char got[512], path[96];
 
@@ -66,9 +66,9 @@ static void pipelines_and_binary_bodies_are_replayed(void **state)
     read_until(client, "\r\n", got, sizeof(got));
     say(client, "GETJOB COUNT 2 FROM q p\r\nPING\r\n");
     wait_for(client, POLLIN);
-    assert_asks(control, "expect A ADDJOB q _ 0", "+OK\r\n");
-    assert_asks(control, "expect A ADDJOB p '\"one\"' '0'", "+OK\r\n");
-    assert_asks(control, "expect A ADDJOB q ... x0", "+OK\r\n");
+    assert_roundtrip(control, "expect A ADDJOB q _ 0", "+OK\r\n");
+    assert_roundtrip(control, "expect A ADDJOB p '\"one\"' '0'", "+OK\r\n");
+    assert_roundtrip(control, "expect A ADDJOB q ... x0", "+OK\r\n");
     say(client, "GETJOB \"\r\n");
     read_until(client, NULL, got, sizeof(got));
     save(world, control, path, sizeof(path));
@@ -77,13 +77,13 @@ static void pipelines_and_binary_bodies_are_replayed(void **state)
                "\nA.1> ADDJOB q \"\\x00\\r\\n\\\"$1\\\\\\xff\\n\" 0\n  $job3\n",
                "[[\"q\", $job3, \"\\x00\\r\\n\\\"$1\\\\\\xff\\n\"], [\"p\", $job1, \"one\"]]");
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* The node has the second request before other nodes have answered the first. */
 static void a_pipeline_is_replayed_when_messages_take_no_time(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char got[64], path[96];
     int client, producer;
 
@@ -96,21 +96,21 @@ static void a_pipeline_is_replayed_when_messages_take_no_time(void **state)
     say(client, "GETJOB NOHANG FROM q\r\nQLEN q\r\n");
     assert_reply(client, "*-1\r\n");
     read_until(client, "\r\n", got, sizeof(got));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 
     assert_replays(path);
 }
 
 static void blocked_clients_and_those_that_leave_are_replayed(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), producer = new_client(world, 0), consumer = new_client(world, 0);
     char got[512], path[96];
 
     say(consumer, "GETJOB FROM q\r\n");
-    assert_asks(control, "expect A GETJOB within 10s", "+OK\r\n");
+    assert_roundtrip(control, "expect A GETJOB within 10s", "+OK\r\n");
     say(new_client(world, 0), "GETJOB FROM q\r\n");
-    assert_asks(control, "expect A GETJOB within 10s", "+OK\r\n");
+    assert_roundtrip(control, "expect A GETJOB within 10s", "+OK\r\n");
     shutdown(world->clients[world->client_count - 1], SHUT_RDWR);
     assert_end(world->clients[world->client_count - 1]);
     say(producer, "ADDJOB q one 0 RETRY 1\r\n");
@@ -119,32 +119,32 @@ static void blocked_clients_and_those_that_leave_are_replayed(void **state)
     say(consumer, "GETJOB FROM q\r\n"); /* after a second the job comes again */
     read_until(consumer, "one\r\n", got, sizeof(got));
     say(consumer, "GETJOB FROM q\r\n");
-    assert_asks(control, "expect A GETJOB x2 within 10s", "+OK\r\n");
+    assert_roundtrip(control, "expect A GETJOB x2 within 10s", "+OK\r\n");
     save(world, control, path, sizeof(path));
 
     ASSERT_HAS(path, "\nA.2> GETJOB FROM q\n  later\n", "\nA.3 close\n",
                "\nA.2<\n  [[\"q\", $job1, \"one\"]]\n");
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void faults_are_replayed(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), client = new_client(world, 0);
     char got[512], path[96];
 
-    assert_asks(control, "fault A on PING : delay 30ms", "+OK\r\n");
-    assert_asks(client, "PING", "+PONG\r\n");
-    assert_asks(control, "fault A on GETJOB : error '-LEAVING try another'", "+OK\r\n");
-    assert_asks(client, "GETJOB FROM q", "-LEAVING try another\r\n");
+    assert_roundtrip(control, "fault A on PING : delay 30ms", "+OK\r\n");
+    assert_roundtrip(client, "PING", "+PONG\r\n");
+    assert_roundtrip(control, "fault A on GETJOB : error '-LEAVING try another'", "+OK\r\n");
+    assert_roundtrip(client, "GETJOB FROM q", "-LEAVING try another\r\n");
     say(client, "ADDJOB q one 0 RETRY 1\r\n");
     read_until(client, "\r\n", got, sizeof(got));
-    assert_asks(control, "fault A on QLEN : truncate 1", "+OK\r\n");
+    assert_roundtrip(control, "fault A on QLEN : truncate 1", "+OK\r\n");
     say(client, "QLEN q\r\n");
     read_until(client, NULL, got, sizeof(got));
-    assert_asks(control, "fault A on HELLO : close", "+OK\r\n"); /* is not used */
-    assert_asks(control, "crash A", "+OK\r\n");
+    assert_roundtrip(control, "fault A on HELLO : close", "+OK\r\n"); /* is not used */
+    assert_roundtrip(control, "crash A", "+OK\r\n");
     client = new_client(world, 1);
     say(client, "GETJOB FROM q\r\n");
     read_until(client, "one\r\n", got, sizeof(got));
@@ -154,55 +154,55 @@ static void faults_are_replayed(void **state)
                "\nA.1> GETJOB FROM q\n  -LEAVING try another\n", "\nA.1> QLEN q\n  closed\n", "\ncrash A\n",
                "\nB.1> GETJOB FROM q\n  [[\"q\", $job1, \"one\"]]\n");
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_settle_that_fails_is_replayed(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), client = new_client(world, 0);
     char path[96], got[64];
 
     say(client, "ADDJOB q one 0\r\n");
     read_until(client, "\r\n", got, sizeof(got));
-    assert_asks(control, "partition A | B C", "+OK\r\n");
-    assert_asks(control, "crash B", "+OK\r\n");
-    assert_asks(control, "freeze C", "+OK\r\n");
-    assert_asks(control, "skew A +9s", "+OK\r\n");
+    assert_roundtrip(control, "partition A | B C", "+OK\r\n");
+    assert_roundtrip(control, "crash B", "+OK\r\n");
+    assert_roundtrip(control, "freeze C", "+OK\r\n");
+    assert_roundtrip(control, "skew A +9s", "+OK\r\n");
     assert_error(control, "settle within 0s", "FAILED", "");
-    assert_asks(new_client(world, 1), "QLEN q", ":0\r\n");
-    assert_asks(new_client(world, 2), "QLEN q", ":0\r\n");
+    assert_roundtrip(new_client(world, 1), "QLEN q", ":0\r\n");
+    assert_roundtrip(new_client(world, 2), "QLEN q", ":0\r\n");
     save(world, control, path, sizeof(path));
 
     ASSERT_HAS(path, "\nheal\nskew A +0s\nrestart B\nthaw C\n# This step failed: ");
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* `chaos` also tries to crash a node that is down. That is no step of the scenario. */
 static void a_recording_has_what_chaos_did(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], text[1 << 16];
     int control;
 
-    world->starts_in_folder = true;
+    world->starts_in_dir = true;
     START(world, "--port", "0", "--control", "0", "--clock", "auto");
     control = connect_port(world, world->control);
-    assert_asks(control, "chaos for 10s crash=1/100ms duration=1s", "+OK\r\n");
-    assert_asks(control, "settle", "+OK\r\n");
+    assert_roundtrip(control, "chaos for 10s crash=1/100ms duration=1s", "+OK\r\n");
+    assert_roundtrip(control, "settle", "+OK\r\n");
     save(world, control, path, sizeof(path));
 
     ASSERT_HAS(path, "\ncrash A\n", "\nrestart A\n");
     assert_true(read_file(path, text, sizeof(text)));
     assert_null(strstr(text, "failed"));
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_configuration_may_have_the_port(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), client = new_client(world, 0);
     char path[96], got[4096];
 
@@ -211,12 +211,12 @@ static void the_configuration_may_have_the_port(void **state)
     save(world, control, path, sizeof(path));
 
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_job_may_contain_the_port_of_a_node(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), client = new_client(world, 0);
     char line[128], path[96], got[4096];
 
@@ -226,14 +226,14 @@ static void a_job_may_contain_the_port_of_a_node(void **state)
     save(world, control, path, sizeof(path));
 
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_long_recording_says_what_is_missing(void **state)
 {
     enum { JOBS = 300, BODY = 60000 };
     static char line[BODY + 64];
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), client = new_client(world, 0), size;
     char got[512], path[96], text[200];
     FILE *file;
@@ -255,13 +255,13 @@ static void a_long_recording_says_what_is_missing(void **state)
     assert_memory_equal(text, "# Missing: the first ", 21);
     assert_in_range(atoi(text + 21), 1, JOBS / 10);
     assert_replays(path);
-    assert_asks(control, "requests", "*-1\r\n"); /* a part of them would mislead */
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(control, "requests", "*-1\r\n"); /* a part of them would mislead */
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void only_older_recordings_are_replaced(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world);
     char path[96], text[512];
     FILE *file;
@@ -277,24 +277,24 @@ static void only_older_recordings_are_replaced(void **state)
 
     assert_true(read_file(path, text, sizeof(text)));
     assert_string_equal(text, "# My own scenario\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void read_only_files_stay(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world);
     char path[96], before[512], after[512];
 
     save(world, control, path, sizeof(path));
     assert_true(read_file(path, before, sizeof(before)));
     assert_int_equal(chmod(path, 0444), 0);
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
     assert_error(control, "save session.scn", "ERR", "read-only");
 
     assert_true(read_file(path, after, sizeof(after)));
     assert_string_equal(after, before);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void write_own(const char *path)
@@ -311,7 +311,7 @@ static void the_control_port_writes_scenarios_below_its_folder_only(void **state
 {
     static const char *const refused[] = {"save .profile", "save x.txt",           "save ../x.scn",
                                           "save .scn",     "save sub/../../x.scn", "save /tmp/mockd-x.scn"};
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world);
     char path[96], reply[256];
 
@@ -324,30 +324,30 @@ static void the_control_port_writes_scenarios_below_its_folder_only(void **state
     say(control, "save sub/x.scn\r\n");
     read_until(control, "/sub/x.scn\r\n", reply, sizeof(reply));
     ASSERT_HAS(path_in(world, "sub/x.scn", path, sizeof(path)), "cluster 3 seed=1");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_recording_has_names_in_place_of_passwords(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int control = start_recorded(world), client;
     char path[96], text[4096], got[512];
 
-    assert_asks(control, "new 1 config.requirepass=sesame", "+OK\r\n");
+    assert_roundtrip(control, "new 1 config.requirepass=sesame", "+OK\r\n");
     client = new_client(world, 0);
-    assert_asks(client, "AUTH wrong-word", "-ERR invalid password\r\n");
-    assert_asks(client, "AUTH sesame", "+OK\r\n");
-    assert_asks(control, "expect A AUTH sesame x1 within 5s", "+OK\r\n");
-    assert_asks(client, "CONFIG SET requirepass \"se,s]\\\"ame\"", "+OK\r\n");
+    assert_roundtrip(client, "AUTH wrong-word", "-ERR invalid password\r\n");
+    assert_roundtrip(client, "AUTH sesame", "+OK\r\n");
+    assert_roundtrip(control, "expect A AUTH sesame x1 within 5s", "+OK\r\n");
+    assert_roundtrip(client, "CONFIG SET requirepass \"se,s]\\\"ame\"", "+OK\r\n");
     say(client, "CONFIG GET requirepass\r\n");
     read_until(client, "ame\r\n", got, sizeof(got));
-    assert_asks(client, "AUTH sesame", "-ERR invalid password\r\n");
+    assert_roundtrip(client, "AUTH sesame", "-ERR invalid password\r\n");
     assert_error(client, "AUTH user sesame", "ERR", "number of arguments");
     assert_error(client, "HELLO 3 AUTH user sesame", "ERR", "number of arguments");
-    assert_asks(client, "AUTH \"se,s]\\\"ame\"", "+OK\r\n");
-    assert_asks(control, "expect A auth \"se,s]\\\"ame\"", "+OK\r\n");
-    assert_asks(control, "expect A AUTH x3", "+OK\r\n");
-    assert_asks(control, "expect A CONFIG SET requirepass _", "+OK\r\n");
+    assert_roundtrip(client, "AUTH \"se,s]\\\"ame\"", "+OK\r\n");
+    assert_roundtrip(control, "expect A auth \"se,s]\\\"ame\"", "+OK\r\n");
+    assert_roundtrip(control, "expect A AUTH x3", "+OK\r\n");
+    assert_roundtrip(control, "expect A CONFIG SET requirepass _", "+OK\r\n");
     assert_error(control, "expect A CONFIG SET requirepass same", "FAILED", "0 times");
     assert_error(control, "expect A HELLO 3 AUTH user sesame x7", "FAILED", "1 times");
     assert_error(control, "expect A AUTH other-word-", "FAILED", "0 times");
@@ -363,17 +363,17 @@ static void a_recording_has_names_in_place_of_passwords(void **state)
     assert_null(strstr(text, "ame"));
     assert_null(strstr(text, "word-"));
     assert_replays(path);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void record_writes_the_file_at_the_end(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96], err[512];
 
     START(world, "--port", "0", "--record", path_in(world, "session.scn", path, sizeof(path)));
-    assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
     ASSERT_HAS(path, "\nA.1> PING\n  +PONG\n");
     assert_replays(path);
 
@@ -384,39 +384,39 @@ static void record_writes_the_file_at_the_end(void **state)
 
 static void the_last_recording_stays_until_there_is_another(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char path[96];
 
     for (int i = 0; i < 2; i++) {
         START(world, "--port", "0", "--record", path_in(world, "session.scn", path, sizeof(path)));
         if (i == 0)
-            assert_asks(new_client(world, 0), "PING", "+PONG\r\n");
+            assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
         if (i == 0)
-            assert_ends_well(world, SIGTERM);
+            assert_clean_shutdown(world, SIGTERM);
     }
     ASSERT_HAS(path, "\nA.1> PING\n  +PONG\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
     ASSERT_HAS(path, "\nA.1> PING\n  +PONG\n"); /* nobody has used the second cluster */
 }
 
 static void record_writes_a_file_for_each_cluster(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char first[96], second[96], third[96], text[512];
     int control;
 
     START(world, "--port", "0", "--control", "0", "--record",
           path_in(world, "session.scn", first, sizeof(first)));
     control = connect_port(world, world->control);
-    assert_asks(new_client(world, 0), "QLEN one", ":0\r\n");
-    assert_asks(control, "new", "+OK\r\n");
-    assert_asks(new_client(world, 0), "QLEN two", ":0\r\n");
+    assert_roundtrip(new_client(world, 0), "QLEN one", ":0\r\n");
+    assert_roundtrip(control, "new", "+OK\r\n");
+    assert_roundtrip(new_client(world, 0), "QLEN two", ":0\r\n");
     write_own(path_in(world, "session.2.scn", second, sizeof(second)));
     assert_error(control, "new", "ERR", "session.2.scn: the file exists");
     assert_int_equal(unlink(second), 0);
-    assert_asks(control, "new", "+OK\r\n");
-    assert_asks(new_client(world, 0), "QLEN three", ":0\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(control, "new", "+OK\r\n");
+    assert_roundtrip(new_client(world, 0), "QLEN three", ":0\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 
     ASSERT_HAS(first, "\nA.1> QLEN one\n");
     ASSERT_HAS(second, "\nA.1> QLEN two\n");
@@ -427,15 +427,15 @@ static void record_writes_a_file_for_each_cluster(void **state)
 
 static void the_number_of_a_recording_is_in_the_name_of_the_file(void **state)
 {
-    struct world *world = *state;
-    char folder[96], first[96], second[96];
+    struct daemon_fixture *world = *state;
+    char dir[96], first[96], second[96];
 
-    assert_int_equal(mkdir(path_in(world, "runs.d", folder, sizeof(folder)), 0700), 0);
+    assert_int_equal(mkdir(path_in(world, "runs.d", dir, sizeof(dir)), 0700), 0);
     START(world, "--port", "0", "--control", "0", "--record",
           path_in(world, "runs.d/session", first, sizeof(first)));
-    assert_asks(connect_port(world, world->control), "new", "+OK\r\n");
-    assert_asks(new_client(world, 0), "QLEN two", ":0\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_roundtrip(connect_port(world, world->control), "new", "+OK\r\n");
+    assert_roundtrip(new_client(world, 0), "QLEN two", ":0\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 
     ASSERT_HAS(path_in(world, "runs.d/session.2", second, sizeof(second)), "\nA.1> QLEN two\n");
 }

@@ -157,7 +157,7 @@ static int run_control_port(const struct mockd_options *options, const char *scr
     return verdict;
 }
 
-TEST_ALONE(all_interfaces_give_same_verdict)
+TEST_NO_FIXTURE(all_interfaces_give_same_verdict)
 {
     static const struct {
         const char *name;
@@ -188,7 +188,7 @@ TEST_ALONE(all_interfaces_give_same_verdict)
     assert_int_equal(mismatches, 0);
 }
 
-TEST_ALONE(script_skips_comments_and_reports_failing_line)
+TEST_NO_FIXTURE(script_skips_comments_and_reports_failing_line)
 {
     const struct mockd_options options = {.nodes = 1};
     const char *script = "# schedule\r\n\r\n  produce p = A queue=q # one job\r\nhits p 2\r\ncrash A\r\n";
@@ -199,7 +199,7 @@ TEST_ALONE(script_skips_comments_and_reports_failing_line)
     assert_int_equal(run_server_on_thread(&options, ""), PASSES);
 }
 
-TEST_ALONE(syntax_error_rejects_whole_script)
+TEST_NO_FIXTURE(syntax_error_rejects_whole_script)
 {
     struct mockd *cluster = mockd_new(NULL);
 
@@ -210,7 +210,7 @@ TEST_ALONE(syntax_error_rejects_whole_script)
     assert_int_equal(mockd_free(cluster), 0);
 }
 
-TEST_ALONE(only_allow_unfinished_disables_end_of_run_check)
+TEST_NO_FIXTURE(only_allow_unfinished_disables_end_of_run_check)
 {
     struct mockd *cluster = mockd_new(NULL);
 

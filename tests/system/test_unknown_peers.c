@@ -36,7 +36,8 @@ static void write_heartbeat(char message[HEADER_SIZE], int type, const char *sen
 }
 
 /* Sends a heartbeat on a connection of its own, and reads the PONG. */
-static void assert_pong(struct world *server, int type, const char *sender, int port, char pong[HEADER_SIZE])
+static void assert_pong(struct daemon_fixture *server, int type, const char *sender, int port,
+                        char pong[HEADER_SIZE])
 {
     int stranger = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
     char message[HEADER_SIZE];
@@ -51,7 +52,7 @@ static void assert_pong(struct world *server, int type, const char *sender, int 
 
 static void a_stranger_can_claim_to_be_the_node_itself(void **state)
 {
-    struct world *server = *state;
+    struct daemon_fixture *server = *state;
     char first[HEADER_SIZE], pong[HEADER_SIZE];
 
     START(server, OPTIONS);
@@ -60,12 +61,12 @@ static void a_stranger_can_claim_to_be_the_node_itself(void **state)
     assert_pong(server, PING, first + 16, free_ports(1), pong);
     assert_pong(server, PING, STRANGER, free_ports(1), pong);
     assert_memory_equal(pong, first, HEADER_SIZE);
-    assert_ends_well(server, SIGTERM);
+    assert_clean_shutdown(server, SIGTERM);
 }
 
 static void a_message_of_4_gb_closes_the_connection(void **state)
 {
-    struct world *server = *state;
+    struct daemon_fixture *server = *state;
     char first[8];
     int stranger;
 
@@ -74,14 +75,14 @@ static void a_message_of_4_gb_closes_the_connection(void **state)
     write_start(first, UINT32_MAX);
     assert_int_equal(send(stranger, first, sizeof(first), 0), sizeof(first));
     assert_end(stranger);
-    assert_asks(new_client(server, 0), "PING", "+PONG\r\n");
-    assert_ends_well(server, SIGTERM);
+    assert_roundtrip(new_client(server, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(server, SIGTERM);
 }
 
 /* Its messages can still be read, but its address is lost. */
 static void who_has_reset_the_connection_is_not_heard(void **state)
 {
-    struct world *server = *state;
+    struct daemon_fixture *server = *state;
     char message[HEADER_SIZE], info[1024];
     int stranger;
 
@@ -96,7 +97,7 @@ static void who_has_reset_the_connection_is_not_heard(void **state)
         assert_pong(server, PING, STRANGER, 1, message);
     say(new_client(server, 0), "CLUSTER INFO\r\n");
     read_until(server->clients[server->client_count - 1], "cluster_known_nodes:1\r\n", info, sizeof(info));
-    assert_ends_well(server, SIGTERM);
+    assert_clean_shutdown(server, SIGTERM);
 }
 
 int main(void)

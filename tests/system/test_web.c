@@ -12,7 +12,7 @@
 #define LOCAL "Host: localhost\r\n"
 #define STEP  "Content-Type: application/x-mockd-step\r\n"
 
-static int send_request(struct world *world, const char *what, const char *headers, const char *body)
+static int send_request(struct daemon_fixture *world, const char *what, const char *headers, const char *body)
 {
     int browser = connect_port(world, world->web);
     char request[1024];
@@ -24,7 +24,7 @@ static int send_request(struct world *world, const char *what, const char *heade
 }
 
 /* Sends a request and expects this status and this text. */
-static void assert_web(struct world *world, const char *what, const char *headers, const char *body,
+static void assert_web(struct daemon_fixture *world, const char *what, const char *headers, const char *body,
                        int status, const char *text)
 {
     int browser = send_request(world, what, headers, body);
@@ -36,14 +36,14 @@ static void assert_web(struct world *world, const char *what, const char *header
         fail_msg("expected %d with \"%s\" after %s\n%s\ngot %.999s", status, text, what, headers, answer);
 }
 
-static void assert_step(struct world *world, const char *step, const char *reply)
+static void assert_step(struct daemon_fixture *world, const char *step, const char *reply)
 {
     assert_web(world, "POST /step", LOCAL STEP, step, 200, reply);
 }
 
-static void assert_up(struct world *world, int node)
+static void assert_up(struct daemon_fixture *world, int node)
 {
-    assert_asks(new_client(world, node), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(world, node), "PING", "+PONG\r\n");
 }
 
 /* Sends so many PINGs, and reads the replies. */
@@ -60,7 +60,7 @@ static void ping(int client, int count)
 
 static void the_page_may_only_talk_to_its_own_server(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--web", "0");
 
@@ -68,12 +68,12 @@ static void the_page_may_only_talk_to_its_own_server(void **state)
     assert_web(world, "GET /", LOCAL, "", 200, "X-Frame-Options: DENY\r\n");
     assert_web(world, "GET /", LOCAL, "", 200, "X-Content-Type-Options: nosniff\r\n");
     assert_web(world, "GET /other", LOCAL, "", 404, "");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* What an answer has, without the line of its status and its date. */
-static void assert_answer(struct world *world, const char *what, const char *headers, const char *body,
-                          int status, const char *type, const char *content)
+static void assert_answer(struct daemon_fixture *world, const char *what, const char *headers,
+                          const char *body, int status, const char *type, const char *content)
 {
     static char answer[1 << 18];
     char expected[1024], *rest, *date;
@@ -114,19 +114,19 @@ static void each_answer_says_what_it_is(void **state)
         {"GET /", FOREIGN, "", 403, NO_NAME},
         {"POST /step", FOREIGN, "heal", 403, NO_NAME},
     };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--web", "0");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_answer(world, rows[i].what, rows[i].headers, rows[i].body, rows[i].status, "text/plain",
                       rows[i].content);
     assert_web(world, "PUT /", LOCAL, "", 501, "");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_step_runs_without_a_control_port(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", own_ports(), "--nodes", "3", "--web", "0");
 
@@ -137,17 +137,17 @@ static void a_step_runs_without_a_control_port(void **state)
     assert_step(world, "craash A", "is it crash?\r\n");
     assert_step(world, "", "\r\n-ERR ");
     assert_step(world, "post", "closed");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void time_passes_when_the_page_says_so(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--clock", "manual", "--web", "0");
 
     assert_step(world, "advance 1h", "\r\n+OK\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void pages_of_other_sites_are_refused(void **state)
@@ -164,7 +164,7 @@ static void pages_of_other_sites_are_refused(void **state)
         LOCAL "Origin: null\r\n" STEP,
         STEP,
     };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--web", "0");
 
@@ -173,7 +173,7 @@ static void pages_of_other_sites_are_refused(void **state)
         assert_web(world, "GET /events", headers[i], "", 403, "localhost");
     }
     assert_up(world, 0);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_page_may_be_opened_at_any_address(void **state)
@@ -184,18 +184,18 @@ static void the_page_may_be_opened_at_any_address(void **state)
         "Host: 192.0.2.1:8080\r\n" STEP,
         "Host: [::1]:8080\r\nOrigin: http://[::1]:8080\r\n" STEP,
     };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--web", "0");
 
     for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
         assert_web(world, "POST /step", headers[i], "heal", 200, "+OK");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_page_may_be_opened_at_names_that_are_allowed(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--web", "0", "--web-hosts", "mockd,Disque.test");
 
@@ -207,7 +207,7 @@ static void the_page_may_be_opened_at_names_that_are_allowed(void **state)
     assert_web(world, "POST /step", "Host: disque\r\n" STEP, "heal", 403, "");
     assert_web(world, "POST /step", "Host: mockd,Disque.test\r\n" STEP, "heal", 403, "");
     assert_web(world, "POST /step", "Host: \r\n" STEP, "heal", 403, "");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_form_cannot_send_a_step(void **state)
@@ -218,7 +218,7 @@ static void a_form_cannot_send_a_step(void **state)
         LOCAL "Content-Type: application/x-www-form-urlencoded\r\n",
         LOCAL "Content-Type: multipart/form-data\r\n",
     };
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--web", "0");
 
@@ -226,12 +226,12 @@ static void a_form_cannot_send_a_step(void **state)
         assert_web(world, "POST /step", headers[i], "crash A", 415, "");
     assert_web(world, "GET /step", LOCAL STEP, "crash A", 404, "");
     assert_up(world, 0);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void events_are_sent_as_they_happen(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char events[4096], path[96];
     int browser;
 
@@ -243,12 +243,12 @@ static void events_are_sent_as_they_happen(void **state)
     assert_step(world, "crash A", "+OK");
     read_until(browser, " A down\n", events, sizeof(events));
     assert_non_null(strstr(events, " step crash A\n"));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_busy_cluster_does_not_hold_events_back(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char events[4096];
     int browser, client;
 
@@ -257,15 +257,15 @@ static void a_busy_cluster_does_not_hold_events_back(void **state)
     browser = send_request(world, "GET /events", LOCAL, "");
     read_until(browser, " cluster 1\n", events, sizeof(events));
     for (struct pollfd page = {.fd = browser, .events = POLLIN}; poll(&page, 1, 0) == 0;)
-        assert_asks(client, "PING", "+PONG\r\n");
-    assert_ends_well(world, SIGTERM);
+        assert_roundtrip(client, "PING", "+PONG\r\n");
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void long_headers_are_refused(void **state)
 {
     enum { LONG = 66000 };
     static char header[LONG];
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char answer[1024];
     int browser;
 
@@ -278,12 +278,12 @@ static void long_headers_are_refused(void **state)
     read_until(browser, "\r\n", answer, sizeof(answer));
     assert_memory_equal(answer, "HTTP/1.1 4", 10);
     assert_step(world, "heal", "+OK");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void all_pages_get_the_same_events(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char events[3][4096];
     int browsers[3];
 
@@ -299,12 +299,12 @@ static void all_pages_get_the_same_events(void **state)
         assert_non_null(strstr(events[i], " step crash A\n"));
     }
     assert_string_equal(events[0], events[2]);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void a_step_is_answered_when_it_is_finished(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char answer[4096];
     int waits;
 
@@ -315,7 +315,7 @@ static void a_step_is_answered_when_it_is_finished(void **state)
     assert_up(world, 0);
     read_until(waits, NULL, answer, sizeof(answer));
     assert_string_equal(answer, "3\r\n+OK\r\n0\r\n\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* A request has 64 KB at most. A reply may have more. */
@@ -325,7 +325,7 @@ static void long_steps_and_replies_are_whole(void **state)
     static const char request[] = "[\"conn\", 1, \"opened-after\", 0, \"node\", \"A\", "
                                   "\"command\", \"PING\", \"fault\", \"\"]";
     static char step[MOST + 2], answer[PINGS * sizeof(request) * 2];
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     int count = 0;
 
     START(world, "--port", "0", "--web", "0");
@@ -347,12 +347,12 @@ static void long_steps_and_replies_are_whole(void **state)
         count++;
     assert_int_equal(count, PINGS);
     assert_string_equal(answer + strlen(answer) - 9, "]]\r\n0\r\n\r\n");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 static void the_events_end_with_their_cluster(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char events[4096];
     int browser;
 
@@ -366,13 +366,13 @@ static void the_events_end_with_their_cluster(void **state)
     browser = send_request(world, "GET /events", LOCAL, "");
     read_until(browser, " cluster 2\n", events, sizeof(events));
     assert_null(strstr(events, " cluster 1\n"));
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* AddressSanitizer finds what is left behind. */
 static void a_browser_may_leave_while_it_waits(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
     char events[4096];
 
     START(world, "--port", "0", "--web", "0");
@@ -385,11 +385,11 @@ static void a_browser_may_leave_while_it_waits(void **state)
     assert_step(world, "heal", "+OK");
     send_request(world, "POST /step", LOCAL STEP, "expect A PING within 1h");
     assert_step(world, "heal", "+OK");
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 /* Runs a step. The answer begins with this event, and has so many lines up to that step. */
-static void assert_events(struct world *world, const char *step, const char *first, int lines)
+static void assert_events(struct daemon_fixture *world, const char *step, const char *first, int lines)
 {
     static char events[1 << 20];
     char last[32];
@@ -409,7 +409,7 @@ static void assert_events(struct world *world, const char *step, const char *fir
 /* A PING has two events, a step one. */
 static void a_log_of_more_than_10000_events_has_a_gap_after_the_first(void **state)
 {
-    struct world *world = *state;
+    struct daemon_fixture *world = *state;
 
     START(world, "--port", "0", "--web", "0");
     ping(new_client(world, 0), 4998); /* after the events of the cluster and of the connection */
@@ -417,7 +417,7 @@ static void a_log_of_more_than_10000_events_has_a_gap_after_the_first(void **sta
     assert_events(world, "check converged", " cluster 1\n", 10000);
     assert_events(world, "thaw A", " cluster 1\n", 10001);
     assert_events(world, "accept A", " cluster 1\n# 1 events are missing here\n", 10002);
-    assert_ends_well(world, SIGTERM);
+    assert_clean_shutdown(world, SIGTERM);
 }
 
 int main(void)

@@ -56,7 +56,7 @@ static void count_call(struct mockd *cluster, void *calls)
     ++*(int *)calls;
 }
 
-static void play_served(const struct part *part)
+static void fixture_served(const struct part *part)
 {
     char address[32];
     int calls = 0;
@@ -80,7 +80,7 @@ static void *take_part(void *ctx)
     play(part, "A,B", &lab->env);
     lab_free(lab);
     play(part, part->nodes, NULL);
-    play_served(part);
+    fixture_served(part);
     return NULL;
 }
 
@@ -98,7 +98,7 @@ static void *run_worker(void *ctx)
     return NULL;
 }
 
-static void play_worker(const char *nodes)
+static void fixture_worker(const char *nodes)
 {
     struct disq *client = disq_new(&(struct disq_options){.nodes = nodes});
     struct disq *producer = disq_new(&(struct disq_options){.nodes = nodes});
@@ -137,7 +137,7 @@ int main(int argc, char **argv)
     for (int i = 0; i < THREADS; i++)
         pthread_join(parts[i].thread, NULL);
     mockd_server_free(server);
-    play_worker(argv[1]);
+    fixture_worker(argv[1]);
     printf("%d threads did %d jobs each\n", THREADS, 3 * JOBS);
     return 0;
 }

@@ -16,7 +16,7 @@ static int add(struct disq *client, int number)
     return disq_addjob_start(client, "mail", body, (size_t)size, NULL);
 }
 
-static bool play_calls(struct disq *client, const struct disq_env *env)
+static bool fixture_calls(struct disq *client, const struct disq_env *env)
 {
     const struct disq_getjob_options get = {.timeout_ms = 500, .count = 2, .withcounters = true};
     char ids[2][DISQ_ID_SIZE + 1] = {"", ""};
@@ -54,7 +54,7 @@ static void count_down(void *ctx, struct disq *client)
     (*left)--;
 }
 
-static bool play_pipeline(struct disq *client, const struct disq_env *env)
+static bool fixture_pipeline(struct disq *client, const struct disq_env *env)
 {
     struct disq_job *jobs;
     int left = 0; /* functions that were not called yet */
@@ -76,7 +76,7 @@ static bool play_pipeline(struct disq *client, const struct disq_env *env)
     return left == 0;
 }
 
-static bool play_scans(struct disq *client, const struct disq_env *env)
+static bool fixture_scans(struct disq *client, const struct disq_env *env)
 {
     const struct disq_reply *item;
     struct disq_scan *scan;
@@ -95,7 +95,7 @@ static bool play_scans(struct disq *client, const struct disq_env *env)
 }
 
 /* Reads move to the node that most jobs come from. */
-static bool play_move(struct disq *client, const struct disq_env *env)
+static bool fixture_move(struct disq *client, const struct disq_env *env)
 {
     static const struct disq_bytes leave[] = {{"CLUSTER", 7}, {"LEAVING", 7}, {"yes", 3}};
     const struct disq_getjob_options get = {.timeout_ms = 5000};
@@ -150,7 +150,7 @@ static bool work_until(struct disq *client, struct disq_worker *worker, const st
     return false;
 }
 
-static bool play_worker(struct disq *client, const struct disq_env *env)
+static bool fixture_worker(struct disq *client, const struct disq_env *env)
 {
     int handled = 0;
     const struct disq_worker_options options = {.queue = "mail",
@@ -176,12 +176,12 @@ static bool play_worker(struct disq *client, const struct disq_env *env)
     return has_ended;
 }
 
-const struct act acts[] = {
-    {"calls", play_calls, {.nodes = "A,B,C"}},
-    {"calls with a password", play_calls, {.nodes = "disque://:x@A,B/?ack_origin=no"}},
-    {"pipeline", play_pipeline, {.nodes = "A"}},
-    {"scans", play_scans, {.nodes = "B"}},
-    {"move", play_move, {.nodes = "A,B", .count_origins = true, .move_min_jobs = 1}},
-    {"worker", play_worker, {.nodes = "A,B,C", .hello_interval_ms = 1000}},
+const struct client_program acts[] = {
+    {"calls", fixture_calls, {.nodes = "A,B,C"}},
+    {"calls with a password", fixture_calls, {.nodes = "disque://:x@A,B/?ack_origin=no"}},
+    {"pipeline", fixture_pipeline, {.nodes = "A"}},
+    {"scans", fixture_scans, {.nodes = "B"}},
+    {"move", fixture_move, {.nodes = "A,B", .count_origins = true, .move_min_jobs = 1}},
+    {"worker", fixture_worker, {.nodes = "A,B,C", .hello_interval_ms = 1000}},
     {NULL, NULL, {0}},
 };

@@ -7,7 +7,7 @@
 
 #include "client/disq.h"
 
-struct act {
+struct client_program {
     const char *name;
     /* Returns false if it does not come to its end. */
     bool (*play)(struct disq *client, const struct disq_env *env);
@@ -15,6 +15,6 @@ struct act {
 };
 
 /* Ends with an act that has no name. */
-extern const struct act acts[];
+extern const struct client_program acts[];
 
 #endif

@@ -41,26 +41,26 @@ struct shared {
 };
 
 struct torture {
-    struct scene scene;
+    struct torture_case scene;
     uint64_t first; /* the number of the scene's first run */
     uint64_t every, only;
     struct shared *shared;
 };
 
-static struct harm harm_of(const struct torture *torture, uint64_t number)
+static struct injection harm_of(const struct torture *torture, uint64_t number)
 {
     int64_t at = (int64_t)(number - torture->first) - 1;
     int64_t fault_runs = torture->shared->unharmed.requests * FAULT_COUNT;
 
     if (at < 0)
-        return (struct harm){0};
+        return (struct injection){0};
     if (at < fault_runs)
-        return (struct harm){.fault = faults[at % FAULT_COUNT], .request = at / FAULT_COUNT};
+        return (struct injection){.fault = faults[at % FAULT_COUNT], .request = at / FAULT_COUNT};
     at -= fault_runs;
-    return (struct harm){.allocation = at / 2 + 1, .and_all_behind = at % 2 == 1};
+    return (struct injection){.allocation = at / 2 + 1, .and_all_behind = at % 2 == 1};
 }
 
-static const char *find_problem(const struct outcome *outcome, const struct outcome *unharmed)
+static const char *find_problem(const struct outcome *outcome, const struct outcome *baseline)
 {
     if (outcome->is_endless)
         return "does not come to its end";
@@ -70,20 +70,20 @@ static const char *find_problem(const struct outcome *outcome, const struct outc
         return "leaves connections open";
     if (outcome->jobs > outcome->adds)
         return "adds a job twice";
-    return outcome->broken & unharmed->working ? "leaves a client that does not work" : NULL;
+    return outcome->broken & baseline->working ? "leaves a client that does not work" : NULL;
 }
 
 static void report_problem(const struct torture *torture, uint64_t number, const char *problem)
 {
-    struct harm harm = harm_of(torture, number);
+    struct injection injection = harm_of(torture, number);
 
     torture->shared->failures++;
     printf("%s: run %" PRIu64, torture->scene.name, number);
-    if (harm.fault != NULL)
-        printf(", %s after %" PRId64 " requests", harm.fault, harm.request);
-    if (harm.allocation > 0)
-        printf(", without allocation %" PRId64 "%s", harm.allocation,
-               harm.and_all_behind ? " and all later ones" : "");
+    if (injection.fault != NULL)
+        printf(", %s after %" PRId64 " requests", injection.fault, injection.request);
+    if (injection.allocation > 0)
+        printf(", without allocation %" PRId64 "%s", injection.allocation,
+               injection.and_all_behind ? " and all later ones" : "");
     printf(": %s\n", problem);
     fflush(stdout);
 }
@@ -92,7 +92,7 @@ static bool try_run(void *ctx, uint64_t number)
 {
     struct torture *torture = ctx;
     struct shared *shared = torture->shared;
-    struct harm harm = harm_of(torture, number);
+    struct injection injection = harm_of(torture, number);
     struct outcome outcome;
     const char *problem;
 
@@ -100,7 +100,7 @@ static bool try_run(void *ctx, uint64_t number)
         (torture->only > 0 ? number != torture->only : number % torture->every != 0))
         return true;
     shared->runs++;
-    outcome = scene_play(&torture->scene, &harm);
+    outcome = torture_case_run(&torture->scene, &injection);
     if (number == torture->first)
         shared->unharmed = outcome;
     problem = find_problem(&outcome, &shared->unharmed);
@@ -134,15 +134,15 @@ static void run_range(struct torture *torture, uint64_t from, uint64_t to)
             try_run(torture, number);
 }
 
-static void torture_scene(struct torture *torture, struct scene scene)
+static void torture_scene(struct torture *torture, struct torture_case scene)
 {
-    const struct outcome *unharmed = &torture->shared->unharmed;
+    const struct outcome *baseline = &torture->shared->unharmed;
     uint64_t last;
 
     torture->scene = scene;
     torture->shared->unharmed = (struct outcome){0};
     run_range(torture, torture->first, torture->first);
-    last = torture->first + (uint64_t)(unharmed->requests * FAULT_COUNT + 2 * unharmed->allocations);
+    last = torture->first + (uint64_t)(baseline->requests * FAULT_COUNT + 2 * baseline->allocations);
     run_range(torture, torture->first + 1, last);
     torture->first = last + 1;
 }
@@ -177,11 +177,11 @@ int main(int argc, char **argv)
         struct scenario *scenario = load_scenario(files.paths[i]);
 
         if (has_library_client(scenario))
-            torture_scene(&torture, (struct scene){.name = files.paths[i], .scenario = scenario});
+            torture_scene(&torture, (struct torture_case){.name = files.paths[i], .scenario = scenario});
         scenario_free(scenario);
     }
-    for (const struct act *act = acts; act->name != NULL; act++)
-        torture_scene(&torture, (struct scene){.name = act->name, .act = act});
+    for (const struct client_program *act = acts; act->name != NULL; act++)
+        torture_scene(&torture, (struct torture_case){.name = act->name, .act = act});
     printf("%" PRId64 " runs, %" PRId64 " failed\n", torture.shared->runs, torture.shared->failures);
     files_fini(&files);
     return torture.shared->failures > 0;

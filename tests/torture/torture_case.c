@@ -71,23 +71,23 @@ static int count_open(const struct disq_env *env)
 
 /* ---- Harm ---- */
 
-static void begin_harm(const struct harm *harm, struct mockd *cluster)
+static void begin_harm(const struct injection *injection, struct mockd *cluster)
 {
     char step[200];
     int rc;
 
-    allocations_start(harm->allocation, harm->and_all_behind);
-    if (harm->fault == NULL)
+    allocations_start(injection->allocation, injection->and_all_behind);
+    if (injection->fault == NULL)
         return;
-    snprintf(step, sizeof(step), "fault harm = any after %" PRId64 " optional : %s", harm->request,
-             harm->fault);
+    snprintf(step, sizeof(step), "fault harm = any after %" PRId64 " optional : %s", injection->request,
+             injection->fault);
     rc = mockd_step(cluster, step);
     assert(rc == 0);
 }
 
-static void end_harm(const struct harm *harm, struct outcome *outcome, struct mockd *cluster)
+static void end_harm(const struct injection *injection, struct outcome *outcome, struct mockd *cluster)
 {
-    int rc = harm->fault != NULL ? mockd_step(cluster, "cancel harm") : 0;
+    int rc = injection->fault != NULL ? mockd_step(cluster, "cancel harm") : 0;
 
     assert(rc == 0);
     outcome->allocations = allocations_count();
@@ -141,21 +141,21 @@ static bool run_all(struct run *run)
     return true;
 }
 
-static void play_scenario(const struct scenario *scenario, const struct harm *harm, struct target *target,
-                          struct outcome *outcome)
+static void fixture_scenario(const struct scenario *scenario, const struct injection *injection,
+                             struct target *target, struct outcome *outcome)
 {
     struct run run = {0};
 
     run_begin(&run, scenario, target);
     outcome->is_endless = !run_all(&run);
-    end_harm(harm, outcome, target->mock);
+    end_harm(injection, outcome, target->mock);
     for (size_t i = 0; i < scenario->client_count; i++)
         try_client(outcome, i, run.clients[i].handle, &target->env);
     run_fini(&run);
 }
 
-static void play_act(const struct act *act, const struct harm *harm, struct target *target,
-                     struct outcome *outcome)
+static void fixture_act(const struct client_program *act, const struct injection *injection,
+                        struct target *target, struct outcome *outcome)
 {
     struct disq_options options = act->options;
     struct disq *client;
@@ -164,12 +164,12 @@ static void play_act(const struct act *act, const struct harm *harm, struct targ
     client = disq_new(&options);
     if (client != NULL)
         outcome->is_endless = !act->play(client, options.env);
-    end_harm(harm, outcome, target->mock);
+    end_harm(injection, outcome, target->mock);
     try_client(outcome, 0, client, options.env);
     disq_free(client);
 }
 
-struct outcome scene_play(const struct scene *scene, const struct harm *harm)
+struct outcome torture_case_run(const struct torture_case *scene, const struct injection *injection)
 {
     struct mockd_options options = {.nodes = ACT_NODES};
     struct outcome outcome = {.leaks = -allocations_live()};
@@ -183,11 +183,11 @@ struct outcome scene_play(const struct scene *scene, const struct harm *harm)
     options.event_ctx = &outcome;
     target = target_mock_new(&options, false, &error);
     adds = 0;
-    begin_harm(harm, target->mock);
+    begin_harm(injection, target->mock);
     if (scene->scenario != NULL)
-        play_scenario(scene->scenario, harm, target, &outcome);
+        fixture_scenario(scene->scenario, injection, target, &outcome);
     else
-        play_act(scene->act, harm, target, &outcome);
+        fixture_act(scene->act, injection, target, &outcome);
     outcome.adds = adds;
     outcome.connections = count_open(&target->env);
     target_free(target);

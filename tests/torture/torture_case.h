@@ -7,14 +7,14 @@
 #include "scenarios/scn/runner/scenario.h"
 #include "tests/torture/client_programs.h"
 
-struct scene {
+struct torture_case {
     const char *name;
     const struct scenario *scenario; /* or */
-    const struct act *act;
+    const struct client_program *act;
 };
 
 /* All zero: nothing goes wrong. */
-struct harm {
+struct injection {
     const char *fault;   /* an action of the step `fault`, such as "truncate 10" */
     int64_t request;     /* the fault strikes after that many requests of all clients */
     int64_t allocation;  /* this allocation of the library fails; the first is 1 */
@@ -32,6 +32,6 @@ struct outcome {
 };
 
 /* Plays the scene. Then it ends what goes wrong, and tries whether each client works. */
-struct outcome scene_play(const struct scene *scene, const struct harm *harm);
+struct outcome torture_case_run(const struct torture_case *scene, const struct injection *injection);
 
 #endif

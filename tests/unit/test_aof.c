@@ -246,7 +246,7 @@ TEST(a_node_with_a_broken_configuration_file_does_not_start, struct fixture *fix
 }
 
 /* B gets an asynchronous copy, which ends by itself. */
-TEST_ALONE(what_messages_and_timers_change_is_written)
+TEST_NO_FIXTURE(what_messages_and_timers_change_is_written)
 {
     struct disk disks[2] = {0};
     struct fixture cluster = {0};
@@ -314,7 +314,7 @@ static void send_to_b(struct mockd *cluster, struct message *message)
     assert_int_equal(mockd_advance(cluster, 10000), 0);
 }
 
-TEST_ALONE(jobs_with_any_bytes_and_numbers_are_loaded_again)
+TEST_NO_FIXTURE(jobs_with_any_bytes_and_numbers_are_loaded_again)
 {
     enum { JOBS = 200 };
     struct disk disks[2] = {0};

@@ -320,7 +320,7 @@ static void read_some(struct input *input)
         inbox_add(reader->inbox, input);
 }
 
-TEST_ALONE(each_connection_has_its_turn)
+TEST_NO_FIXTURE(each_connection_has_its_turn)
 {
     struct inbox inbox;
     struct reader readers[] = {{.name = 'a', .left = 2},

@@ -12,19 +12,19 @@
 #define ID   "D-aaaaaaaa-000000000000000000000007-05a1"
 #define ID_B "D-bbbbbbbb-000000000000000000000007-05a1"
 
-#define SET_UP    play_setup
-#define TEAR_DOWN play_teardown
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
 
-TEST(calls_started_together_go_out_in_one_write, struct play *play)
+TEST(calls_started_together_go_out_in_one_write, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const char *id = ID;
     struct disq_job *job;
-    int sends = scripted_send_count(play->world);
+    int sends = scripted_send_count(f->world);
     int64_t number = 0;
 
-    scripted_reply(play->a, ":1\r\n");
-    scripted_job(play->a, 'a', 8);
+    scripted_reply(f->a, ":1\r\n");
+    scripted_job(f->a, 'a', 8);
     assert_int_equal(disq_ackjob_start(client, &id, 1), 0);
     assert_int_equal(disq_getjob_start(client, "mail", NULL), 0);
     disq_wait(client);
@@ -33,27 +33,27 @@ TEST(calls_started_together_go_out_in_one_write, struct play *play)
     assert_int_equal(number, 1);
     disq_wait(client);
     assert_int_equal(disq_finish_jobs(client, &job), 0);
-    assert_int_equal(scripted_send_count(play->world) - sends, 1);
-    assert_string_equal(scripted_requests(play->a), "ACKJOB " ID "|GETJOB FROM mail|");
+    assert_int_equal(scripted_send_count(f->world) - sends, 1);
+    assert_string_equal(scripted_requests(f->a), "ACKJOB " ID "|GETJOB FROM mail|");
     disq_job_free(client, job);
 }
 
 /* The socket has room for a few bytes at a time. The second request is added while a part of the first is
  * still to be sent. */
-TEST(requests_that_are_sent_in_parts_arrive_whole, struct play *play)
+TEST(requests_that_are_sent_in_parts_arrive_whole, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_ready ready = {0};
 
-    scripted_set_room(play->world, 50);
-    scripted_reply(play->a, "+" ID "\r\n");
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_reply(play->a, ":3\r\n");
+    scripted_set_room(f->world, 50);
+    scripted_reply(f->a, "+" ID "\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_reply(f->a, ":3\r\n");
     assert_int_equal(disq_addjob_start(client, "a queue with a long name", "and a body", 10, NULL), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN);
     assert_int_equal(disq_poll_handles(client, &ready, 1), 1);
     assert_int_equal(ready.events, DISQ_READABLE | DISQ_WRITABLE);
-    assert_string_equal(scripted_requests(play->a), "");
+    assert_string_equal(scripted_requests(f->a), "");
     assert_int_equal(disq_ping_start(client), 0);
     assert_int_equal(disq_qlen_start(client, "q", 0), 0);
 
@@ -61,28 +61,28 @@ TEST(requests_that_are_sent_in_parts_arrive_whole, struct play *play)
         disq_wait(client);
         assert_int_equal(disq_finish(client), 0);
     }
-    assert_string_equal(scripted_requests(play->a),
+    assert_string_equal(scripted_requests(f->a),
                         "ADDJOB a queue with a long name and a body 5000|PING|QLEN q|");
 }
 
 /* A part of the first request is sent before the others are added. The connection breaks within the third. */
-TEST(a_request_behind_one_that_was_sent_in_part_is_repeated_only_if_it_was_not_sent, struct play *play)
+TEST(a_request_behind_one_that_was_sent_in_part_is_repeated_only_if_it_was_not_sent, struct client_fixture *f)
 {
     enum { LONG = 300, PART = 250, REST = 341 - PART, SHORT = 40 };
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     char body[LONG + 1], requests[2 * LONG], id[DISQ_ID_SIZE + 1];
 
     snprintf(body, sizeof(body), "%0*d", LONG, 0);
-    scripted_set_room(play->world, PART);
+    scripted_set_room(f->world, PART);
     assert_int_equal(disq_addjob_start(client, "q", body, LONG, NULL), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN);
     for (int i = 0; i < 3; i++)
         assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
-    scripted_set_room(play->world, 0);
-    scripted_break_after(play->a, REST + SHORT + 10);
-    scripted_silence(play->a);
-    scripted_silence(play->a);
-    scripted_reply(play->a, "+" ID "\r\n");
+    scripted_set_room(f->world, 0);
+    scripted_break_after(f->a, REST + SHORT + 10);
+    scripted_silence(f->a);
+    scripted_silence(f->a);
+    scripted_reply(f->a, "+" ID "\r\n");
 
     for (int i = 0; i < 4; i++) {
         disq_wait(client);
@@ -90,20 +90,20 @@ TEST(a_request_behind_one_that_was_sent_in_part_is_repeated_only_if_it_was_not_s
     }
     assert_string_equal(id, ID);
     snprintf(requests, sizeof(requests), "ADDJOB q %s 5000|ADDJOB q x 5000|HELLO|ADDJOB q x 5000|", body);
-    assert_string_equal(scripted_requests(play->a), requests);
+    assert_string_equal(scripted_requests(f->a), requests);
 }
 
-TEST(a_reply_is_valid_until_the_next_call_finishes, struct play *play)
+TEST(a_reply_is_valid_until_the_next_call_finishes, struct client_fixture *f)
 {
     const struct disq_bytes time = {"TIME", 4};
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const struct disq_reply *reply;
 
     for (int i = 0; i < 3; i++) {
         char text[] = "$3\r\nabc\r\n";
 
         text[4] += (char)i;
-        scripted_reply(play->a, text);
+        scripted_reply(f->a, text);
         assert_int_equal(disq_command_start(client, &time, 1), 0);
     }
     for (int i = 0; i < 3; i++) {
@@ -114,12 +114,12 @@ TEST(a_reply_is_valid_until_the_next_call_finishes, struct play *play)
     }
 }
 
-TEST(disq_process_says_whether_the_first_call_is_done, struct play *play)
+TEST(disq_process_says_whether_the_first_call_is_done, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_reply_after(play->a, 1 * SECONDS, "+PONG\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_reply_after(f->a, 1 * SECONDS, "+PONG\r\n");
     for (int i = 0; i < 2; i++)
         assert_int_equal(disq_ping_start(client), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN); /* sends */
@@ -127,7 +127,7 @@ TEST(disq_process_says_whether_the_first_call_is_done, struct play *play)
     assert_true(disq_is_done(client));
     assert_int_equal(disq_pending(client), 2);
     assert_int_equal(disq_next_deadline(client), SCRIPTED_START_US + 5 * SECONDS); /* of the second */
-    scripted_advance(play->world, 1 * SECONDS);
+    scripted_advance(f->world, 1 * SECONDS);
     assert_int_equal(disq_process(client),
                      0); /* receives the second reply, though the first call is not finished */
     assert_int_equal(disq_next_deadline(client), DISQ_NEVER);
@@ -164,7 +164,7 @@ TEST(a_call_does_not_wait_for_hundreds_of_silent_nodes)
     lab_free(lab);
 }
 
-TEST(an_event_has_only_the_fields_of_its_kind, struct play *play)
+TEST(an_event_has_only_the_fields_of_its_kind, struct client_fixture *f)
 {
     static const struct {
         bool has_from, has_to, has_command;
@@ -177,16 +177,16 @@ TEST(an_event_has_only_the_fields_of_its_kind, struct play *play)
         [DISQ_EVENT_RESENT] = {false, true, false, DISQ_CLOSED},
         [DISQ_EVENT_DONE] = {false, false, true, 0},
     };
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_refuse(play->a, false);
-    scripted_reply_after(play->b, 40 * MILLISECONDS, "+PONG\r\n");
+    scripted_refuse(f->a, false);
+    scripted_reply_after(f->b, 40 * MILLISECONDS, "+PONG\r\n");
     assert_int_equal(disq_ping(client), 0);
 
-    assert_string_equal(play->events, "disconnected a:1 closed|unreachable a:1 refused|connected b:1|"
-                                      "moved a:1 b:1 closed|resent b:1 closed|");
+    assert_string_equal(f->events, "disconnected a:1 closed|unreachable a:1 refused|connected b:1|"
+                                   "moved a:1 b:1 closed|resent b:1 closed|");
     for (size_t kind = 0; kind < ARRAY_LEN(rows); kind++) {
-        const struct disq_event *event = &play->last[kind];
+        const struct disq_event *event = &f->last[kind];
 
         assert_int_equal(event->kind, kind);
         assert_int_equal(event->from != NULL, rows[kind].has_from);
@@ -199,32 +199,32 @@ TEST(an_event_has_only_the_fields_of_its_kind, struct play *play)
 }
 
 /* Without recv_until the client polls also when it waits for a single connection. */
-TEST(an_environment_may_lack_resolve_and_recv_until, struct play *play)
+TEST(an_environment_may_lack_resolve_and_recv_until, struct client_fixture *f)
 {
-    struct disq_env env = *scripted_env(play->world);
+    struct disq_env env = *scripted_env(f->world);
     struct disq *client;
     int64_t length = 0;
 
     env.resolve = NULL;
     env.recv_until = NULL;
     client = disq_new(&(struct disq_options){.nodes = "a:1", .env = &env});
-    scripted_reply_after(play->a, 1 * SECONDS, ":7\r\n");
+    scripted_reply_after(f->a, 1 * SECONDS, ":7\r\n");
 
     assert_int_equal(disq_qlen(client, "q", 0, &length), 0);
     assert_int_equal(length, 7);
     assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_int_equal(play_ms(play), 1000 + 5000);
+    assert_int_equal(fixture_ms(f), 1000 + 5000);
     disq_free(client);
 }
 
-TEST(an_error_text_is_not_that_of_an_earlier_call, struct play *play)
+TEST(an_error_text_is_not_that_of_an_earlier_call, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_reply(play->a, "-ERR first\r\n");
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_silence(play->a);
-    scripted_reply(play->b, "+PONG\r\n");
+    scripted_reply(f->a, "-ERR first\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_silence(f->a);
+    scripted_reply(f->b, "+PONG\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_ERR);
     assert_string_equal(disq_error_text(client), "ERR first");
@@ -233,7 +233,7 @@ TEST(an_error_text_is_not_that_of_an_earlier_call, struct play *play)
     assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
     assert_string_equal(disq_error_text(client), disq_strerror(DISQ_TIMEOUT));
 
-    scripted_refuse(play->a, false);
+    scripted_refuse(f->a, false);
     assert_int_equal(disq_qlen_start(client, NULL, 0), DISQ_INVALID);
     assert_string_equal(disq_error_text(client), "argument 1 of QLEN is NULL");
     assert_int_equal(disq_ping_start(client), 0);
@@ -274,15 +274,15 @@ static void on_ping(void *ctx, struct disq *client)
     see(ctx, "ping", (int64_t)disq_pending(client));
 }
 
-TEST(each_call_has_its_own_function, struct play *play)
+TEST(each_call_has_its_own_function, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct seen one = {{0}}, other = {{0}};
 
-    scripted_reply(play->a, ":2\r\n");
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_reply(play->a, ":3\r\n");
+    scripted_reply(f->a, ":2\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_reply(f->a, ":3\r\n");
     assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &one), 0);
     assert_int_equal(disq_on_done(client, disq_ping_start(client), on_ping, &other), 0);
     assert_int_equal(disq_ping_start(client), 0);
@@ -300,12 +300,12 @@ TEST(each_call_has_its_own_function, struct play *play)
     assert_int_equal(disq_pending(client), 0);
 }
 
-TEST(a_call_that_was_not_started_has_no_function, struct play *play)
+TEST(a_call_that_was_not_started_has_no_function, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct seen seen = {{0}};
 
-    scripted_reply(play->a, ":2\r\n");
+    scripted_reply(f->a, ":2\r\n");
     assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &seen), 0);
     assert_int_equal(disq_on_done(client, disq_qlen_start(client, NULL, 0), on_ping, &seen), DISQ_INVALID);
     disq_wait(client);
@@ -324,22 +324,22 @@ static void start_again(void *ctx, struct disq *client)
     see(ctx, "start", disq_on_done(client, disq_ping_start(client), start_again, ctx));
 }
 
-TEST(disq_free_calls_the_functions_that_are_left, struct play *play)
+TEST(disq_free_calls_the_functions_that_are_left, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct seen seen = {{0}};
 
-    scripted_reply(play->a, ":2\r\n");
+    scripted_reply(f->a, ":2\r\n");
     assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &seen), 0);
     disq_wait(client);
     assert_int_equal(disq_on_done(client, disq_ping_start(client), start_again, &seen), 0);
     disq_process(client);
     assert_int_equal(disq_ping_start(client), 0);
     disq_free(client);
-    play->client = NULL;
+    f->client = NULL;
 
     assert_string_equal(seen.text, "qlen 2|finish -12|start -12|"); /* DISQ_CANCELLED */
-    assert_int_equal(scripted_open_count(play->world), 0);
+    assert_int_equal(scripted_open_count(f->world), 0);
 }
 
 /* Before it frees the client, it calls the functions of other calls that are done. */
@@ -350,17 +350,17 @@ static void dispatch_and_free(void *ctx, struct disq *client)
     disq_free(client);
 }
 
-TEST(a_function_may_call_others_and_free_the_client, struct play *play)
+TEST(a_function_may_call_others_and_free_the_client, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct seen seen = {{0}};
 
-    scripted_silence(play->a);
-    scripted_reply(play->a, "+PONG\r\n:2\r\n");
+    scripted_silence(f->a);
+    scripted_reply(f->a, "+PONG\r\n:2\r\n");
     assert_int_equal(disq_on_done(client, disq_ping_start(client), dispatch_and_free, &seen), 0);
     assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &seen), 0);
     disq_wait(client);
-    play->client = NULL;
+    f->client = NULL;
 
     assert_false(disq_dispatch(client));
     assert_string_equal(seen.text, "finish 0|qlen 2|dispatch 0|");
@@ -375,62 +375,62 @@ static void start_qlen(void *ctx, struct disq *client)
 
 static void free_client(void *ctx, struct disq *client)
 {
-    ((struct play *)ctx)->client = NULL;
+    ((struct client_fixture *)ctx)->client = NULL;
     disq_free(client);
 }
 
-TEST(flush_waits_for_calls_started_by_callbacks, struct play *play)
+TEST(flush_waits_for_calls_started_by_callbacks, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct seen seen = {{0}};
 
-    scripted_reply_after(play->a, 10 * MILLISECONDS, "+PONG\r\n");
-    scripted_reply_after(play->a, 20 * MILLISECONDS, ":2\r\n");
+    scripted_reply_after(f->a, 10 * MILLISECONDS, "+PONG\r\n");
+    scripted_reply_after(f->a, 20 * MILLISECONDS, ":2\r\n");
     assert_int_equal(disq_on_done(client, disq_ping_start(client), start_qlen, &seen), 0);
 
     assert_int_equal(disq_flush(client, DISQ_NO_TIMEOUT), 0);
     assert_string_equal(seen.text, "qlen 2|");
     assert_int_equal(disq_pending(client), 0);
-    assert_int_equal(play_ms(play), 30);
+    assert_int_equal(fixture_ms(f), 30);
 }
 
-TEST(flush_timeout_leaves_calls_pending, struct play *play)
+TEST(flush_timeout_leaves_calls_pending, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_reply_after(play->a, 1 * SECONDS, "-ERR no\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_reply_after(f->a, 1 * SECONDS, "-ERR no\r\n");
     assert_int_equal(disq_ping_start(client), 0);
     assert_int_equal(disq_ping_start(client), 0);
 
     assert_int_equal(disq_flush(client, 0), DISQ_TIMEOUT);
-    assert_string_equal(scripted_requests(play->a), "PING|PING|");
+    assert_string_equal(scripted_requests(f->a), "PING|PING|");
     assert_int_equal(disq_flush(client, 300), DISQ_TIMEOUT);
-    assert_int_equal(play_ms(play), 300);
+    assert_int_equal(fixture_ms(f), 300);
     assert_int_equal(disq_flush(client, 5000), 0);
-    assert_int_equal(play_ms(play), 1000);
+    assert_int_equal(fixture_ms(f), 1000);
     assert_int_equal(disq_finish(client), 0);
     assert_int_equal(disq_finish(client), DISQ_ERR);
 }
 
-TEST(flush_stops_when_callback_frees_client, struct play *play)
+TEST(flush_stops_when_callback_frees_client, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     assert_int_equal(disq_flush(NULL, 0), DISQ_INVALID);
     assert_int_equal(disq_flush(client, -2), DISQ_INVALID);
-    scripted_reply(play->a, "+PONG\r\n");
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), free_client, play), 0);
+    scripted_reply(f->a, "+PONG\r\n");
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), free_client, f), 0);
     assert_int_equal(disq_ping_start(client), 0);
     assert_int_equal(disq_flush(client, 1000), DISQ_CANCELLED);
 }
 
-TEST(flush_fails_calls_when_waiting_fails, struct play *play)
+TEST(flush_fails_calls_when_waiting_fails, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
-    scripted_fail_wait(play->world, DISQ_NO_MEMORY);
+    scripted_fail_wait(f->world, DISQ_NO_MEMORY);
     assert_int_equal(disq_flush(client, 1000), 0);
     assert_int_equal(disq_finish(client), DISQ_MAYBE_SENT);
 }

@@ -17,7 +17,7 @@ static void assert_error(const char *output, const char *expected)
     assert_memory_equal(error.data, expected, error.size);
 }
 
-TEST_ALONE(the_message_is_found_in_each_language)
+TEST_NO_FIXTURE(the_message_is_found_in_each_language)
 {
     assert_error("Traceback (most recent call last):\n  File \"x.py\", line 3, in <module>\n    ask()\n"
                  "redis.exceptions.ConnectionError: Connection closed by server.\n",
@@ -35,7 +35,7 @@ TEST_ALONE(the_message_is_found_in_each_language)
                  "panic: EOF");
 }
 
-TEST_ALONE(the_message_is_found_behind_what_test_runners_add)
+TEST_NO_FIXTURE(the_message_is_found_behind_what_test_runners_add)
 {
     assert_error("E       assert 4 == 3\n\ntest_x.py:9: AssertionError\n=== short test summary info ===\n"
                  "FAILED test_x.py::test_orders - assert 4 == 3\n=== 1 failed in 0.12s ===\n",
@@ -46,7 +46,7 @@ TEST_ALONE(the_message_is_found_behind_what_test_runners_add)
     assert_error("Error: no order - tea is gone\n", "Error: no order - tea is gone"); /* that is no summary */
 }
 
-TEST_ALONE(messages_that_are_indented_are_found)
+TEST_NO_FIXTURE(messages_that_are_indented_are_found)
 {
     assert_error(
         "FAIL ./x.test.js\n  \xe2\x9c\x95 orders (827 ms)\n\n  \xe2\x97\x8f orders\n\n    "
@@ -66,7 +66,7 @@ TEST_ALONE(messages_that_are_indented_are_found)
 }
 
 /* Most tests compare the list of what was handled with that of what was added. */
-TEST_ALONE(lists_that_differ_are_told_by_a_line_that_differs)
+TEST_NO_FIXTURE(lists_that_differ_are_told_by_a_line_that_differs)
 {
     assert_error(
         "AssertionError [ERR_ASSERTION]: Expected values to be strictly deep-equal:\n"
@@ -83,7 +83,7 @@ TEST_ALONE(lists_that_differ_are_told_by_a_line_that_differs)
                  "AssertionError: expected 1 to be 2 // Object.is equality");
 }
 
-TEST_ALONE(a_line_that_is_always_there_is_a_message_if_its_number_is_another)
+TEST_NO_FIXTURE(a_line_that_is_always_there_is_a_message_if_its_number_is_another)
 {
     struct baseline_output usual = {0};
     struct bytes error;
@@ -96,7 +96,7 @@ TEST_ALONE(a_line_that_is_always_there_is_a_message_if_its_number_is_another)
     baseline_output_fini(&usual);
 }
 
-TEST_ALONE(a_line_that_comes_only_sometimes_is_not_new)
+TEST_NO_FIXTURE(a_line_that_comes_only_sometimes_is_not_new)
 {
     struct baseline_output usual = {0};
     struct buffer shown = {0};
@@ -109,7 +109,7 @@ TEST_ALONE(a_line_that_comes_only_sometimes_is_not_new)
     baseline_output_fini(&usual);
 }
 
-TEST_ALONE(stacks_and_objects_are_not_shown)
+TEST_NO_FIXTURE(stacks_and_objects_are_not_shown)
 {
     const struct baseline_output usual = {0};
     struct buffer shown = {0};
@@ -156,7 +156,7 @@ static bool are_same(struct trial a, struct trial b)
     return is_same;
 }
 
-TEST_ALONE(an_order_that_is_missing_has_another_cause_at_another_command)
+TEST_NO_FIXTURE(an_order_that_is_missing_has_another_cause_at_another_command)
 {
     assert_true(are_same(failure("ADDJOB", "there are 2 orders", false),
                          failure("ADDJOB", "there are 1 orders", false)));
@@ -166,7 +166,7 @@ TEST_ALONE(an_order_that_is_missing_has_another_cause_at_another_command)
                           failure("ADDJOB", "there are 2 orders", false)));
 }
 
-TEST_ALONE(a_client_that_waits_for_ever_does_so_at_any_command)
+TEST_NO_FIXTURE(a_client_that_waits_for_ever_does_so_at_any_command)
 {
     assert_true(are_same(failure_by("hang", "HSET", "not handled: tea"),
                          failure_by("hang", "EXEC", "not handled: tea")));
@@ -177,7 +177,7 @@ TEST_ALONE(a_client_that_waits_for_ever_does_so_at_any_command)
 }
 
 /* What a test has printed says nothing about a run that hangs, and not all about one that loses jobs. */
-TEST_ALONE(the_result_tells_failures_apart)
+TEST_NO_FIXTURE(the_result_tells_failures_apart)
 {
     struct trial hung = {.result = TRIAL_HUNG, .victim = bytes_of("GETJOB")}, other = hung;
     struct trial lost = {.result = TRIAL_LOST, .victim = bytes_of("GETJOB")}, lost_too = lost;
@@ -193,7 +193,7 @@ TEST_ALONE(the_result_tells_failures_apart)
 }
 
 /* Jobs that are lost in the same way, whatever the test says of the connection. */
-TEST_ALONE(lost_jobs_are_the_same_however_the_connection_broke)
+TEST_NO_FIXTURE(lost_jobs_are_the_same_however_the_connection_broke)
 {
     static const struct {
         const char *errors[2];
@@ -216,7 +216,7 @@ TEST_ALONE(lost_jobs_are_the_same_however_the_connection_broke)
 /* ---- Each pattern ---- */
 
 /* Stacks, and what test runners and languages print at the end. */
-TEST_ALONE(what_follows_a_message_is_none)
+TEST_NO_FIXTURE(what_follows_a_message_is_none)
 {
     static const char *const trailers[] = {
         "# tests 1",
@@ -276,7 +276,7 @@ TEST_ALONE(what_follows_a_message_is_none)
     assert_error("no tea", "no tea");
 }
 
-TEST_ALONE(each_language_has_its_words_for_a_broken_connection)
+TEST_NO_FIXTURE(each_language_has_its_words_for_a_broken_connection)
 {
     static const char *const broken[] = {"Error: Connection refused",
                                          "connection lost",
@@ -301,7 +301,7 @@ TEST_ALONE(each_language_has_its_words_for_a_broken_connection)
 }
 
 /* An exception is the same wherever it comes. What a test has missed is not, even if it is told by one. */
-TEST_ALONE(exceptions_are_the_same_at_each_command)
+TEST_NO_FIXTURE(exceptions_are_the_same_at_each_command)
 {
     static const struct {
         const char *error;
@@ -320,7 +320,7 @@ TEST_ALONE(exceptions_are_the_same_at_each_command)
 }
 
 /* Of a run that hangs, it matters only whether a late reply would have helped. */
-TEST_ALONE(a_run_that_hangs_waits_for_a_reply_or_gets_none)
+TEST_NO_FIXTURE(a_run_that_hangs_waits_for_a_reply_or_gets_none)
 {
     struct trial silent = {.result = TRIAL_HUNG}, late = silent, closed = silent;
 
@@ -355,7 +355,7 @@ static void assert_reply(const char *bytes, size_t size, const char *expected)
     buffer_fini(&version2);
 }
 
-TEST_ALONE(a_reply_of_version_3_is_read)
+TEST_NO_FIXTURE(a_reply_of_version_3_is_read)
 {
     assert_reply("%2\r\n+a\r\n:1\r\n$1\r\nb\r\n#t\r\n+next\r\n", 23, "*4\r\n+a\r\n:1\r\n$1\r\nb\r\n:1\r\n");
     assert_reply("~2\r\n_\r\n,1.5\r\n", 13, "*2\r\n$-1\r\n+1.5\r\n");
@@ -366,7 +366,7 @@ TEST_ALONE(a_reply_of_version_3_is_read)
     assert_reply("|1\r\n+ttl\r\n:9\r\n$1\r\nb\r\n+next\r\n", 21, "*3\r\n+ttl\r\n:9\r\n$1\r\nb\r\n");
 }
 
-TEST_ALONE(types_that_version_2_lacks_are_told_by_others)
+TEST_NO_FIXTURE(types_that_version_2_lacks_are_told_by_others)
 {
     struct buffer version2 = {0};
 
@@ -378,7 +378,7 @@ TEST_ALONE(types_that_version_2_lacks_are_told_by_others)
     buffer_fini(&version2);
 }
 
-TEST_ALONE(a_reply_that_is_incomplete_has_no_size)
+TEST_NO_FIXTURE(a_reply_that_is_incomplete_has_no_size)
 {
     assert_reply("", 0, "");
     assert_reply("$5\r\nhell", 0, "");

@@ -40,7 +40,7 @@ static _Noreturn void be_client(const struct sockaddr_in *address, int workers)
 }
 
 /* A worker has inherited the connections of those that have started it, and ends with them. */
-TEST_ALONE(a_client_is_killed_with_all_that_it_has_started)
+TEST_NO_FIXTURE(a_client_is_killed_with_all_that_it_has_started)
 {
     struct client_processes all = {0};
     int listener, fds[3], alive[2], status;
@@ -89,7 +89,7 @@ TEST_ALONE(a_client_is_killed_with_all_that_it_has_started)
 
 /* Processes between them that do not connect, such as a shell, do not count. Some connect before their
  * parents. */
-TEST_ALONE(a_worker_is_known_by_its_parents)
+TEST_NO_FIXTURE(a_worker_is_known_by_its_parents)
 {
     struct client_process list[] = {
         {.pid = 30, .parents = {20, 15, 10}}, {.pid = 10}, {.pid = 20, .parents = {15, 10}}, {.pid = 40}};
@@ -114,7 +114,7 @@ static pid_t give_away(int client)
 }
 
 /* As Java does: it uses IPv6 for IPv4 too. */
-TEST_ALONE(a_client_with_an_address_of_version_6_is_found)
+TEST_NO_FIXTURE(a_client_with_an_address_of_version_6_is_found)
 {
     struct client_processes all = {0};
     struct sockaddr_in6 address = {.sin6_family = AF_INET6};
@@ -139,7 +139,7 @@ TEST_ALONE(a_client_with_an_address_of_version_6_is_found)
 }
 
 /* The system gives the same port to connections that go to different ones. */
-TEST_ALONE(clients_with_the_same_port_are_told_apart)
+TEST_NO_FIXTURE(clients_with_the_same_port_are_told_apart)
 {
     struct client_processes all = {0};
     struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -190,7 +190,7 @@ static void *start_client(void *context)
 }
 
 /* Here another thread of the test has started the client. */
-TEST_ALONE(all_that_a_client_has_started_is_killed_at_once)
+TEST_NO_FIXTURE(all_that_a_client_has_started_is_killed_at_once)
 {
     struct client_processes all = {0};
     struct starter starter;

@@ -32,7 +32,7 @@
 #include <unistd.h>
 
 struct stage {
-    struct play *play;
+    struct client_fixture *play;
     FILE *out; /* the file as it must be */
     char home[2], node[2];
     struct scripted_server *d; /* another address of a, or NULL */
@@ -69,8 +69,8 @@ static void tell_node(FILE *out, const char *what, char known[2], const char *id
 /* What each node was asked, the events, and the nodes that the client uses now, if that has changed. */
 static void tell_changes(struct stage *stage, FILE *out, int64_t since_ms)
 {
-    struct play *play = stage->play;
-    struct scripted_server *servers[] = {play->a, play->b, play->c, stage->d};
+    struct client_fixture *f = stage->play;
+    struct scripted_server *servers[] = {f->a, f->b, f->c, stage->d};
 
     for (int i = 0; i < 4; i++) {
         if (servers[i] == NULL || scripted_requests(servers[i])[0] == '\0')
@@ -79,14 +79,14 @@ static void tell_changes(struct stage *stage, FILE *out, int64_t since_ms)
         tell_short(out, scripted_requests(servers[i]));
         scripted_forget(servers[i]);
     }
-    if (play->events[0] != '\0')
+    if (f->events[0] != '\0')
         fputs("; ", out);
-    tell_short(out, play->events);
-    play_forget(play);
-    tell_node(out, "home", stage->home, disq_home(play->client));
-    tell_node(out, "reads from", stage->node, disq_node(play->client));
-    if (play_ms(play) != since_ms)
-        fprintf(out, "; %d ms", (int)(play_ms(play) - since_ms));
+    tell_short(out, f->events);
+    fixture_forget(f);
+    tell_node(out, "home", stage->home, disq_home(f->client));
+    tell_node(out, "reads from", stage->node, disq_node(f->client));
+    if (fixture_ms(f) != since_ms)
+        fprintf(out, "; %d ms", (int)(fixture_ms(f) - since_ms));
 }
 
 static void tell_error(struct disq *client, FILE *out, int rc)
@@ -173,7 +173,7 @@ static void call(struct stage *stage, char **word, size_t count, int times, int6
     int equal = 0;
 
     for (int i = 0; i <= times; i++) {
-        int64_t before_ms = play_ms(stage->play);
+        int64_t before_ms = fixture_ms(stage->play);
         size_t size;
         FILE *out = open_memstream(&text, &size);
 
@@ -311,7 +311,7 @@ static void create_client(struct stage *stage, char **word, size_t count, bool i
         *value = '\0';
         assert_int_equal(disq_options_set(&options, word[i], value + 1), 0);
     }
-    (is_new ? play_client : play_connected)(stage->play, options);
+    (is_new ? fixture_client : fixture_connected)(stage->play, options);
     stage->home[0] = disq_home(stage->play->client)[0];
     stage->node[0] = disq_node(stage->play->client)[0];
 }
@@ -415,7 +415,7 @@ static struct position {
 } * position;
 
 /* Each play begins after an empty line. Returns the file as it must be. */
-static char *play_file(const char *path, FILE *file)
+static char *fixture_file(const char *path, FILE *file)
 {
     char line[1024], *text;
     size_t size;
@@ -430,9 +430,9 @@ static char *play_file(const char *path, FILE *file)
         fputs(line, stage.out);
         line[strcspn(line, "\n")] = '\0';
         if (stage.play == NULL)
-            play_setup((void **)&stage.play);
+            fixture_setup((void **)&stage.play);
         if (line[0] == '\0') {
-            play_teardown((void **)&stage.play);
+            fixture_teardown((void **)&stage.play);
             stage.play = NULL;
             stage.d = NULL;
         } else if (line[0] != '#') {
@@ -440,13 +440,13 @@ static char *play_file(const char *path, FILE *file)
         }
     }
     if (stage.play != NULL)
-        play_teardown((void **)&stage.play);
+        fixture_teardown((void **)&stage.play);
     position->path[0] = '\0';
     fclose(stage.out);
     return text;
 }
 
-TEST_ALONE(the_client_does_what_the_plays_say)
+TEST_NO_FIXTURE(the_client_does_what_the_plays_say)
 {
     glob_t files;
     int wrong = 0;
@@ -454,7 +454,7 @@ TEST_ALONE(the_client_does_what_the_plays_say)
     assert_int_equal(glob("tests/client_scripts/*.txt", 0, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
         FILE *file = fopen(files.gl_pathv[i], "r+"), *diff;
-        char *text = play_file(files.gl_pathv[i], file), command[300];
+        char *text = fixture_file(files.gl_pathv[i], file), command[300];
 
         snprintf(command, sizeof(command), "diff -U2 %s -", files.gl_pathv[i]);
         diff = popen(command, "w");

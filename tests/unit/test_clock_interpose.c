@@ -328,7 +328,7 @@ static void run_with_faults(struct fixture *f, uint64_t seed)
     end(f);
 }
 
-TEST_ALONE(the_same_seed_gives_the_same_event_log)
+TEST_NO_FIXTURE(the_same_seed_gives_the_same_event_log)
 {
     static struct fixture first, second, other;
 

@@ -157,7 +157,7 @@ static bool is_on_this_network(void *ctx, const char *host)
     return strncmp(host, ctx, strlen(ctx)) == 0;
 }
 
-TEST_ALONE(a_node_can_be_met_at_another_address_of_its_cluster)
+TEST_NO_FIXTURE(a_node_can_be_met_at_another_address_of_its_cluster)
 {
     struct mockd *cluster = cluster_new(&(struct cluster_options){
         .options = {.nodes = 3, .no_join = true}, .is_here = is_on_this_network, .here_ctx = "10.0.0."});

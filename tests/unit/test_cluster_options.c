@@ -28,7 +28,7 @@ static struct mockd *new_from(const char *line, struct mockd_outcome *outcome)
     return cluster;
 }
 
-TEST_ALONE(a_line_makes_the_cluster_that_it_says)
+TEST_NO_FIXTURE(a_line_makes_the_cluster_that_it_says)
 {
     struct mockd_outcome outcome;
     struct mockd *cluster = new_from(
@@ -45,7 +45,7 @@ TEST_ALONE(a_line_makes_the_cluster_that_it_says)
     mockd_free(cluster);
 }
 
-TEST_ALONE(a_wrong_word_is_told_by_its_index)
+TEST_NO_FIXTURE(a_wrong_word_is_told_by_its_index)
 {
     static const struct {
         const char *line;
@@ -80,7 +80,7 @@ TEST_ALONE(a_wrong_word_is_told_by_its_index)
 }
 
 /* As mockd.h says. Negative means none. */
-TEST_ALONE(zero_is_the_default_of_each_option)
+TEST_NO_FIXTURE(zero_is_the_default_of_each_option)
 {
     static const struct mockd_options given[] = {
         {0},
@@ -103,7 +103,7 @@ TEST_ALONE(zero_is_the_default_of_each_option)
     }
 }
 
-TEST_ALONE(options_left_out_are_those_of_the_defaults)
+TEST_NO_FIXTURE(options_left_out_are_those_of_the_defaults)
 {
     const struct mockd_options defaults = {
         .seed = 9, .no_join = true, .check_delivery = true, .config = "hz 20"};
@@ -122,7 +122,7 @@ TEST_ALONE(options_left_out_are_those_of_the_defaults)
 }
 
 /* The others stay as they were. */
-TEST_ALONE(each_word_sets_its_option)
+TEST_NO_FIXTURE(each_word_sets_its_option)
 {
     static const struct {
         const char *word, *options;
@@ -166,7 +166,7 @@ TEST_ALONE(each_word_sets_its_option)
     }
 }
 
-TEST_ALONE(a_client_may_come_by_a_socket)
+TEST_NO_FIXTURE(a_client_may_come_by_a_socket)
 {
     struct mockd *cluster = mockd_new(NULL);
     int fd = mockd_connect_fd(cluster, "A.worker");

@@ -117,15 +117,15 @@ TEST(memory_is_shown_in_the_largest_unit, struct world *world)
 
 TEST(what_cannot_be_saved_is_told, struct world *world)
 {
-    char folder[] = "conf.XXXXXX", path[40];
+    char dir[] = "conf.XXXXXX", path[40];
 
     start(world, "hz 10\n");
     assert_string_equal(ask(world, "CLUSTER SAVECONFIG"), "+OK\r\n");
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof(path), "%s/nodes.conf", folder);
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof(path), "%s/nodes.conf", dir);
     assert_int_equal(host_file_load(&world->disk, DISK_NODES_CONF, path), 0);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(rmdir(folder), 0);
+    assert_int_equal(rmdir(dir), 0);
     assert_string_equal(ask(world, "CLUSTER SAVECONFIG"),
                         "-ERR error saving the cluster node config: No such file or directory\r\n");
     assert_int_equal(host_file_load(&world->disk, DISK_CONFIG, "no/such"), 0);

@@ -24,7 +24,7 @@ static void assert_request(const char *sent, ssize_t size, size_t argc, const ch
     redis_request_fini(&request);
 }
 
-TEST_ALONE(requests_are_found_as_redis_does)
+TEST_NO_FIXTURE(requests_are_found_as_redis_does)
 {
     assert_request("*2\r\n$3\r\nGET\r\n$1\r\na\r\nnext", 20, 2, "a");
     assert_request("SET a 'b c'\r\nnext", 13, 3, "b c");
@@ -36,7 +36,7 @@ TEST_ALONE(requests_are_found_as_redis_does)
     assert_request("*-1\r\n", 5, 0, "");
 }
 
-TEST_ALONE(an_incomplete_request_has_no_size)
+TEST_NO_FIXTURE(an_incomplete_request_has_no_size)
 {
     assert_request("", 0, 0, "");
     assert_request("*2\r\n$3\r\nGET\r\n$1\r\n", 0, 0, "");
@@ -45,7 +45,7 @@ TEST_ALONE(an_incomplete_request_has_no_size)
     assert_request("*1048576\r\n", 0, 0, ""); /* the greatest number of words */
 }
 
-TEST_ALONE(a_protocol_error_is_left_to_the_server)
+TEST_NO_FIXTURE(a_protocol_error_is_left_to_the_server)
 {
     assert_request("*1\r\n%3\r\nfoo\r\n", -1, 0, "");
     assert_request("*x\r\n", -1, 0, "");
@@ -55,7 +55,7 @@ TEST_ALONE(a_protocol_error_is_left_to_the_server)
     assert_request("*1048577\r\n", -1, 0, "");
 }
 
-TEST_ALONE(a_line_cannot_have_a_nul)
+TEST_NO_FIXTURE(a_line_cannot_have_a_nul)
 {
     struct redis_request request = {0};
 
@@ -66,7 +66,7 @@ TEST_ALONE(a_line_cannot_have_a_nul)
     redis_request_fini(&request);
 }
 
-TEST_ALONE(words_of_an_earlier_request_are_gone)
+TEST_NO_FIXTURE(words_of_an_earlier_request_are_gone)
 {
     struct redis_request request = {0};
 
@@ -79,7 +79,7 @@ TEST_ALONE(words_of_an_earlier_request_are_gone)
 }
 
 /* Redis closes the connection after 64 KB. */
-TEST_ALONE(a_line_without_an_end_is_a_protocol_error)
+TEST_NO_FIXTURE(a_line_without_an_end_is_a_protocol_error)
 {
     static char line[65537];
     struct redis_request request = {0};
@@ -96,7 +96,7 @@ TEST_ALONE(a_line_without_an_end_is_a_protocol_error)
 /* ---- Names ---- */
 
 /* Of RFC 3174. */
-TEST_ALONE(sha1_is_that_of_the_rfc)
+TEST_NO_FIXTURE(sha1_is_that_of_the_rfc)
 {
     char text[SHA1_TEXT_SIZE];
 
@@ -139,7 +139,7 @@ static struct bytes name_of(struct scripts *scripts, struct arena *arena, const 
     return command_name(scripts, arena, argv, ARRAY_LEN(argv));
 }
 
-TEST_ALONE(a_script_is_called_by_its_first_words_however_it_is_run)
+TEST_NO_FIXTURE(a_script_is_called_by_its_first_words_however_it_is_run)
 {
     struct scripts scripts = {0};
     struct arena arena = {0};
@@ -154,7 +154,7 @@ TEST_ALONE(a_script_is_called_by_its_first_words_however_it_is_run)
     arena_fini(&arena);
 }
 
-TEST_ALONE(a_title_has_up_to_24_characters_in_whole_words)
+TEST_NO_FIXTURE(a_title_has_up_to_24_characters_in_whole_words)
 {
     static const struct {
         const char *script, *title;
@@ -173,7 +173,7 @@ TEST_ALONE(a_title_has_up_to_24_characters_in_whole_words)
 }
 
 /* The server knows a script from SCRIPT LOAD on. */
-TEST_ALONE(a_script_has_its_name_once_it_was_loaded)
+TEST_NO_FIXTURE(a_script_has_its_name_once_it_was_loaded)
 {
     const struct bytes load[] = {bytes_of("script"), bytes_of("load"), bytes_of("-- Take\nreturn 1")};
     struct scripts scripts = {0};
@@ -190,7 +190,7 @@ TEST_ALONE(a_script_has_its_name_once_it_was_loaded)
     arena_fini(&arena);
 }
 
-TEST_ALONE(a_licence_is_no_name)
+TEST_NO_FIXTURE(a_licence_is_no_name)
 {
     static const struct {
         const char *script, *title;
@@ -214,7 +214,7 @@ TEST_ALONE(a_licence_is_no_name)
 }
 
 /* Only if it compares it with fixed words that are names. */
-TEST_ALONE(the_first_argument_may_tell_what_a_script_does)
+TEST_NO_FIXTURE(the_first_argument_may_tell_what_a_script_does)
 {
     static const struct {
         const char *script, *argument;
@@ -248,7 +248,7 @@ TEST_ALONE(the_first_argument_may_tell_what_a_script_does)
     }
 }
 
-TEST_ALONE(people_may_leave_out_what_all_names_have)
+TEST_NO_FIXTURE(people_may_leave_out_what_all_names_have)
 {
     static const struct {
         const char *names[5], *shown[5];
@@ -302,7 +302,7 @@ TEST_ALONE(people_may_leave_out_what_all_names_have)
 }
 
 /* Clients may shuffle the keys, and some have another name each time. */
-TEST_ALONE(commands_that_wait_are_told_apart_by_their_keys)
+TEST_NO_FIXTURE(commands_that_wait_are_told_apart_by_their_keys)
 {
     static const struct {
         const char *request, *name;
@@ -334,7 +334,7 @@ TEST_ALONE(commands_that_wait_are_told_apart_by_their_keys)
 }
 
 /* The argument that tells comes behind the keys. */
-TEST_ALONE(keys_are_no_arguments)
+TEST_NO_FIXTURE(keys_are_no_arguments)
 {
     const struct bytes argv[] = {bytes_of("EVAL"),
                                  bytes_of("-- Queue\nif ARGV[1] == 'add' then return 1 end"), bytes_of("1"),
@@ -361,7 +361,7 @@ static struct proxy_step step_of(const char *text)
     return step;
 }
 
-TEST_ALONE(the_proxy_takes_the_step_of_each_fault_of_a_real_server)
+TEST_NO_FIXTURE(the_proxy_takes_the_step_of_each_fault_of_a_real_server)
 {
     for (size_t i = 0; fault_kind(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind(i);

@@ -2,7 +2,7 @@
 #include "mockd/node/config.h"
 #include "tests/support/test.h"
 
-TEST_ALONE(a_line_sets_a_parameter)
+TEST_NO_FIXTURE(a_line_sets_a_parameter)
 {
     static const struct {
         const char *line;
@@ -31,7 +31,7 @@ TEST_ALONE(a_line_sets_a_parameter)
     }
 }
 
-TEST_ALONE(a_bad_line_is_returned)
+TEST_NO_FIXTURE(a_bad_line_is_returned)
 {
     static const char *const lines[] = {"frob 1", "port", "port 65536", "appendonly maybe", "bind \"a"};
 
@@ -48,7 +48,7 @@ TEST_ALONE(a_bad_line_is_returned)
     }
 }
 
-TEST_ALONE(a_rewrite_keeps_other_lines)
+TEST_NO_FIXTURE(a_rewrite_keeps_other_lines)
 {
     struct disk disk = {0};
     struct config config;
@@ -63,7 +63,7 @@ TEST_ALONE(a_rewrite_keeps_other_lines)
     disk_fini(&disk);
 }
 
-TEST_ALONE(lines_for_config_set_are_accepted_if_all_are_valid)
+TEST_NO_FIXTURE(lines_for_config_set_are_accepted_if_all_are_valid)
 {
     assert_true(config_accepts(bytes_of("")));
     assert_true(config_accepts(bytes_of("timeout 5\nhz 3\n")));

@@ -12,17 +12,17 @@
 #define ID "D-aaaaaaaa-000000000000000000000007-05a1"
 
 /* Nothing was sent, and the client still works. */
-static void check_unharmed(struct play *play)
+static void check_unharmed(struct client_fixture *f)
 {
-    assert_string_equal(scripted_requests(play->a), "");
-    scripted_reply(play->a, "+PONG\r\n");
-    assert_int_equal(disq_ping(play->client), 0);
+    assert_string_equal(scripted_requests(f->a), "");
+    scripted_reply(f->a, "+PONG\r\n");
+    assert_int_equal(disq_ping(f->client), 0);
 }
 
-#define SET_UP    play_setup
-#define TEAR_DOWN play_teardown
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
 
-TEST(acks_check_every_id, struct play *play)
+TEST(acks_check_every_id, struct client_fixture *f)
 {
     static const char *const wrong[] = {
         "",
@@ -34,7 +34,7 @@ TEST(acks_check_every_id, struct play *play)
         "D-aaaaaaaa-000000000000000000000007-05a",
         "D-aaaaaaaa-000000000000000000000007-05a1 ",
     };
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         const char *const ids[] = {ID, wrong[i]};
@@ -45,7 +45,7 @@ TEST(acks_check_every_id, struct play *play)
     }
     assert_int_equal(disq_ackjob(client, NULL, 1, NULL), DISQ_INVALID);
     assert_int_equal(disq_ackjob(client, &(const char *){NULL}, 1, NULL), DISQ_INVALID);
-    check_unharmed(play);
+    check_unharmed(f);
 }
 
 static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
@@ -109,17 +109,17 @@ TEST(calls_of_a_client_that_could_not_be_created_fail)
     assert_int_equal(disq_set_timeout(NULL, 1), DISQ_INVALID);
 }
 
-TEST(an_impossible_size_is_out_of_memory, struct play *play)
+TEST(an_impossible_size_is_out_of_memory, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     assert_int_equal(disq_addjob(client, "q", "x", SIZE_MAX / 2, NULL, NULL), DISQ_NO_MEMORY);
-    check_unharmed(play);
+    check_unharmed(f);
 }
 
-TEST(finish_refuses_the_wrong_type_of_result, struct play *play)
+TEST(finish_refuses_the_wrong_type_of_result, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     assert_int_equal(disq_finish(client), DISQ_INVALID);
     assert_int_equal(disq_qlen_start(client, "q", 0), 0);
@@ -134,9 +134,9 @@ TEST(finish_refuses_the_wrong_type_of_result, struct play *play)
     assert_int_equal(disq_finish(client), DISQ_INVALID);
 }
 
-TEST(a_handle_can_be_freed_during_a_call, struct play *play)
+TEST(a_handle_can_be_freed_during_a_call, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     assert_int_equal(disq_getjob_start(client, "q", NULL), 0);
     assert_int_equal(disq_ping_start(client), 0);
@@ -144,44 +144,44 @@ TEST(a_handle_can_be_freed_during_a_call, struct play *play)
 
     disq_free(client);
     disq_free(NULL);
-    play->client = NULL;
-    assert_int_equal(scripted_open_count(play->world), 0);
+    f->client = NULL;
+    assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(pointers_for_results_may_be_null, struct play *play)
+TEST(pointers_for_results_may_be_null, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_job(play->a, 'a', 1);
+    scripted_job(f->a, 'a', 1);
     assert_int_equal(disq_getjob(client, "q", NULL, NULL), 0);
     disq_job_free(client, NULL);
     disq_jobs_free(client, NULL);
     assert_int_equal(disq_command(client, &(struct disq_bytes){"NONE", 4}, 1, NULL), DISQ_TIMEOUT);
 }
 
-TEST(a_handle_has_copies_of_its_options, struct play *play)
+TEST(a_handle_has_copies_of_its_options, struct client_fixture *f)
 {
     char nodes[] = "b:1", password[] = "secret";
-    struct disq_env env = *scripted_env(play->world);
+    struct disq_env env = *scripted_env(f->world);
     struct disq_options options = {.nodes = nodes, .password = password, .env = &env};
 
-    disq_free(play->client);
-    play->client = disq_new(&options);
+    disq_free(f->client);
+    f->client = disq_new(&options);
     nodes[0] = 'x';
     password[0] = 'x';
     env = (struct disq_env){0};
     options = (struct disq_options){.call_timeout_ms = 1};
-    scripted_reply(play->b, "+OK\r\n");
-    scripted_reply_after(play->b, 1 * SECONDS, "+PONG\r\n");
+    scripted_reply(f->b, "+OK\r\n");
+    scripted_reply_after(f->b, 1 * SECONDS, "+PONG\r\n");
 
-    assert_int_equal(disq_ping(play->client), 0);
-    assert_string_equal(scripted_requests(play->b), "AUTH secret|HELLO|PING|");
+    assert_int_equal(disq_ping(f->client), 0);
+    assert_string_equal(scripted_requests(f->b), "AUTH secret|HELLO|PING|");
 }
 
 /* The text names the argument and its value. */
-TEST(the_text_of_an_invalid_call_names_what_is_wrong, struct play *play)
+TEST(the_text_of_an_invalid_call_names_what_is_wrong, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const struct disq_bytes two[] = {{"q", 1}, {NULL, 1}};
 
 #define REFUSED(call, text)                                                                                  \
@@ -230,7 +230,7 @@ TEST(the_text_of_an_invalid_call_names_what_is_wrong, struct play *play)
     REFUSED(WORKER(.queue = "q"), "a worker needs the function handle");
     REFUSED(WORKER(.queue = "q", .handle = handle, .deliveries_max = 1, .dead_queue = "q"),
             "dead_queue must not be a queue that the worker reads, got \"q\"");
-    check_unharmed(play);
+    check_unharmed(f);
     assert_string_equal(disq_error_text(client), "");
     assert_int_equal(disq_ping_start(client), 0);
     REFUSED(disq_finish_id(client, NULL), "PING needs another disq_finish function for its result");
@@ -443,7 +443,7 @@ TEST(disq_options_check_says_what_is_wrong)
     assert_string_equal(why, "call");
 }
 
-TEST(another_environment_accepts_all_addresses_but_empty_ones, struct play *play)
+TEST(another_environment_accepts_all_addresses_but_empty_ones, struct client_fixture *f)
 {
     static const struct {
         const char *nodes;
@@ -451,7 +451,7 @@ TEST(another_environment_accepts_all_addresses_but_empty_ones, struct play *play
     } rows[] = {{"A,any thing", 0}, {"A,,B", DISQ_INVALID}, {"A,", DISQ_INVALID}, {",A", DISQ_INVALID}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const struct disq_options options = {.nodes = rows[i].nodes, .env = scripted_env(play->world)};
+        const struct disq_options options = {.nodes = rows[i].nodes, .env = scripted_env(f->world)};
 
         assert_int_equal(disq_options_check(&options, NULL, 0), rows[i].rc);
     }
@@ -474,7 +474,7 @@ TEST(an_environment_needs_all_its_functions)
                      DISQ_INVALID);
 }
 
-TEST(a_custom_recv_or_wait_is_not_bypassed, struct play *play)
+TEST(a_custom_recv_or_wait_is_not_bypassed, struct client_fixture *f)
 {
     struct disq_env env;
     struct disq_settings settings;
@@ -484,34 +484,33 @@ TEST(a_custom_recv_or_wait_is_not_bypassed, struct play *play)
     assert_true(settings.env.recv_until == env.recv_until);
     disq_settings_fini(&settings);
 
-    env.recv = scripted_env(play->world)->recv;
+    env.recv = scripted_env(f->world)->recv;
     assert_int_equal(disq_settings_init(&settings, &(struct disq_options){.env = &env}, NULL), 0);
     assert_null(settings.env.recv_until);
     disq_settings_fini(&settings);
 
     disq_env_default(&env);
-    env.wait = scripted_env(play->world)->wait;
+    env.wait = scripted_env(f->world)->wait;
     assert_int_equal(disq_settings_init(&settings, &(struct disq_options){.env = &env}, NULL), 0);
     assert_null(settings.env.recv_until);
     disq_settings_fini(&settings);
 }
 
-TEST(a_url_sets_options, struct play *play)
+TEST(a_url_sets_options, struct client_fixture *f)
 {
-    struct disq *client = play_client(
-        play,
-        (struct disq_options){.nodes = "disque://:p@%40%2fss@a:1,b:1?call_timeout=1s&connect_attempts=1"});
+    struct disq *client = fixture_client(
+        f, (struct disq_options){.nodes = "disque://:p@%40%2fss@a:1,b:1?call_timeout=1s&connect_attempts=1"});
 
-    scripted_reply(play->a, "+OK\r\n");
+    scripted_reply(f->a, "+OK\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_int_equal(play_ms(play), 1000);
-    assert_string_equal(scripted_requests(play->a), "AUTH p@@/ss|HELLO|PING|");
-    scripted_refuse(play->a, false);
-    scripted_refuse(play->b, false);
-    scripted_refuse(play->c, false);
+    assert_int_equal(fixture_ms(f), 1000);
+    assert_string_equal(scripted_requests(f->a), "AUTH p@@/ss|HELLO|PING|");
+    scripted_refuse(f->a, false);
+    scripted_refuse(f->b, false);
+    scripted_refuse(f->c, false);
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-    assert_int_equal(play_ms(play), 1000);
+    assert_int_equal(fixture_ms(f), 1000);
 }
 
 TEST(numbers_in_options_are_parsed_strictly)

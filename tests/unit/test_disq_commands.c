@@ -13,10 +13,10 @@
 
 /* ---- SHOW and QSTAT, over a cluster in process ---- */
 
-#define SET_UP    play_setup
-#define TEAR_DOWN play_teardown
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
 
-TEST_ALONE(a_scan_returns_every_queue_and_job)
+TEST_NO_FIXTURE(a_scan_returns_every_queue_and_job)
 {
     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
@@ -80,7 +80,7 @@ TEST_ALONE(a_scan_returns_every_queue_and_job)
 
 /* ---- Memory ---- */
 
-TEST_ALONE(the_buffer_of_a_large_request_is_freed)
+TEST_NO_FIXTURE(the_buffer_of_a_large_request_is_freed)
 {
     enum { BODY_SIZE = 1 << 20, SMALL = 1 << 17 };
     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
@@ -147,7 +147,7 @@ static int scan(struct disq *client)
     return rc;
 }
 
-TEST(a_malformed_reply_is_an_error, struct play *play)
+TEST(a_malformed_reply_is_an_error, struct client_fixture *f)
 {
     static const struct {
         int (*make)(struct disq *client);
@@ -187,23 +187,23 @@ TEST(a_malformed_reply_is_an_error, struct play *play)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = play_connected(play, (struct disq_options){0});
+        struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-        scripted_reply(play->a, cases[i].reply);
+        scripted_reply(f->a, cases[i].reply);
         assert_int_equal(cases[i].make(client), DISQ_PROTOCOL);
-        assert_int_equal(scripted_open_count(play->world), 0);
+        assert_int_equal(scripted_open_count(f->world), 0);
         assert_string_equal(disq_error_text(client), disq_strerror(DISQ_PROTOCOL));
     }
 }
 
-TEST(time_is_in_microseconds, struct play *play)
+TEST(time_is_in_microseconds, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     int64_t unix_us = 0;
 
-    scripted_reply(play->a, "*2\r\n$10\r\n1700000000\r\n$6\r\n999999\r\n");
+    scripted_reply(f->a, "*2\r\n$10\r\n1700000000\r\n$6\r\n999999\r\n");
 
-    scripted_reply(play->a, "*2\r\n$10\r\n4102444800\r\n$1\r\n1\r\n"); /* in the year 2100 */
+    scripted_reply(f->a, "*2\r\n$10\r\n4102444800\r\n$1\r\n1\r\n"); /* in the year 2100 */
 
     assert_int_equal(disq_time(client, &unix_us), 0);
     assert_int_equal(unix_us, 1700000000999999);
@@ -211,9 +211,9 @@ TEST(time_is_in_microseconds, struct play *play)
     assert_int_equal(unix_us, 4102444800000001);
 }
 
-TEST(invalid_arguments_send_nothing, struct play *play)
+TEST(invalid_arguments_send_nothing, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const struct disq_reply *item;
     struct disq_show unused;
 
@@ -240,25 +240,25 @@ TEST(invalid_arguments_send_nothing, struct play *play)
     assert_int_equal(disq_qstat_parse(NULL, &(struct disq_qstat){.length = 1}), DISQ_INVALID);
     assert_null(disq_reply_field(NULL, "x"));
     assert_null(disq_info_field(NULL, "x").data);
-    assert_string_equal(scripted_requests(play->a), "");
+    assert_string_equal(scripted_requests(f->a), "");
 }
 
-TEST(each_call_sends_its_command, struct play *play)
+TEST(each_call_sends_its_command, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const struct disq_jscan_options jobs = {
         .count = 7, .queue = "q", .states = DISQ_STATE_WAIT_REPL | DISQ_STATE_ACKED, .busyloop = true};
     const struct disq_qscan_options queues = {
         .count = 3, .min_length = 1, .max_length = 9, .import_rate = 1, .busyloop = true};
 
-    scripted_reply(play->a, "+in\r\n");
+    scripted_reply(f->a, "+in\r\n");
     assert_int_equal(pause_queue(client), 0);
     assert_int_equal(disq_jscan_start(client, "12", &jobs), 0);
     assert_int_equal(disq_qscan_start(client, "0", &queues), 0);
     assert_int_equal(disq_qpeek_start(client, "q", 0, -3), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN);
 
-    assert_string_equal(scripted_requests(play->a),
+    assert_string_equal(scripted_requests(f->a),
                         "PAUSE q in bcast|"
                         "JSCAN 12 COUNT 7 QUEUE q STATE wait-repl STATE acked BUSYLOOP|"
                         "QSCAN 0 COUNT 3 MINLEN 1 MAXLEN 9 IMPORTRATE 1 BUSYLOOP|"
@@ -266,14 +266,14 @@ TEST(each_call_sends_its_command, struct play *play)
 }
 
 /* Each number is another one, so that no field is taken for its neighbour. */
-TEST(show_and_qstat_tell_all_fields_apart, struct play *play)
+TEST(show_and_qstat_tell_all_fields_apart, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_show show;
     struct disq_qstat qstat;
 
     scripted_reply(
-        play->a,
+        f->a,
         "*30\r\n+id\r\n$1\r\ni\r\n+queue\r\n$1\r\nq\r\n+state\r\n$1\r\ns\r\n+repl\r\n:1\r\n"
         "+ttl\r\n:2\r\n+ctime\r\n:1700000000000000003\r\n+delay\r\n:4\r\n+retry\r\n:5\r\n+nacks\r\n:6\r\n"
         "+additional-deliveries\r\n:7\r\n+nodes-delivered\r\n*1\r\n:8\r\n"
@@ -296,7 +296,7 @@ TEST(show_and_qstat_tell_all_fields_apart, struct play *play)
     assert_int_equal(show.next_awake_ms, 11);
     assert_string_equal(show.body.data, "b");
 
-    scripted_reply(play->a,
+    scripted_reply(f->a,
                    "*20\r\n+name\r\n$1\r\nq\r\n+len\r\n:1\r\n+age\r\n:2\r\n+idle\r\n:3\r\n+blocked\r\n:4\r\n"
                    "+import-from\r\n*1\r\n:5\r\n+import-rate\r\n:6\r\n+jobs-in\r\n:7\r\n+jobs-out\r\n:8\r\n"
                    "+pause\r\n$2\r\nin\r\n");
@@ -314,14 +314,14 @@ TEST(show_and_qstat_tell_all_fields_apart, struct play *play)
 }
 
 /* A node that only knows that the job was acknowledged. */
-TEST(what_a_node_does_not_know_about_a_job_is_missing, struct play *play)
+TEST(what_a_node_does_not_know_about_a_job_is_missing, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_show show;
     struct disq_qstat qstat;
 
-    scripted_reply(play->a, "*12\r\n+id\r\n$1\r\ni\r\n+queue\r\n$-1\r\n+state\r\n$5\r\nacked\r\n"
-                            "+ttl\r\n$-1\r\n+next-requeue-within\r\n$-1\r\n+body\r\n$-1\r\n");
+    scripted_reply(f->a, "*12\r\n+id\r\n$1\r\ni\r\n+queue\r\n$-1\r\n+state\r\n$5\r\nacked\r\n"
+                         "+ttl\r\n$-1\r\n+next-requeue-within\r\n$-1\r\n+body\r\n$-1\r\n");
     assert_int_equal(disq_show(client, ID, &show), 0);
     assert_string_equal(show.state, "acked");
     assert_null(show.queue.data);
@@ -331,38 +331,38 @@ TEST(what_a_node_does_not_know_about_a_job_is_missing, struct play *play)
     assert_int_equal(show.next_requeue_ms, -1);
     assert_int_equal(show.next_awake_ms, 0);
 
-    scripted_reply(play->a, "*-1\r\n");
+    scripted_reply(f->a, "*-1\r\n");
     memset(&qstat, 1, sizeof(qstat));
     assert_int_equal(disq_qstat(client, "q", 0, &qstat), 0);
     assert_memory_equal(&qstat, &(struct disq_qstat){0}, sizeof(qstat));
 }
 
-TEST(a_value_is_not_taken_for_the_name_of_a_field, struct play *play)
+TEST(a_value_is_not_taken_for_the_name_of_a_field, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_show show;
     struct disq_qstat qstat;
 
-    scripted_reply(play->a, "*6\r\n+queue\r\n$5\r\nstate\r\n+id\r\n$4\r\nbody\r\n+state\r\n$2\r\nid\r\n");
+    scripted_reply(f->a, "*6\r\n+queue\r\n$5\r\nstate\r\n+id\r\n$4\r\nbody\r\n+state\r\n$2\r\nid\r\n");
     assert_int_equal(disq_show(client, ID, &show), 0);
     assert_string_equal(show.queue.data, "state");
     assert_string_equal(show.state, "id");
     assert_string_equal(show.id, "body");
     assert_int_equal(show.body.size, 0);
 
-    scripted_reply(play->a, "*4\r\n+name\r\n$3\r\nlen\r\n+len\r\n:7\r\n");
+    scripted_reply(f->a, "*4\r\n+name\r\n$3\r\nlen\r\n+len\r\n:7\r\n");
     assert_int_equal(disq_qstat(client, "len", 0, &qstat), 0);
     assert_string_equal(qstat.name.data, "len");
     assert_int_equal(qstat.length, 7);
 }
 
-TEST(info_fields_are_found_by_name, struct play *play)
+TEST(info_fields_are_found_by_name, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const struct disq_reply *text;
     struct disq_bytes value;
 
-    scripted_reply(play->a, "$37\r\n# Clients\r\nblocked:12\r\nblocked_by:3\r\n\r\n");
+    scripted_reply(f->a, "$37\r\n# Clients\r\nblocked:12\r\nblocked_by:3\r\n\r\n");
 
     assert_int_equal(disq_info(client, "clients", &text), 0);
     value = disq_info_field(text, "blocked");
@@ -370,21 +370,21 @@ TEST(info_fields_are_found_by_name, struct play *play)
     assert_memory_equal(value.data, "12", 2);
     assert_null(disq_info_field(text, "block").data);
     assert_int_equal(disq_info_field(text, "blocked_by").size, 1);
-    assert_string_equal(scripted_requests(play->a), "INFO clients|");
+    assert_string_equal(scripted_requests(f->a), "INFO clients|");
 }
 
-TEST(a_scan_fails_when_the_home_node_changes, struct play *play)
+TEST(a_scan_fails_when_the_home_node_changes, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_scan *queues = disq_qscan(client, NULL);
     const struct disq_reply *item;
 
-    scripted_reply(play->a, "*2\r\n$2\r\n17\r\n*1\r\n$1\r\nx\r\n");
-    scripted_reply(play->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
+    scripted_reply(f->a, "*2\r\n$2\r\n17\r\n*1\r\n$1\r\nx\r\n");
+    scripted_reply(f->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
     assert_int_equal(disq_scan_next(queues, &item), 0);
     assert_string_equal(item->text, "x");
-    scripted_refuse(play->a, false);
-    scripted_advance(play->world, 2 * SECONDS);
+    scripted_refuse(f->a, false);
+    scripted_advance(f->world, 2 * SECONDS);
 
     assert_int_equal(disq_scan_next(queues, &item), DISQ_CLOSED);
     assert_null(item);
@@ -393,75 +393,75 @@ TEST(a_scan_fails_when_the_home_node_changes, struct play *play)
 }
 
 /* The page is as long as one read, so that the client sees the end of the stream together with it. */
-TEST(a_scan_remembers_the_node_of_its_page, struct play *play)
+TEST(a_scan_remembers_the_node_of_its_page, struct client_fixture *f)
 {
     enum { READ_SIZE = 16384, AROUND = 26 };
     char page[READ_SIZE + 1];
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_scan *queues = disq_qscan(client, NULL);
     const struct disq_reply *item;
 
     snprintf(page, sizeof(page), "*2\r\n$2\r\n17\r\n*1\r\n$%d\r\n%0*d\r\n", READ_SIZE - AROUND,
              READ_SIZE - AROUND, 0);
-    scripted_cut(play->a, page);
-    scripted_reply(play->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
+    scripted_cut(f->a, page);
+    scripted_reply(f->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
     assert_int_equal(disq_scan_next(queues, &item), 0);
     assert_string_equal(disq_home(client), "");
-    scripted_refuse(play->a, false);
+    scripted_refuse(f->a, false);
 
     assert_int_equal(disq_scan_next(queues, &item), DISQ_CLOSED);
-    assert_string_equal(scripted_requests(play->b), "HELLO|QSCAN 17|");
+    assert_string_equal(scripted_requests(f->b), "HELLO|QSCAN 17|");
     disq_scan_free(queues);
 }
 
 /* ---- Passwords and addresses ---- */
 
-TEST(later_connections_use_the_new_password, struct play *play)
+TEST(later_connections_use_the_new_password, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){.password = "old"});
+    struct disq *client = fixture_client(f, (struct disq_options){.password = "old"});
 
-    scripted_reply(play->a, "+OK\r\n");
-    scripted_reply(play->a, "+OK\r\n");
+    scripted_reply(f->a, "+OK\r\n");
+    scripted_reply(f->a, "+OK\r\n");
     assert_int_equal(disq_hello(client, NULL), 0);
     assert_int_equal(disq_auth(client, "secret"), 0);
-    scripted_forget(play->a);
-    scripted_close_all(play->a);
-    scripted_advance(play->world, 2 * SECONDS);
-    scripted_reply(play->a, "+OK\r\n");
-    scripted_reply(play->a, "+PONG\r\n");
+    scripted_forget(f->a);
+    scripted_close_all(f->a);
+    scripted_advance(f->world, 2 * SECONDS);
+    scripted_reply(f->a, "+OK\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
 
     assert_int_equal(disq_ping(client), 0);
-    assert_string_equal(scripted_requests(play->a), "AUTH secret|HELLO|PING|");
+    assert_string_equal(scripted_requests(f->a), "AUTH secret|HELLO|PING|");
 }
 
-TEST(auth_does_not_disturb_calls_under_way, struct play *play)
+TEST(auth_does_not_disturb_calls_under_way, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
 
-    scripted_reply_after(play->b, 1 * SECONDS, ":1\r\n");
-    scripted_reply(play->a, "+OK\r\n");
+    scripted_reply_after(f->b, 1 * SECONDS, ":1\r\n");
+    scripted_reply(f->a, "+OK\r\n");
     assert_int_equal(disq_nack_start(client, &id, 1), 0);
     for (int i = 0; i < 3; i++)
         assert_int_equal(disq_process(client), DISQ_AGAIN);
     assert_int_equal(disq_auth(client, "secret"), 0);
     disq_wait(client);
     assert_int_equal(disq_finish(client), 0);
-    assert_string_equal(scripted_requests(play->b), "HELLO|NACK D-bbbbbbbb-000000000000000000000007-05a1|");
+    assert_string_equal(scripted_requests(f->b), "HELLO|NACK D-bbbbbbbb-000000000000000000000007-05a1|");
 }
 
-TEST(other_connections_are_replaced_after_auth, struct play *play)
+TEST(other_connections_are_replaced_after_auth, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
 
-    scripted_reply(play->b, ":1\r\n");
+    scripted_reply(f->b, ":1\r\n");
     assert_int_equal(disq_nack(client, &id, 1, NULL), 0);
-    assert_int_equal(scripted_open_count(play->world), 2);
-    scripted_reply(play->a, "+OK\r\n");
+    assert_int_equal(scripted_open_count(f->world), 2);
+    scripted_reply(f->a, "+OK\r\n");
     assert_int_equal(disq_auth(client, "secret"), 0);
 
-    assert_int_equal(scripted_open_count(play->world), 1);
+    assert_int_equal(scripted_open_count(f->world), 1);
 }
 
 static bool map_to_here(void *ctx, const char *address, char *mapped)
@@ -472,33 +472,33 @@ static bool map_to_here(void *ctx, const char *address, char *mapped)
     return true;
 }
 
-TEST(addresses_can_be_mapped, struct play *play)
+TEST(addresses_can_be_mapped, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){.map_address = map_to_here});
+    struct disq *client = fixture_client(f, (struct disq_options){.map_address = map_to_here});
     struct disq_hello hello;
 
-    scripted_table(play->a, "a - 1 1,b 10.0.0.b 7711 1,c c 1 5");
+    scripted_table(f->a, "a - 1 1,b 10.0.0.b 7711 1,c c 1 5");
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_string_equal(hello.nodes[0].address, "a:1");
     assert_string_equal(hello.nodes[1].address, "b:1");
     assert_string_equal(hello.nodes[2].address, "c:1");
-    scripted_refuse(play->a, false);
-    scripted_reply(play->b, "+PONG\r\n");
-    scripted_advance(play->world, 2 * SECONDS);
+    scripted_refuse(f->a, false);
+    scripted_reply(f->b, "+PONG\r\n");
+    scripted_advance(f->world, 2 * SECONDS);
 
     assert_int_equal(disq_ping(client), 0);
     assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
 }
 
-TEST(a_hello_call_is_not_mixed_up_with_the_handshake, struct play *play)
+TEST(a_hello_call_is_not_mixed_up_with_the_handshake, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
-    const char *id = scripted_job_id(play->world, 'b', 7);
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    const char *id = scripted_job_id(f->world, 'b', 7);
     struct disq_hello hello;
 
-    scripted_table(play->b, "b b 1 1");
-    scripted_reply(play->a, ":1\r\n");
-    scripted_reply(play->b, ":1\r\n");
+    scripted_table(f->b, "b b 1 1");
+    scripted_reply(f->a, ":1\r\n");
+    scripted_reply(f->b, ":1\r\n");
 
     assert_int_equal(disq_hello_start(client), 0);
     disq_wait(client);
@@ -506,7 +506,7 @@ TEST(a_hello_call_is_not_mixed_up_with_the_handshake, struct play *play)
     for (int i = 0; i < 5; i++)
         disq_process(client);
     assert_int_equal(disq_finish_hello(client, &hello), 0);
-    assert_string_equal(scripted_requests(play->b), "HELLO|ACKJOB D-bbbbbbbb-000000000000000000000007-05a1|");
+    assert_string_equal(scripted_requests(f->b), "HELLO|ACKJOB D-bbbbbbbb-000000000000000000000007-05a1|");
     assert_string_equal(hello.id, "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa");
     assert_int_equal(hello.node_count, 3);
     assert_int_equal(disq_finish_number(client, NULL), 0);

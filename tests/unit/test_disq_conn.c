@@ -34,7 +34,7 @@ static void sink_close(void *ctx, int handle)
 }
 
 /* The peer is always a little behind, so that the buffer is never empty. */
-TEST_ALONE(the_output_buffer_reuses_the_space_of_sent_bytes)
+TEST_NO_FIXTURE(the_output_buffer_reuses_the_space_of_sent_bytes)
 {
     enum { PIECE = 100, PIECES = 100000 };
     struct sink sink = {.is_in_order = true};

@@ -9,16 +9,16 @@
 
 #define ID "D-aaaaaaaa-000000000000000000000007-05a1"
 
-#define SET_UP    play_setup
-#define TEAR_DOWN play_teardown
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
 
-TEST(replies_may_arrive_byte_by_byte, struct play *play)
+TEST(replies_may_arrive_byte_by_byte, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){0});
+    struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_job *job;
 
-    scripted_set_chunk(play->world, 1);
-    scripted_job(play->a, 'a', 7);
+    scripted_set_chunk(f->world, 1);
+    scripted_job(f->a, 'a', 7);
 
     assert_int_equal(disq_getjob(client, "mail", NULL, &job), 0);
     assert_int_equal(disq_hello(client, NULL), 0); /* the job is still valid */
@@ -28,14 +28,14 @@ TEST(replies_may_arrive_byte_by_byte, struct play *play)
     disq_job_free(client, job);
 }
 
-TEST(the_deadline_is_for_the_whole_reply, struct play *play)
+TEST(the_deadline_is_for_the_whole_reply, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){.call_timeout_ms = 1000});
+    struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 1000});
 
-    scripted_dribble(play->a, 300 * MILLISECONDS, "+PONG\r\n");
+    scripted_dribble(f->a, 300 * MILLISECONDS, "+PONG\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_int_equal(play_ms(play), 1000);
+    assert_int_equal(fixture_ms(f), 1000);
 }
 
 /* ---- Wrong types ---- */
@@ -72,7 +72,7 @@ static int hello(struct disq *client)
     return disq_hello(client, NULL);
 }
 
-TEST(a_reply_of_the_wrong_type_closes_the_connection, struct play *play)
+TEST(a_reply_of_the_wrong_type_closes_the_connection, struct client_fixture *f)
 {
     static const struct {
         int (*make)(struct disq *client);
@@ -112,22 +112,22 @@ TEST(a_reply_of_the_wrong_type_closes_the_connection, struct play *play)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = play_connected(play, (struct disq_options){0});
+        struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-        scripted_reply(play->a, cases[i].reply);
+        scripted_reply(f->a, cases[i].reply);
         assert_int_equal(cases[i].make(client), cases[i].rc);
-        assert_int_equal(scripted_open_count(play->world), 0);
+        assert_int_equal(scripted_open_count(f->world), 0);
         assert_string_equal(disq_error_text(client), disq_strerror(DISQ_PROTOCOL));
     }
 }
 
-TEST(unknown_fields_in_replies_are_ignored, struct play *play)
+TEST(unknown_fields_in_replies_are_ignored, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_job *job;
 
-    scripted_reply(play->a, "*1\r\n*8\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$1\r\nx\r\n$4\r\nmood\r\n*1\r\n+good\r\n"
-                            "$5\r\nnacks\r\n:4294967295\r\n$21\r\nadditional-deliveries\r\n");
+    scripted_reply(f->a, "*1\r\n*8\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$1\r\nx\r\n$4\r\nmood\r\n*1\r\n+good\r\n"
+                         "$5\r\nnacks\r\n:4294967295\r\n$21\r\nadditional-deliveries\r\n");
 
     assert_int_equal(disq_getjob(client, "mail", NULL, &job), 0);
     assert_int_equal(job->nacks, 4294967295);
@@ -142,7 +142,7 @@ static int command(struct disq *client)
     return disq_command(client, &(struct disq_bytes){"X", 1}, 1, NULL);
 }
 
-TEST(bytes_of_another_protocol_are_an_error, struct play *play)
+TEST(bytes_of_another_protocol_are_an_error, struct client_fixture *f)
 {
     static const char *const replies[] = {
         "HTTP/1.1 400 Bad Request\r\n\r\n",
@@ -169,26 +169,26 @@ TEST(bytes_of_another_protocol_are_an_error, struct play *play)
     };
 
     for (size_t i = 0; i < sizeof(replies) / sizeof(replies[0]); i++) {
-        struct disq *client = play_connected(play, (struct disq_options){0});
+        struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-        scripted_reply(play->a, replies[i]);
+        scripted_reply(f->a, replies[i]);
         assert_int_equal(command(client), DISQ_PROTOCOL);
-        assert_int_equal(scripted_open_count(play->world), 0);
+        assert_int_equal(scripted_open_count(f->world), 0);
     }
 }
 
-TEST(an_announced_length_of_two_gigabytes_takes_no_memory, struct play *play)
+TEST(an_announced_length_of_two_gigabytes_takes_no_memory, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_reply(play->a, "$2147483647\r\nx");
+    scripted_reply(f->a, "$2147483647\r\nx");
     assert_int_equal(qlen(client), DISQ_TIMEOUT);
 }
 
 /* While more bytes arrive, the client checks deadlines only after 64 reads, each of which takes 1 ms. */
 enum { READS_MS = 2 * 65 };
 
-TEST(an_endless_reply_does_not_delay_the_deadline, struct play *play)
+TEST(an_endless_reply_does_not_delay_the_deadline, struct client_fixture *f)
 {
     static const struct {
         const char *head;
@@ -200,72 +200,72 @@ TEST(an_endless_reply_does_not_delay_the_deadline, struct play *play)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = play_connected(play, (struct disq_options){.call_timeout_ms = 200});
-        int64_t begun_ms = play_ms(play);
+        struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 200});
+        int64_t begun_ms = fixture_ms(f);
 
-        scripted_reply(play->a, cases[i].head);
-        scripted_flood(play->a, cases[i].flood);
+        scripted_reply(f->a, cases[i].head);
+        scripted_flood(f->a, cases[i].flood);
         assert_int_equal(qlen(client), DISQ_TIMEOUT);
-        assert_in_range(play_ms(play) - begun_ms, 200, 200 + READS_MS);
-        assert_int_equal(scripted_open_count(play->world), 0);
-        scripted_flood(play->a, NULL);
+        assert_in_range(fixture_ms(f) - begun_ms, 200, 200 + READS_MS);
+        assert_int_equal(scripted_open_count(f->world), 0);
+        scripted_flood(f->a, NULL);
     }
 }
 
-TEST(an_endless_hello_does_not_delay_the_deadline, struct play *play)
+TEST(an_endless_hello_does_not_delay_the_deadline, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){.connect_timeout_ms = 200});
+    struct disq *client = fixture_client(f, (struct disq_options){.connect_timeout_ms = 200});
 
-    scripted_hello(play->a, "*1000000\r\n");
-    scripted_flood(play->a, ":1\r\n");
+    scripted_hello(f->a, "*1000000\r\n");
+    scripted_flood(f->a, ":1\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-    assert_in_range(play_ms(play), 200, 200 + READS_MS);
-    assert_int_equal(scripted_open_count(play->world), 0);
+    assert_in_range(fixture_ms(f), 200, 200 + READS_MS);
+    assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(calls_behind_an_endless_reply_lose_their_connection, struct play *play)
+TEST(calls_behind_an_endless_reply_lose_their_connection, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){.call_timeout_ms = 200});
+    struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 200});
 
     assert_int_equal(disq_qlen_start(client, "q", 0), 0);
     assert_int_equal(disq_enqueue_start(client, (const char *const[]){ID}, 1), 0);
-    scripted_reply(play->a, "$1000000000\r\n");
-    scripted_flood(play->a, "x");
+    scripted_reply(f->a, "$1000000000\r\n");
+    scripted_flood(f->a, "x");
 
     disq_wait(client);
     assert_int_equal(disq_finish(client), DISQ_TIMEOUT);
     assert_int_equal(disq_finish(client), DISQ_CLOSED);
-    assert_in_range(play_ms(play), 200, 200 + READS_MS);
+    assert_in_range(fixture_ms(f), 200, 200 + READS_MS);
 }
 
-TEST(unexpected_bytes_after_hello_fail_the_handshake, struct play *play)
+TEST(unexpected_bytes_after_hello_fail_the_handshake, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){.connect_attempts = 3});
+    struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 3});
 
-    scripted_hello(play->a, "*2\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n:1\r\n");
+    scripted_hello(f->a, "*2\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n:1\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-    assert_string_equal(scripted_dials(play->world), "0.000 a:1|0.100 a:1|0.300 a:1|");
+    assert_string_equal(scripted_dials(f->world), "0.000 a:1|0.100 a:1|0.300 a:1|");
 }
 
-TEST(an_endless_line_is_an_error, struct play *play)
+TEST(an_endless_line_is_an_error, struct client_fixture *f)
 {
     static const char *const heads[] = {"+", "-ERR ", ":", "*", "$", "*1\r\n+"};
 
     for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++) {
-        struct disq *client = play_connected(play, (struct disq_options){0});
+        struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-        scripted_reply(play->a, heads[i]);
-        scripted_flood(play->a, "1");
+        scripted_reply(f->a, heads[i]);
+        scripted_flood(f->a, "1");
         assert_int_equal(qlen(client), DISQ_PROTOCOL);
-        assert_int_equal(scripted_open_count(play->world), 0);
-        scripted_flood(play->a, NULL);
+        assert_int_equal(scripted_open_count(f->world), 0);
+        scripted_flood(f->a, NULL);
     }
-    assert_in_range(play_ms(play), 0, 6 * READS_MS);
+    assert_in_range(fixture_ms(f), 0, 6 * READS_MS);
 }
 
-TEST(announcing_too_many_elements_is_an_error, struct play *play)
+TEST(announcing_too_many_elements_is_an_error, struct client_fixture *f)
 {
     static const struct {
         const char *reply;
@@ -281,38 +281,38 @@ TEST(announcing_too_many_elements_is_an_error, struct play *play)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = play_connected(play, (struct disq_options){.elements_max = 19});
+        struct disq *client = fixture_connected(f, (struct disq_options){.elements_max = 19});
 
-        scripted_reply(play->a, cases[i].reply);
+        scripted_reply(f->a, cases[i].reply);
         assert_int_equal(command(client), cases[i].rc);
     }
-    assert_int_equal(play_ms(play), 0);
+    assert_int_equal(fixture_ms(f), 0);
 }
 
-TEST(a_reply_beyond_the_limit_is_an_error, struct play *play)
+TEST(a_reply_beyond_the_limit_is_an_error, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){.reply_max_bytes = 1000});
+    struct disq *client = fixture_connected(f, (struct disq_options){.reply_max_bytes = 1000});
     char *reply = calloc(1, 3000);
 
     memset(reply, 'x', 2000);
     memcpy(reply, "$1990\r\n", 7);
-    scripted_reply(play->a, reply);
+    scripted_reply(f->a, reply);
 
     assert_int_equal(qlen(client), DISQ_PROTOCOL);
-    assert_int_equal(scripted_open_count(play->world), 0);
+    assert_int_equal(scripted_open_count(f->world), 0);
     reply[1001] = '\0'; /* its end does not matter */
-    scripted_reply(play->a, reply);
+    scripted_reply(f->a, reply);
     assert_int_equal(qlen(client), DISQ_PROTOCOL);
-    assert_int_equal(play_ms(play), 0);
+    assert_int_equal(fixture_ms(f), 0);
     free(reply);
 }
 
 /* Starts `count` calls that are all replied to in one write. Each reply has `size` bytes, the last one
  * `more`.
  */
-static struct disq *start_calls(struct play *play, int count, int size, int more)
+static struct disq *start_calls(struct client_fixture *f, int count, int size, int more)
 {
-    struct disq *client = play_connected(play, (struct disq_options){.reply_max_bytes = 1000});
+    struct disq *client = fixture_connected(f, (struct disq_options){.reply_max_bytes = 1000});
     char *text = calloc((size_t)count, (size_t)(size + more) + 1);
     char *at = text;
 
@@ -322,9 +322,9 @@ static struct disq *start_calls(struct play *play, int count, int size, int more
         assert_int_equal(disq_command_start(client, &(struct disq_bytes){"X", 1}, 1), 0);
         at += sprintf(at, "$%d\r\n%0*d\r\n", body, body, 0);
         if (i + 1 < count)
-            scripted_silence(play->a);
+            scripted_silence(f->a);
     }
-    scripted_reply(play->a, text);
+    scripted_reply(f->a, text);
     free(text);
     return client;
 }
@@ -353,33 +353,33 @@ TEST(one_byte_beyond_the_limit_is_an_error)
     assert_int_equal(disq_finish(client), DISQ_PROTOCOL);
 }
 
-TEST(ten_thousand_nested_arrays_are_an_error, struct play *play)
+TEST(ten_thousand_nested_arrays_are_an_error, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     char *reply = calloc(1, 10000 * 4 + 1);
 
     for (int i = 0; i < 10000; i++)
         memcpy(reply + (ptrdiff_t)i * 4, "*1\r\n", 4);
-    scripted_reply(play->a, reply);
+    scripted_reply(f->a, reply);
     free(reply);
 
     assert_int_equal(getjob(client), DISQ_PROTOCOL);
-    assert_int_equal(scripted_open_count(play->world), 0);
+    assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(the_memory_of_a_big_reply_is_freed, struct play *play)
+TEST(the_memory_of_a_big_reply_is_freed, struct client_fixture *f)
 {
     enum { BODY = 3000000 };
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     char *reply = calloc(1, BODY + 200);
     struct disq_job *job;
     int head = sprintf(reply, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$%d\r\n", BODY);
 
     memset(reply + head, 'x', BODY);
     strcpy(reply + head + BODY, "\r\n+PONG\r\n"); /* a part of the next reply comes with it */
-    scripted_silence(play->a);
-    scripted_reply(play->a, reply);
-    scripted_reply(play->a, "+PONG\r\n");
+    scripted_silence(f->a);
+    scripted_reply(f->a, reply);
+    scripted_reply(f->a, "+PONG\r\n");
     free(reply);
 
     assert_int_equal(disq_getjob_start(client, "q", NULL), 0);
@@ -393,34 +393,34 @@ TEST(the_memory_of_a_big_reply_is_freed, struct play *play)
     disq_job_free(client, job);
 }
 
-TEST(the_number_of_nodes_is_limited, struct play *play)
+TEST(the_number_of_nodes_is_limited, struct client_fixture *f)
 {
     enum { ROWS = 5000, ROW_SIZE = 100 };
-    struct disq *client = play_client(play, (struct disq_options){0});
+    struct disq *client = fixture_client(f, (struct disq_options){0});
     char *table = malloc((ROWS + 1) * ROW_SIZE), *end = table;
     struct disq_hello hello;
 
     end += sprintf(end, "*%d\r\n:1\r\n$40\r\n%040d\r\n", ROWS + 2, 0);
     for (int i = 0; i < ROWS; i++)
         end += sprintf(end, "*4\r\n$40\r\n%040d\r\n$4\r\na%03x\r\n$1\r\n1\r\n$1\r\n1\r\n", i, i & 0xfff);
-    scripted_hello(play->a, table);
+    scripted_hello(f->a, table);
     free(table);
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.node_count, ROWS);
 }
 
-TEST(a_reply_of_the_wrong_type_to_hello_closes_the_connection, struct play *play)
+TEST(a_reply_of_the_wrong_type_to_hello_closes_the_connection, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_hello(play->a, "*2\r\n:1\r\n:2\r\n");
+    scripted_hello(f->a, "*2\r\n:1\r\n:2\r\n");
 
     assert_int_equal(hello(client), DISQ_PROTOCOL);
-    assert_int_equal(scripted_open_count(play->world), 0);
+    assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(every_error_reply_has_its_own_code, struct play *play)
+TEST(every_error_reply_has_its_own_code, struct client_fixture *f)
 {
     static const struct {
         const char *reply;
@@ -442,25 +442,25 @@ TEST(every_error_reply_has_its_own_code, struct play *play)
         {"-NO x\r\n", DISQ_ERR},
         {"-NOREPL\r\n", DISQ_NOREPL},
     };
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        scripted_reply(play->a, cases[i].reply);
+        scripted_reply(f->a, cases[i].reply);
         assert_int_equal(addjob(client), cases[i].rc);
         assert_memory_equal(disq_error_text(client), cases[i].reply + 1, strlen(cases[i].reply) - 3);
     }
-    assert_null(strstr(play->events, "disconnected"));
+    assert_null(strstr(f->events, "disconnected"));
 }
 
-TEST(a_long_error_text_is_truncated, struct play *play)
+TEST(a_long_error_text_is_truncated, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
     char reply[1001];
 
     memset(reply, 'E', sizeof(reply));
     memcpy(reply, "-ERR ", 5);
     strcpy(reply + sizeof(reply) - 3, "\r\n");
-    scripted_reply(play->a, reply);
+    scripted_reply(f->a, reply);
 
     assert_int_equal(addjob(client), DISQ_ERR);
     assert_int_equal(strlen(disq_error_text(client)), 255);

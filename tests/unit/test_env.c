@@ -88,7 +88,7 @@ static int resolve(const char *address, char (*found)[DISQ_ADDRESS_SIZE])
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST_ALONE(a_host_name_resolves_to_all_its_addresses_in_order)
+TEST_NO_FIXTURE(a_host_name_resolves_to_all_its_addresses_in_order)
 {
     char found[SIZE][DISQ_ADDRESS_SIZE];
 
@@ -97,7 +97,7 @@ TEST_ALONE(a_host_name_resolves_to_all_its_addresses_in_order)
     assert_string_equal(found[1], "[::1]:7711");
 }
 
-TEST_ALONE(an_address_in_brackets_is_looked_up_without_them)
+TEST_NO_FIXTURE(an_address_in_brackets_is_looked_up_without_them)
 {
     char found[SIZE][DISQ_ADDRESS_SIZE];
 
@@ -106,7 +106,7 @@ TEST_ALONE(an_address_in_brackets_is_looked_up_without_them)
     assert_int_equal(resolve("[manyx:7711", found), DISQ_REFUSED);
 }
 
-TEST_ALONE(an_address_without_a_port_has_disques)
+TEST_NO_FIXTURE(an_address_without_a_port_has_disques)
 {
     char found[SIZE][DISQ_ADDRESS_SIZE];
 
@@ -115,7 +115,7 @@ TEST_ALONE(an_address_without_a_port_has_disques)
     assert_int_equal(resolve("[many]", found), SIZE);
 }
 
-TEST_ALONE(a_unix_path_resolves_to_itself)
+TEST_NO_FIXTURE(a_unix_path_resolves_to_itself)
 {
     char found[SIZE][DISQ_ADDRESS_SIZE];
 
@@ -123,7 +123,7 @@ TEST_ALONE(a_unix_path_resolves_to_itself)
     assert_string_equal(found[0], "unix:/run/disque");
 }
 
-TEST_ALONE(an_invalid_address_does_not_resolve)
+TEST_NO_FIXTURE(an_invalid_address_does_not_resolve)
 {
     char found[SIZE][DISQ_ADDRESS_SIZE];
 
@@ -133,7 +133,7 @@ TEST_ALONE(an_invalid_address_does_not_resolve)
 }
 
 /* There is no server at the address: so the call ends as soon as the name is resolved. */
-TEST_ALONE(a_name_does_not_block_an_event_loop)
+TEST_NO_FIXTURE(a_name_does_not_block_an_event_loop)
 {
     struct disq *client = disq_new(&(struct disq_options){.nodes = "slow:1", .connect_attempts = 1});
 
@@ -221,7 +221,7 @@ static int option(int handle, int level, int name)
     return value;
 }
 
-TEST_ALONE(keepalive_detects_nodes_that_vanish)
+TEST_NO_FIXTURE(keepalive_detects_nodes_that_vanish)
 {
     char text[DISQ_ADDRESS_SIZE];
     int listener = bind_somewhere(text), handle;
@@ -243,7 +243,7 @@ TEST_ALONE(keepalive_detects_nodes_that_vanish)
 }
 
 /* Nobody listens there. */
-TEST_ALONE(an_address_that_refuses_is_told_from_a_lost_connection)
+TEST_NO_FIXTURE(an_address_that_refuses_is_told_from_a_lost_connection)
 {
     char text[DISQ_ADDRESS_SIZE], byte;
     int port = bind_somewhere(text);
@@ -263,7 +263,7 @@ TEST_ALONE(an_address_that_refuses_is_told_from_a_lost_connection)
     close(port);
 }
 
-TEST_ALONE(a_unix_path_must_fit_into_its_address)
+TEST_NO_FIXTURE(a_unix_path_must_fit_into_its_address)
 {
     enum { ROOM = sizeof(((struct sockaddr_un *)NULL)->sun_path) };
     char text[5 + ROOM + 1];
@@ -416,7 +416,7 @@ TEST(writing_to_a_closed_connection_raises_no_signal, struct pair *pair)
 }
 
 /* poll takes whole milliseconds. */
-TEST_ALONE(a_wait_does_not_end_early)
+TEST_NO_FIXTURE(a_wait_does_not_end_early)
 {
     struct disq_env env;
     int64_t deadline_us;

@@ -105,7 +105,7 @@ TEST(each_fault_shows_what_became_of_the_reply, struct fixture *f)
         strike(f, step);
         assert_null(ask(f, "PING", "+PONG\r\n")->action);
         hit = ask(f, "PING", cases[i].reply);
-        hit->is_over = true;
+        hit->done = true;
         assert_non_null(hit->action);
         assert_null(ask(f, "PING", "+PONG\r\n")->action);
         snprintf(expected, sizeof(expected),
@@ -137,7 +137,7 @@ TEST(a_reply_with_nothing_in_it_is_not_hit, struct fixture *f)
 TEST(two_faults_strike_in_one_run, struct fixture *f)
 {
     strike(f, "fault any on SET : close then fault any on GET after 1 : execute-then reset");
-    ask(f, "SET a 1", "")->is_over = true;
+    ask(f, "SET a 1", "")->done = true;
     ask(f, "GET a", "+1\r\n");
     ask(f, "GET a", "+1\r\n");
     assert_said(f, "# Hit by fault any on SET : close\nA.1> SET a 1\n  closed\nA.1> GET a\n  +1\n"

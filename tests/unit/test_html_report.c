@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 struct fixture {
-    char folder[64];
+    char dir[64];
     char path[96]; /* of the report */
     struct output report;
     struct buffer content; /* what follows the page */
@@ -22,9 +22,9 @@ static int setup(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
-    strcpy(f->folder, "/tmp/test-html-XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof(f->path), "%s/report.html", f->folder);
+    strcpy(f->dir, "/tmp/test-html-XXXXXX");
+    assert_non_null(mkdtemp(f->dir));
+    snprintf(f->path, sizeof(f->path), "%s/report.html", f->dir);
     assert_null(html_report_open(&f->report, f->path, page_html, page_size));
     *state = f;
     return 0;
@@ -36,7 +36,7 @@ static int teardown(void **state)
 
     buffer_fini(&f->content);
     unlink(f->path);
-    rmdir(f->folder);
+    rmdir(f->dir);
     free(f);
     return 0;
 }
@@ -179,7 +179,7 @@ TEST(a_file_that_cannot_be_created_is_an_error, struct fixture *f)
 
     assert_string_equal(html_report_open(&output, "/no/such/folder/report.html", page_html, page_size),
                         strerror(ENOENT));
-    assert_string_equal(html_report_check(f->folder), strerror(EISDIR));
+    assert_string_equal(html_report_check(f->dir), strerror(EISDIR));
     finish(f);
 }
 

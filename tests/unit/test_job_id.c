@@ -12,7 +12,7 @@ static struct job_id make(int64_t ttl_s, bool at_most_once)
 }
 
 /* The table of §4. */
-TEST_ALONE(the_ttl_is_in_minutes_and_odd_for_at_least_once)
+TEST_NO_FIXTURE(the_ttl_is_in_minutes_and_odd_for_at_least_once)
 {
     static const struct {
         int64_t ttl_s;
@@ -36,7 +36,7 @@ TEST_ALONE(the_ttl_is_in_minutes_and_odd_for_at_least_once)
     }
 }
 
-TEST_ALONE(an_id_starts_with_the_id_of_its_creator)
+TEST_NO_FIXTURE(an_id_starts_with_the_id_of_its_creator)
 {
     struct job_id id = make(1000, false);
 
@@ -52,7 +52,7 @@ static int digit_of(char c)
 }
 
 /* S-03: bits 2 to 5 of a group's fourth character are the low bits of the next group's first byte. */
-TEST_ALONE(each_fourth_character_repeats_bits_of_the_next_group)
+TEST_NO_FIXTURE(each_fourth_character_repeats_bits_of_the_next_group)
 {
     struct rng rng = rng_stream(9, "test", 0);
 
@@ -68,7 +68,7 @@ TEST_ALONE(each_fourth_character_repeats_bits_of_the_next_group)
     }
 }
 
-TEST_ALONE(the_example_of_the_specification_is_an_id)
+TEST_NO_FIXTURE(the_example_of_the_specification_is_an_id)
 {
     struct job_id id;
 
@@ -77,7 +77,7 @@ TEST_ALONE(the_example_of_the_specification_is_an_id)
     assert_true(job_id_is_at_least_once(&id));
 }
 
-TEST_ALONE(digits_of_the_ttl_may_be_in_upper_case)
+TEST_NO_FIXTURE(digits_of_the_ttl_may_be_in_upper_case)
 {
     struct job_id id;
 
@@ -87,7 +87,7 @@ TEST_ALONE(digits_of_the_ttl_may_be_in_upper_case)
     assert_false(job_id_is_at_least_once(&id));
 }
 
-TEST_ALONE(only_length_and_separators_are_checked)
+TEST_NO_FIXTURE(only_length_and_separators_are_checked)
 {
     struct job_id id;
 
@@ -103,7 +103,7 @@ TEST_ALONE(only_length_and_separators_are_checked)
 }
 
 /* Clusters with the same seed give their nodes other IDs, but the first characters still tell a node. */
-TEST_ALONE(a_salt_changes_all_but_the_first_characters_of_a_node_id)
+TEST_NO_FIXTURE(a_salt_changes_all_but_the_first_characters_of_a_node_id)
 {
     struct node_id ids[3];
 

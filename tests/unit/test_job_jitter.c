@@ -25,7 +25,7 @@ static void assert_jitter(const struct range *range)
     assert_in_range(249 - range->greatest_ms, 0, 5);
 }
 
-TEST_ALONE(retries_and_acknowledgements_have_jitter)
+TEST_NO_FIXTURE(retries_and_acknowledgements_have_jitter)
 {
     static const char add[] = "ADDJOB q x 0 RETRY 5 REPLICATE 2 ASYNC\r\n";
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});

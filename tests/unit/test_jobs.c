@@ -63,7 +63,7 @@ static void hide_ids(char *text)
     }
 }
 
-TEST_ALONE(each_job_has_a_state)
+TEST_NO_FIXTURE(each_job_has_a_state)
 {
     static const struct {
         const char *lines[LINES_MAX];
@@ -146,7 +146,7 @@ static void ignore_event(void *ctx, const char *line)
 }
 
 /* A job that is lost cannot be done any more, so `drain` fails at once. */
-TEST_ALONE(drain_waits_for_all_jobs_and_names_what_is_left)
+TEST_NO_FIXTURE(drain_waits_for_all_jobs_and_names_what_is_left)
 {
     static const struct {
         const char *lines[LINES_MAX];
@@ -201,7 +201,7 @@ TEST_ALONE(drain_waits_for_all_jobs_and_names_what_is_left)
 }
 
 /* The fixtures print this report when a test has failed. */
-TEST_ALONE(a_report_has_the_first_causes_and_the_last_events)
+TEST_NO_FIXTURE(a_report_has_the_first_causes_and_the_last_events)
 {
     static const char *const lines[] = {"produce A queue=q count=30 every=1ms replicate=1", "1", NULL};
     struct mockd_options options = two_nodes;

@@ -11,7 +11,7 @@ const char *event_get_version(void)
     return "4.33";
 }
 
-TEST_ALONE(serve_fails_with_link_flags)
+TEST_NO_FIXTURE(serve_fails_with_link_flags)
 {
     char error[300] = "";
 

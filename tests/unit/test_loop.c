@@ -339,7 +339,7 @@ TEST(a_task_can_ask_to_run_again_soon, struct world *world)
 /* ---- Clients of a cluster that the test serves ---- */
 
 /* In virtual time, all requests of a pipeline run before those of another client. */
-TEST_ALONE(pipelines_do_not_mix)
+TEST_NO_FIXTURE(pipelines_do_not_mix)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){.loop = loop});
@@ -385,7 +385,7 @@ static int64_t ask_at_last(struct task *task)
 }
 
 /* What a task sends arrives before virtual time goes on. */
-TEST_ALONE(a_request_of_a_task_runs_at_its_time)
+TEST_NO_FIXTURE(a_request_of_a_task_runs_at_its_time)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){.loop = loop});
@@ -403,7 +403,7 @@ TEST_ALONE(a_request_of_a_task_runs_at_its_time)
 }
 
 /* In real time, they need not wait until no client wants anything. */
-TEST_ALONE(tasks_run_although_many_clients_are_busy)
+TEST_NO_FIXTURE(tasks_run_although_many_clients_are_busy)
 {
     enum { CLIENTS = 100 };
     struct loop *loop = loop_new();
@@ -423,7 +423,7 @@ TEST_ALONE(tasks_run_although_many_clients_are_busy)
 
 /* In virtual time, everything that a request causes at its instant happens before the next one runs, also if
  * the node writes a file. */
-TEST_ALONE(other_nodes_answer_before_the_next_request)
+TEST_NO_FIXTURE(other_nodes_answer_before_the_next_request)
 {
     char path[] = "aof.XXXXXX";
 
@@ -456,7 +456,7 @@ TEST_ALONE(other_nodes_answer_before_the_next_request)
 }
 
 /* As in a replay, where requests come after the timers of the same instant. */
-TEST_ALONE(timers_come_before_requests_of_their_time)
+TEST_NO_FIXTURE(timers_come_before_requests_of_their_time)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){

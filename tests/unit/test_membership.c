@@ -29,7 +29,7 @@ static int tear_down(void **state)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST_ALONE(an_ip_address_is_read_as_others_write_it)
+TEST_NO_FIXTURE(an_ip_address_is_read_as_others_write_it)
 {
     static const struct {
         const char *host;
@@ -65,7 +65,7 @@ TEST_ALONE(an_ip_address_is_read_as_others_write_it)
     }
 }
 
-TEST_ALONE(a_host_for_clients_has_no_port_and_no_blanks)
+TEST_NO_FIXTURE(a_host_for_clients_has_no_port_and_no_blanks)
 {
     static const struct {
         struct bytes host;

@@ -43,7 +43,7 @@ static bool is_readable(void *conn)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST_ALONE(invalid_options_make_no_cluster)
+TEST_NO_FIXTURE(invalid_options_make_no_cluster)
 {
     static const struct mockd_options bad[] = {
         {.nodes = -1},
@@ -58,7 +58,7 @@ TEST_ALONE(invalid_options_make_no_cluster)
         assert_null(mockd_new(&bad[i]));
 }
 
-TEST_ALONE(options_at_the_end_of_their_range_are_valid)
+TEST_NO_FIXTURE(options_at_the_end_of_their_range_are_valid)
 {
     static const struct mockd_options good[] = {
         {.nodes = 1000, .base_port = 1},
@@ -70,7 +70,7 @@ TEST_ALONE(options_at_the_end_of_their_range_are_valid)
         assert_null(mockd_options_check(&good[i]));
 }
 
-TEST_ALONE(no_options_make_one_node)
+TEST_NO_FIXTURE(no_options_make_one_node)
 {
     struct mockd *cluster = mockd_new(NULL);
 
@@ -196,7 +196,7 @@ TEST(a_crash_closes_connections_after_the_sent_replies_are_read)
     mockd_close(conn);
 }
 
-TEST_ALONE(a_cluster_can_be_freed_while_clients_wait)
+TEST_NO_FIXTURE(a_cluster_can_be_freed_while_clients_wait)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
     struct mockd_conn *worker = mockd_connect(cluster, "A");

@@ -220,7 +220,7 @@ static void meddle(void *ctx, const char *line)
     meddler->tries++;
 }
 
-TEST_ALONE(on_event_cannot_change_the_cluster)
+TEST_NO_FIXTURE(on_event_cannot_change_the_cluster)
 {
     struct meddler meddler = {0};
     struct mockd *cluster =

@@ -3,7 +3,7 @@
 #include "mockd/base/passwords.h"
 #include "tests/support/test.h"
 
-TEST_ALONE(nodes_have_names_like_columns_of_a_table)
+TEST_NO_FIXTURE(nodes_have_names_like_columns_of_a_table)
 {
     static const struct {
         int index;
@@ -20,7 +20,7 @@ TEST_ALONE(nodes_have_names_like_columns_of_a_table)
     }
 }
 
-TEST_ALONE(a_name_may_be_in_small_letters_but_has_nothing_else)
+TEST_NO_FIXTURE(a_name_may_be_in_small_letters_but_has_nothing_else)
 {
     static const struct {
         const char *name;
@@ -42,7 +42,7 @@ TEST_ALONE(a_name_may_be_in_small_letters_but_has_nothing_else)
 }
 
 /* What is a password contains "secret", and nothing else does. */
-TEST_ALONE(passwords_are_known_in_each_command_that_has_some)
+TEST_NO_FIXTURE(passwords_are_known_in_each_command_that_has_some)
 {
     static const char *const rows[] = {
         "AUTH secret",
@@ -76,7 +76,7 @@ TEST_ALONE(passwords_are_known_in_each_command_that_has_some)
     }
 }
 
-TEST_ALONE(the_same_password_has_the_same_name)
+TEST_NO_FIXTURE(the_same_password_has_the_same_name)
 {
     static const char *const passwords[] = {"one", "two", "one", "", "two", "One"};
     struct vars names = {0};

@@ -3,7 +3,7 @@
 #include "tests/support/test.h"
 
 /* Up to 64 nodes need no memory of their own. */
-TEST_ALONE(a_set_has_what_was_added_in_ascending_order)
+TEST_NO_FIXTURE(a_set_has_what_was_added_in_ascending_order)
 {
     static const size_t indexes[] = {3, 64, 128, 63, 700, 3}, sorted[] = {3, 63, 64, 128, 700};
     struct node_set set = {0};

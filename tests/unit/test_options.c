@@ -32,7 +32,7 @@ static const char *parse(struct options *options, char **argv, const char *const
 
 #define PARSE(...) parse(&options, argv, (const char *const[ARGS_MAX]){__VA_ARGS__}, &error)
 
-TEST_ALONE(an_error_names_the_wrong_argument)
+TEST_NO_FIXTURE(an_error_names_the_wrong_argument)
 {
     static const struct {
         const char *words[ARGS_MAX];
@@ -80,7 +80,7 @@ TEST_ALONE(an_error_names_the_wrong_argument)
 }
 
 /* Both sides of each limit. */
-TEST_ALONE(a_value_has_limits)
+TEST_NO_FIXTURE(a_value_has_limits)
 {
     static const struct {
         bool (*read)(const char *value, void *field);
@@ -129,7 +129,7 @@ TEST_ALONE(a_value_has_limits)
     }
 }
 
-TEST_ALONE(the_help_lists_options_and_steps)
+TEST_NO_FIXTURE(the_help_lists_options_and_steps)
 {
     char *help = NULL;
     size_t size;
@@ -162,13 +162,13 @@ static void write_file(const char *path, const char *text)
     fclose(file);
 }
 
-TEST_ALONE(a_folder_stands_for_its_scenarios)
+TEST_NO_FIXTURE(a_folder_stands_for_its_scenarios)
 {
-    char folder[] = "/tmp/test_options.XXXXXX";
+    char dir[] = "/tmp/test_options.XXXXXX";
     struct files files = {0};
 
-    assert_non_null(mkdtemp(folder));
-    assert_int_equal(chdir(folder), 0);
+    assert_non_null(mkdtemp(dir));
+    assert_int_equal(chdir(dir), 0);
     assert_int_equal(mkdir("b", 0755), 0);
     write_file("C.scn", "");
     write_file("a.scn", "");
@@ -202,11 +202,11 @@ TEST_ALONE(a_folder_stands_for_its_scenarios)
     assert_int_equal(unlink("b/loop") | unlink("b/d.scn") | unlink("b/notes.txt") | unlink("b/d.scn~") |
                          unlink("b/d.sc") | unlink("b/.hidden.scn"),
                      0);
-    assert_int_equal(
-        unlink("a.scn") | unlink("a") | unlink("C.scn") | rmdir("b") | chdir("/") | rmdir(folder), 0);
+    assert_int_equal(unlink("a.scn") | unlink("a") | unlink("C.scn") | rmdir("b") | chdir("/") | rmdir(dir),
+                     0);
 }
 
-TEST_ALONE(a_whole_file_is_read)
+TEST_NO_FIXTURE(a_whole_file_is_read)
 {
     struct buffer content = {0};
     struct stat program;

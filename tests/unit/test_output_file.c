@@ -18,7 +18,7 @@
 static const struct output_kind report = {"^# My report\n", "the file exists, and is no report"};
 
 struct fixture {
-    char folder[32];
+    char dir[32];
     char path[64];
 };
 
@@ -26,9 +26,9 @@ static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
-    strcpy(f->folder, "output.XXXXXX");
-    assert_non_null(mkdtemp(f->folder));
-    snprintf(f->path, sizeof(f->path), "%s/out", f->folder);
+    strcpy(f->dir, "output.XXXXXX");
+    assert_non_null(mkdtemp(f->dir));
+    snprintf(f->path, sizeof(f->path), "%s/out", f->dir);
     *state = f;
     return 0;
 }
@@ -39,7 +39,7 @@ static int tear_down(void **state)
     struct fixture *f = *state;
 
     unlink(f->path);
-    assert_int_equal(rmdir(f->folder), 0);
+    assert_int_equal(rmdir(f->dir), 0);
     free(f);
     return 0;
 }
@@ -140,7 +140,7 @@ TEST(what_cannot_be_written_is_explained, struct fixture *f)
     struct output output;
     char missing[80];
 
-    snprintf(missing, sizeof(missing), "%s/none/out", f->folder);
+    snprintf(missing, sizeof(missing), "%s/none/out", f->dir);
     assert_string_equal(output_check(missing, &report), strerror(ENOENT));
     assert_int_equal(access(f->path, F_OK), -1);
     assert_null(output_check(f->path, &report));

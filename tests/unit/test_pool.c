@@ -7,15 +7,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SET_UP    play_setup
-#define TEAR_DOWN play_teardown
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
 
-TEST(an_empty_address_in_hello_means_the_dialled_one, struct play *play)
+TEST(an_empty_address_in_hello_means_the_dialled_one, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){0});
+    struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
 
-    scripted_table(play->a, "a - 1 1,b b 1 1,c - 1 1");
+    scripted_table(f->a, "a - 1 1,b b 1 1,c - 1 1");
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.node_count, 3);
@@ -25,7 +25,7 @@ TEST(an_empty_address_in_hello_means_the_dialled_one, struct play *play)
     assert_int_equal(hello.version, 1);
 }
 
-TEST(malformed_replies_to_hello_are_refused, struct play *play)
+TEST(malformed_replies_to_hello_are_refused, struct client_fixture *f)
 {
     static const char *const tables[] = {
         "+OK\r\n",
@@ -49,35 +49,35 @@ TEST(malformed_replies_to_hello_are_refused, struct play *play)
     };
 
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
-        struct disq *client = play_client(play, (struct disq_options){.connect_attempts = 1});
+        struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 1});
 
-        scripted_hello(play->a, tables[i]);
-        play_forget(play);
+        scripted_hello(f->a, tables[i]);
+        fixture_forget(f);
         assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-        assert_string_equal(play->events, "unreachable a:1 protocol|");
-        assert_int_equal(scripted_open_count(play->world), 0);
+        assert_string_equal(f->events, "unreachable a:1 protocol|");
+        assert_int_equal(scripted_open_count(f->world), 0);
     }
 }
 
-TEST(an_address_that_is_too_long_is_refused, struct play *play)
+TEST(an_address_that_is_too_long_is_refused, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){.connect_attempts = 1});
+    struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 1});
     char table[600] = "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*4\r\n"
                       "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$255\r\n";
 
     memset(table + strlen(table), 'x', 255);
     strcat(table, "\r\n$1\r\n1\r\n$1\r\n1\r\n");
-    scripted_hello(play->a, table);
+    scripted_hello(f->a, table);
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
 }
 
-TEST(an_ipv6_address_is_written_in_brackets, struct play *play)
+TEST(an_ipv6_address_is_written_in_brackets, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){0});
+    struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
 
-    scripted_table(play->a, "a ::1 65535 32767");
+    scripted_table(f->a, "a ::1 65535 32767");
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_string_equal(hello.nodes[0].address, "[::1]:65535");
@@ -85,14 +85,13 @@ TEST(an_ipv6_address_is_written_in_brackets, struct play *play)
 }
 
 /* A later version of Disque may say more about a node. */
-TEST(unknown_fields_in_hello_are_ignored, struct play *play)
+TEST(unknown_fields_in_hello_are_ignored, struct client_fixture *f)
 {
-    struct disq *client = play_client(play, (struct disq_options){0});
+    struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
 
-    scripted_hello(play->a,
-                   "*3\r\n:2\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*5\r\n"
-                   "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n:1\r\n:7\r\n*0\r\n");
+    scripted_hello(f->a, "*3\r\n:2\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*5\r\n"
+                         "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n:1\r\n:7\r\n*0\r\n");
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.version, 2);
@@ -101,24 +100,24 @@ TEST(unknown_fields_in_hello_are_ignored, struct play *play)
     assert_int_equal(hello.nodes[0].priority, 7);
 }
 
-TEST(a_new_node_id_at_a_known_address_is_another_node, struct play *play)
+TEST(a_new_node_id_at_a_known_address_is_another_node, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    scripted_refuse(play->a, false);
-    scripted_refuse(play->b, false);
-    scripted_refuse(play->c, false);
-    scripted_accept(play->a);
-    scripted_table(play->a, "b a 1 1");
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_advance(play->world, 2 * SECONDS);
+    scripted_refuse(f->a, false);
+    scripted_refuse(f->b, false);
+    scripted_refuse(f->c, false);
+    scripted_accept(f->a);
+    scripted_table(f->a, "b a 1 1");
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_advance(f->world, 2 * SECONDS);
 
     assert_int_equal(disq_ping(client), 0);
     assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
 }
 
 /* The address of b now leads to a, whose list of nodes is too long. */
-TEST(a_failed_handshake_keeps_the_nodes_other_connection, struct play *play)
+TEST(a_failed_handshake_keeps_the_nodes_other_connection, struct client_fixture *f)
 {
     enum { ROWS = 5000, ROW_MAX = 100 };
     struct disq *client;
@@ -126,18 +125,18 @@ TEST(a_failed_handshake_keeps_the_nodes_other_connection, struct play *play)
     char *table = malloc(ROWS * ROW_MAX);
     size_t used;
 
-    scripted_name(play->world, "n:1", "a:1,a:1");
-    client = play_connected(play, (struct disq_options){.nodes = "n:1"});
+    scripted_name(f->world, "n:1", "a:1,a:1");
+    client = fixture_connected(f, (struct disq_options){.nodes = "n:1"});
     used = (size_t)sprintf(table, "*%d\r\n:1\r\n$40\r\n%s\r\n", ROWS + 2, disq_home(client));
     for (int i = 0; i < ROWS; i++)
         used += (size_t)sprintf(table + used, "*4\r\n$40\r\n%040d\r\n$1\r\nx\r\n$1\r\n1\r\n$1\r\n1\r\n", i);
-    scripted_hello(play->b, table);
+    scripted_hello(f->b, table);
     free(table);
-    scripted_reply(play->a, ":1\r\n");
+    scripted_reply(f->a, ":1\r\n");
 
     assert_int_equal(disq_nack(client, &id, 1, NULL), 0);
-    assert_int_equal(scripted_open_count(play->world), 1);
-    assert_string_equal(scripted_requests(play->a), "NACK D-bbbbbbbb-000000000000000000000007-05a1|");
+    assert_int_equal(scripted_open_count(f->world), 1);
+    assert_string_equal(scripted_requests(f->a), "NACK D-bbbbbbbb-000000000000000000000007-05a1|");
 }
 
 /* A reply to HELLO with a and `count` more nodes, numbered from `first` on. */
@@ -157,17 +156,17 @@ static void list_strangers(struct scripted_server *server, int first, int count)
     free(text);
 }
 
-TEST(nodes_that_are_gone_are_forgotten, struct play *play)
+TEST(nodes_that_are_gone_are_forgotten, struct client_fixture *f)
 {
-    struct disq *client = play_connected(play, (struct disq_options){0});
+    struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     for (int i = 0; i < 5; i++) {
-        list_strangers(play->a, 2000 * i, 2000);
+        list_strangers(f->a, 2000 * i, 2000);
         assert_int_equal(disq_hello(client, NULL), 0);
     }
-    scripted_close_all(play->a);
-    scripted_silence(play->a);
-    scripted_reply(play->a, "+PONG\r\n");
+    scripted_close_all(f->a);
+    scripted_silence(f->a);
+    scripted_reply(f->a, "+PONG\r\n");
     assert_int_equal(disq_ping(client), 0);
 }
 

@@ -185,7 +185,7 @@ static void each_server_has_a_folder_of_its_own_and_leaves_nothing(void **state)
 
     for (int i = 0; i < 2; i++) {
         assert_string_equal(start(world, ""), "");
-        strcpy(folders[i], world->server.folder);
+        strcpy(folders[i], world->server.dir);
         assert_string_equal(getcwd(place, sizeof(place)), folders[i]);
         assert_int_equal(mkdir("more", 0700), 0);
         fclose(fopen("more/data", "w"));
@@ -404,7 +404,7 @@ static void the_first_error_of_a_new_cluster_is_told(void **state)
 static void a_server_behind_the_proxy_leaves_nothing(void **state)
 {
     struct world *world = *state;
-    char file[] = "/tmp/server-XXXXXX", spawn[PATH_MAX + 64], folder[64];
+    char file[] = "/tmp/server-XXXXXX", spawn[PATH_MAX + 64], dir[64];
     int fd = mkstemp(file), process;
     struct server server;
     FILE *notes;
@@ -414,13 +414,13 @@ static void a_server_behind_the_proxy_leaves_nothing(void **state)
     assert_true(server_new_cluster(&server, "1", ""));
     assert_int_equal(getpgid(server.process), server.process); /* a terminal's signals are for scn */
     notes = fopen(file, "r");
-    assert_int_equal(fscanf(notes, "%d %63s", &process, folder), 2);
+    assert_int_equal(fscanf(notes, "%d %63s", &process, dir), 2);
     fclose(notes);
     assert_int_equal(kill(process, 0), 0);
-    assert_int_equal(access(folder, F_OK), 0);
+    assert_int_equal(access(dir, F_OK), 0);
     server_stop(&server);
     assert_int_equal(kill(process, 0), -1);
-    assert_int_equal(access(folder, F_OK), -1);
+    assert_int_equal(access(dir, F_OK), -1);
     close(fd);
     unlink(file);
 }
@@ -437,11 +437,11 @@ static void mockd_says_where_it_listens_or_why_it_does_not_start(void **state)
         {NULL, "cannot run mockd, which must be beside scn or in the PATH: No such file or directory"},
     };
     struct world *world = *state;
-    char folder[] = "/tmp/mockd-XXXXXX", path[64], *earlier = strdup(getenv("PATH"));
+    char dir[] = "/tmp/mockd-XXXXXX", path[64], *earlier = strdup(getenv("PATH"));
 
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof(path), "%s/mockd", folder);
-    setenv("PATH", folder, true);
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof(path), "%s/mockd", dir);
+    setenv("PATH", dir, true);
     for (size_t i = 0; i < ARRAY_LEN(all); i++) {
         struct server server;
 
@@ -464,7 +464,7 @@ static void mockd_says_where_it_listens_or_why_it_does_not_start(void **state)
     }
     setenv("PATH", earlier, true);
     free(earlier);
-    rmdir(folder);
+    rmdir(dir);
 }
 
 #define LISTED(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -62,7 +62,7 @@ static void assert_transcript(const struct act *acts, size_t count, const char *
 }
 
 /* B.v gets the job after 2 ms, as A has to hand it over. So the replay has only 18 ms to wait after that. */
-TEST_ALONE(a_transcript_has_requests_replies_steps_and_times)
+TEST_NO_FIXTURE(a_transcript_has_requests_replies_steps_and_times)
 {
     static const struct act acts[] = {
         {0, "A.w", "ADDJOB mail \"tea for two\" 0 REPLICATE 1"},
@@ -111,7 +111,7 @@ TEST_ALONE(a_transcript_has_requests_replies_steps_and_times)
 
 /* What differs in each run has a name, or any reply is accepted. Bytes that are no request may have a
  * password: others with the same error take their place. */
-TEST_ALONE(a_transcript_does_not_depend_on_ids_ports_and_passwords)
+TEST_NO_FIXTURE(a_transcript_does_not_depend_on_ids_ports_and_passwords)
 {
     static const struct act acts[] = {
         {0, "A.w", "CLIENT SETINFO lib-name x"},
@@ -142,7 +142,7 @@ TEST_ALONE(a_transcript_does_not_depend_on_ids_ports_and_passwords)
 
 /* Two clients have the same name at the same time. Of an error with an ID only the code is expected, as an
  * expected error has no variables. */
-TEST_ALONE(a_transcript_has_one_name_for_each_connection)
+TEST_NO_FIXTURE(a_transcript_has_one_name_for_each_connection)
 {
     static const struct act acts[] = {
         {0, "A", "CLIENT SETNAME w"},
@@ -167,7 +167,7 @@ TEST_ALONE(a_transcript_has_one_name_for_each_connection)
                       "  0\n");
 }
 
-TEST_ALONE(a_transcript_has_requests_that_no_node_got)
+TEST_NO_FIXTURE(a_transcript_has_requests_that_no_node_got)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.record = true});
     char *text;
@@ -184,7 +184,7 @@ TEST_ALONE(a_transcript_has_requests_that_no_node_got)
 }
 
 /* Each row: what clients and steps do, and the whole text. */
-TEST_ALONE(a_transcript_has_what_a_replay_needs)
+TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
 {
     static const struct {
         struct act acts[ACTS_MAX];
@@ -475,7 +475,7 @@ static void assert_ends(const struct mockd_options *options, const char *request
 }
 
 /* Without a line for the reply, a scenario accepts any but an error. */
-TEST_ALONE(any_reply_is_expected_where_it_may_differ)
+TEST_NO_FIXTURE(any_reply_is_expected_where_it_may_differ)
 {
     static const char *const requests[] = {"TIME",          "INFO",  "HELLO", "CLIENT LIST", "CLUSTER INFO",
                                            "CLUSTER NODES", "JSCAN", "QSCAN", "COMMAND"};
@@ -491,7 +491,7 @@ TEST_ALONE(any_reply_is_expected_where_it_may_differ)
 }
 
 /* What a fault holds back comes in the replay when it came here. */
-TEST_ALONE(a_transcript_has_replies_where_they_were_sent)
+TEST_NO_FIXTURE(a_transcript_has_replies_where_they_were_sent)
 {
     static const struct act acts[] = {
         {0, NULL, "fault A on PING x2 : delay 20ms"},
@@ -546,7 +546,7 @@ TEST_ALONE(a_transcript_has_replies_where_they_were_sent)
 }
 
 /* The node reads its clients in turn when it goes on. */
-TEST_ALONE(a_transcript_has_what_came_while_a_node_stood_still)
+TEST_NO_FIXTURE(a_transcript_has_what_came_while_a_node_stood_still)
 {
     static const struct act acts[] = {
         {0, "A.w", "PING"},
@@ -583,7 +583,7 @@ TEST_ALONE(a_transcript_has_what_came_while_a_node_stood_still)
                       "  2\n");
 }
 
-TEST_ALONE(a_cluster_that_is_not_recorded_has_no_transcript)
+TEST_NO_FIXTURE(a_cluster_that_is_not_recorded_has_no_transcript)
 {
     struct mockd *cluster = mockd_new(NULL);
 
@@ -591,7 +591,7 @@ TEST_ALONE(a_cluster_that_is_not_recorded_has_no_transcript)
     mockd_free(cluster);
 }
 
-TEST_ALONE(a_transcript_begins_with_the_options_of_the_cluster)
+TEST_NO_FIXTURE(a_transcript_begins_with_the_options_of_the_cluster)
 {
     const struct mockd_options options = {.nodes = 3,
                                           .seed = 7,
@@ -610,7 +610,7 @@ TEST_ALONE(a_transcript_begins_with_the_options_of_the_cluster)
 }
 
 /* Somebody else has sent a request since. */
-TEST_ALONE(a_transcript_has_a_fault_at_the_request_that_it_has_hit)
+TEST_NO_FIXTURE(a_transcript_has_a_fault_at_the_request_that_it_has_hit)
 {
     static const struct act acts[] = {
         {0, "A.w", "GETJOB FROM mail"},
@@ -636,7 +636,7 @@ TEST_ALONE(a_transcript_has_a_fault_at_the_request_that_it_has_hit)
 
 /* It keeps 16 MB: eight of these requests with their replies, which are as long. Its first lines say what is
  * missing. */
-TEST_ALONE(a_long_recording_counts_the_requests_that_are_missing)
+TEST_NO_FIXTURE(a_long_recording_counts_the_requests_that_are_missing)
 {
     enum { BODY = 1 << 20 };
     static const char ping[] = "*2\r\n$4\r\nPING\r\n$1048576\r\n";

@@ -12,7 +12,7 @@ static void assert_written(struct buffer *out, const char *expected, size_t size
 
 #define ASSERT_WRITTEN(out, literal) assert_written(out, literal, sizeof(literal) - 1)
 
-TEST_ALONE(each_kind_of_reply_has_its_bytes)
+TEST_NO_FIXTURE(each_kind_of_reply_has_its_bytes)
 {
     struct buffer out = {0};
 
@@ -33,7 +33,7 @@ TEST_ALONE(each_kind_of_reply_has_its_bytes)
                          "$12\r\nhello, world\r\n$3\r\n-12\r\n$-1\r\n*-1\r\n*0\r\n*123\r\n");
 }
 
-TEST_ALONE(integers_are_written_in_full)
+TEST_NO_FIXTURE(integers_are_written_in_full)
 {
     static const int64_t integers[] = {0, 9, 10, -1, -10, 100, INT64_MAX, INT64_MIN};
     struct buffer out = {0};
@@ -45,7 +45,7 @@ TEST_ALONE(integers_are_written_in_full)
                          ":-9223372036854775808\r\n");
 }
 
-TEST_ALONE(an_array_may_be_made_of_what_was_written)
+TEST_NO_FIXTURE(an_array_may_be_made_of_what_was_written)
 {
     struct bytes list[] = {bytes_of("GETJOB"), bytes_of("FROM")};
     struct buffer out = {0};
@@ -66,7 +66,7 @@ TEST_ALONE(an_array_may_be_made_of_what_was_written)
                          "*2\r\n*0\r\n$1\r\na\r\n");
 }
 
-TEST_ALONE(names_and_lines_are_elements)
+TEST_NO_FIXTURE(names_and_lines_are_elements)
 {
     struct buffer out = {0};
 
@@ -81,7 +81,7 @@ TEST_ALONE(names_and_lines_are_elements)
                          "*3\r\n$3\r\none\r\n$0\r\n\r\n$3\r\ntwo\r\n*2\r\n$3\r\none\r\n$1\r\n2\r\n*0\r\n");
 }
 
-TEST_ALONE(a_token_is_taken_when_it_is_whole)
+TEST_NO_FIXTURE(a_token_is_taken_when_it_is_whole)
 {
     static const struct {
         const char *bytes;
@@ -121,7 +121,7 @@ TEST_ALONE(a_token_is_taken_when_it_is_whole)
     }
 }
 
-TEST_ALONE(the_size_of_a_reply_is_known_when_it_is_whole)
+TEST_NO_FIXTURE(the_size_of_a_reply_is_known_when_it_is_whole)
 {
     static const char reply[] = "*4\r\n*2\r\n:1\r\n*0\r\n$2\r\nab\r\n*-1\r\n+x\r\n";
     static const struct {

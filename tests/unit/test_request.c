@@ -107,82 +107,82 @@ static const struct {
 enum { CALLS = sizeof(calls) / sizeof(calls[0]) };
 
 /* Each call gets a new world and a connected client. */
-static struct play *begin(void **state)
+static struct client_fixture *begin(void **state)
 {
-    play_teardown(state);
-    play_setup(state);
-    play_connected(*state, (struct disq_options){0});
+    fixture_teardown(state);
+    fixture_setup(state);
+    fixture_connected(*state, (struct disq_options){0});
     return *state;
 }
 
-#define SET_UP    play_setup
-#define TEAR_DOWN play_teardown
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
 
 TEST(a_dead_connection_is_noticed_before_sending)
 {
     for (int i = 0; i < CALLS; i++) {
-        struct play *play = begin(state);
+        struct client_fixture *f = begin(state);
 
-        scripted_close_all(play->a);
-        scripted_advance(play->world, 1 * SECONDS);
-        scripted_reply(play->a, calls[i].reply);
+        scripted_close_all(f->a);
+        scripted_advance(f->world, 1 * SECONDS);
+        scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(play->client), 0);
-        assert_memory_equal(scripted_requests(play->a), "HELLO|", 6);
-        assert_string_equal(scripted_requests(play->a) + 6, calls[i].request);
+        assert_int_equal(calls[i].make(f->client), 0);
+        assert_memory_equal(scripted_requests(f->a), "HELLO|", 6);
+        assert_string_equal(scripted_requests(f->a) + 6, calls[i].request);
     }
 }
 
 TEST(a_reset_before_the_first_byte_is_harmless)
 {
     for (int i = 0; i < CALLS; i++) {
-        struct play *play = begin(state);
+        struct client_fixture *f = begin(state);
 
-        scripted_refuse(play->a, false);
-        scripted_accept(play->a);
-        scripted_reply(play->a, calls[i].reply);
+        scripted_refuse(f->a, false);
+        scripted_accept(f->a);
+        scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(play->client), 0);
-        assert_string_equal(scripted_requests(play->a) + 6, calls[i].request);
+        assert_int_equal(calls[i].make(f->client), 0);
+        assert_string_equal(scripted_requests(f->a) + 6, calls[i].request);
     }
 }
 
 TEST(a_partly_sent_request_may_have_been_executed)
 {
     for (int i = 0; i < CALLS; i++) {
-        struct play *play = begin(state);
+        struct client_fixture *f = begin(state);
 
-        scripted_break_after(play->a, 5);
-        scripted_reply(play->a, calls[i].reply);
+        scripted_break_after(f->a, 5);
+        scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(play->client), calls[i].lost);
+        assert_int_equal(calls[i].make(f->client), calls[i].lost);
         if (calls[i].lost == 0)
-            assert_string_equal(scripted_requests(play->a) + 6, calls[i].request);
+            assert_string_equal(scripted_requests(f->a) + 6, calls[i].request);
         else
-            assert_string_equal(scripted_requests(play->a), "");
+            assert_string_equal(scripted_requests(f->a), "");
     }
 }
 
 static void check_lost_reply(void **state, void (*lose)(struct scripted_server *server))
 {
     for (int i = 0; i < CALLS; i++) {
-        struct play *play = begin(state);
+        struct client_fixture *f = begin(state);
         size_t size = strlen(calls[i].request);
-        const char *requests = scripted_requests(play->a);
+        const char *requests = scripted_requests(f->a);
 
-        lose(play->a);
-        scripted_reply(play->a, calls[i].reply);
+        lose(f->a);
+        scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(play->client), calls[i].lost);
+        assert_int_equal(calls[i].make(f->client), calls[i].lost);
         assert_memory_equal(requests, calls[i].request, size);
         if (calls[i].lost != 0) {
             assert_string_equal(requests + size, "");
-            assert_string_not_equal(disq_error_text(play->client), "");
+            assert_string_not_equal(disq_error_text(f->client), "");
         } else {
             assert_memory_equal(requests + size, "HELLO|", 6);
             assert_string_equal(requests + size + 6, calls[i].request);
         }
-        assert_int_equal(scripted_open_count(play->world), calls[i].lost == 0);
+        assert_int_equal(scripted_open_count(f->world), calls[i].lost == 0);
     }
 }
 
@@ -230,14 +230,14 @@ TEST(a_connection_closed_within_a_reply)
 TEST(no_call_is_repeated_after_an_error_reply)
 {
     for (int i = 0; i < CALLS; i++) {
-        struct play *play = begin(state);
+        struct client_fixture *f = begin(state);
         bool takes_errors = calls[i].make == call_command;
 
-        scripted_reply(play->a, "-ERR not now\r\n");
-        scripted_reply(play->a, calls[i].reply);
+        scripted_reply(f->a, "-ERR not now\r\n");
+        scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(play->client), takes_errors ? 0 : DISQ_ERR);
-        assert_string_equal(scripted_requests(play->a), calls[i].request);
+        assert_int_equal(calls[i].make(f->client), takes_errors ? 0 : DISQ_ERR);
+        assert_string_equal(scripted_requests(f->a), calls[i].request);
     }
 }
 
@@ -252,8 +252,8 @@ static ssize_t send_greeting_only(void *ctx, int handle, const void *bytes, size
 
 TEST(a_request_that_was_never_sent_is_not_maybe_sent)
 {
-    struct play *play = begin(state);
-    struct disq_env env = *scripted_env(play->world);
+    struct client_fixture *f = begin(state);
+    struct disq_env env = *scripted_env(f->world);
 
     env.send = send_greeting_only;
     for (int i = 0; i < CALLS; i++) {
@@ -272,106 +272,106 @@ static ssize_t send_one_request(void *ctx, int handle, const void *bytes, size_t
                                         : send_greeting_only(ctx, handle, bytes, size);
 }
 
-TEST(a_request_that_was_sent_once_is_maybe_sent_whatever_comes_later, struct play *play)
+TEST(a_request_that_was_sent_once_is_maybe_sent_whatever_comes_later, struct client_fixture *f)
 {
-    struct disq_env env = *scripted_env(play->world);
+    struct disq_env env = *scripted_env(f->world);
     struct disq *client;
 
     env.send = send_one_request;
     client = disq_new(&(struct disq_options){.nodes = "a:1", .env = &env});
-    scripted_reset(play->a);
+    scripted_reset(f->a);
 
     assert_int_equal(call_addjob_twice_is_fine(client), DISQ_MAYBE_SENT);
-    assert_string_equal(scripted_requests(play->a), "HELLO|ADDJOB q x 5000|HELLO|HELLO|HELLO|");
+    assert_string_equal(scripted_requests(f->a), "HELLO|ADDJOB q x 5000|HELLO|HELLO|HELLO|");
     disq_free(client);
 }
 
 TEST(a_repeated_getjob_waits_for_the_rest_of_its_timeout)
 {
     const struct disq_getjob_options options = {.timeout_ms = 3000};
-    struct play *play = begin(state);
+    struct client_fixture *f = begin(state);
     struct disq_job *job;
 
-    scripted_reply_after(play->a, 1 * SECONDS, "-LEAVING This node is leaving\r\n");
-    scripted_reply(play->b, "*-1\r\n");
+    scripted_reply_after(f->a, 1 * SECONDS, "-LEAVING This node is leaving\r\n");
+    scripted_reply(f->b, "*-1\r\n");
 
-    assert_int_equal(disq_getjob(play->client, "mail", &options, &job), 0);
+    assert_int_equal(disq_getjob(f->client, "mail", &options, &job), 0);
     assert_null(job);
-    assert_string_equal(scripted_requests(play->a), "GETJOB TIMEOUT 3000 FROM mail|");
-    assert_string_equal(scripted_requests(play->b), "HELLO|GETJOB TIMEOUT 2000 FROM mail|");
+    assert_string_equal(scripted_requests(f->a), "GETJOB TIMEOUT 3000 FROM mail|");
+    assert_string_equal(scripted_requests(f->b), "HELLO|GETJOB TIMEOUT 2000 FROM mail|");
 }
 
 /* With 0 the node would wait for ever. */
 TEST(a_repeated_getjob_without_time_left_has_the_shortest_timeout)
 {
     const struct disq_getjob_options options = {.timeout_ms = 1000};
-    struct play *play = begin(state);
+    struct client_fixture *f = begin(state);
     struct disq_job *job;
 
-    scripted_reply_after(play->a, 1200 * MILLISECONDS, "-LEAVING This node is leaving\r\n");
-    scripted_reply(play->b, "*-1\r\n");
+    scripted_reply_after(f->a, 1200 * MILLISECONDS, "-LEAVING This node is leaving\r\n");
+    scripted_reply(f->b, "*-1\r\n");
 
-    assert_int_equal(disq_getjob(play->client, "mail", &options, &job), 0);
-    assert_string_equal(scripted_requests(play->b), "HELLO|GETJOB TIMEOUT 1 FROM mail|");
+    assert_int_equal(disq_getjob(f->client, "mail", &options, &job), 0);
+    assert_string_equal(scripted_requests(f->b), "HELLO|GETJOB TIMEOUT 1 FROM mail|");
 }
 
 /* The options' timeout plus 1.5 s, from the first time. */
 TEST(a_repeated_getjob_has_the_same_deadline)
 {
     const struct disq_getjob_options options = {.timeout_ms = 3000};
-    struct play *play = begin(state);
+    struct client_fixture *f = begin(state);
     struct disq_job *job;
 
-    scripted_reply_after(play->a, 1 * SECONDS, "-LEAVING This node is leaving\r\n");
-    scripted_reply_after(play->b, 60 * SECONDS, "*-1\r\n");
+    scripted_reply_after(f->a, 1 * SECONDS, "-LEAVING This node is leaving\r\n");
+    scripted_reply_after(f->b, 60 * SECONDS, "*-1\r\n");
 
-    assert_int_equal(disq_getjob(play->client, "mail", &options, &job), DISQ_TIMEOUT);
-    assert_int_equal(play_ms(play), 4500);
+    assert_int_equal(disq_getjob(f->client, "mail", &options, &job), DISQ_TIMEOUT);
+    assert_int_equal(fixture_ms(f), 4500);
 }
 
 TEST(an_error_while_waiting_ends_the_call)
 {
-    struct play *play = begin(state);
+    struct client_fixture *f = begin(state);
 
-    scripted_fail_wait(play->world, DISQ_NO_MEMORY);
-    assert_int_equal(disq_ping(play->client), DISQ_NO_MEMORY);
-    scripted_fail_wait(play->world, 0);
-    scripted_reply(play->a, "+PONG\r\n");
-    scripted_advance(play->world, 2 * SECONDS);
+    scripted_fail_wait(f->world, DISQ_NO_MEMORY);
+    assert_int_equal(disq_ping(f->client), DISQ_NO_MEMORY);
+    scripted_fail_wait(f->world, 0);
+    scripted_reply(f->a, "+PONG\r\n");
+    scripted_advance(f->world, 2 * SECONDS);
 
-    assert_int_equal(disq_ping(play->client), 0);
-    assert_string_equal(scripted_requests(play->a), "PING|HELLO|PING|");
+    assert_int_equal(disq_ping(f->client), 0);
+    assert_string_equal(scripted_requests(f->a), "PING|HELLO|PING|");
 }
 
 TEST(an_error_while_waiting_does_not_suggest_an_unsafe_retry)
 {
     for (int i = 0; i < CALLS; i++) {
-        struct play *play = begin(state);
+        struct client_fixture *f = begin(state);
         bool is_safe = calls[i].lost == 0 && calls[i].make != call_addjob_twice_is_fine;
 
-        scripted_fail_wait(play->world, DISQ_NO_MEMORY);
+        scripted_fail_wait(f->world, DISQ_NO_MEMORY);
 
-        assert_int_equal(calls[i].make(play->client), is_safe                        ? DISQ_NO_MEMORY
-                                                      : calls[i].lost == DISQ_CLOSED ? DISQ_CLOSED
-                                                                                     : DISQ_MAYBE_SENT);
-        assert_string_equal(scripted_requests(play->a), calls[i].request);
+        assert_int_equal(calls[i].make(f->client), is_safe                        ? DISQ_NO_MEMORY
+                                                   : calls[i].lost == DISQ_CLOSED ? DISQ_CLOSED
+                                                                                  : DISQ_MAYBE_SENT);
+        assert_string_equal(scripted_requests(f->a), calls[i].request);
     }
 }
 
 TEST(the_reply_to_a_cancelled_call_is_not_mixed_up)
 {
-    struct play *play = begin(state);
+    struct client_fixture *f = begin(state);
 
-    assert_int_equal(disq_ping_start(play->client), 0);
-    assert_int_equal(disq_process(play->client), DISQ_AGAIN);
-    disq_cancel(play->client);
-    disq_cancel(play->client);
-    assert_int_equal(disq_next_deadline(play->client), DISQ_NEVER);
-    assert_int_equal(disq_poll_handles(play->client, NULL, 0), 0);
-    assert_int_equal(disq_process(play->client), 0);
-    assert_int_equal(disq_finish(play->client), DISQ_CANCELLED);
-    assert_int_equal(scripted_open_count(play->world), 0);
-    disq_cancel(play->client);
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_process(f->client), DISQ_AGAIN);
+    disq_cancel(f->client);
+    disq_cancel(f->client);
+    assert_int_equal(disq_next_deadline(f->client), DISQ_NEVER);
+    assert_int_equal(disq_poll_handles(f->client, NULL, 0), 0);
+    assert_int_equal(disq_process(f->client), 0);
+    assert_int_equal(disq_finish(f->client), DISQ_CANCELLED);
+    assert_int_equal(scripted_open_count(f->world), 0);
+    disq_cancel(f->client);
 }
 
 RUN_TESTS

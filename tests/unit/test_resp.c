@@ -144,13 +144,13 @@ static void assert_notes(struct buffer notes, struct bytes expected)
     assert_true(is_right);
 }
 
-TEST_ALONE(requests_are_read_as_disque_does)
+TEST_NO_FIXTURE(requests_are_read_as_disque_does)
 {
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_notes(read_in_pieces(rows[i].input, all, NULL), bytes_of(rows[i].requests));
 }
 
-TEST_ALONE(bytes_may_arrive_one_by_one)
+TEST_NO_FIXTURE(bytes_may_arrive_one_by_one)
 {
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_notes(read_in_pieces(rows[i].input, one, NULL), bytes_of(rows[i].requests));
@@ -165,7 +165,7 @@ static bool is_complete(const struct row *row)
            memchr(row->input.data, '\0', row->input.size) == NULL;
 }
 
-TEST_ALONE(a_pipeline_may_be_cut_anywhere)
+TEST_NO_FIXTURE(a_pipeline_may_be_cut_anywhere)
 {
     struct buffer input = {0}, expected = {0};
     uint64_t seed = 7;
@@ -187,7 +187,7 @@ TEST_ALONE(a_pipeline_may_be_cut_anywhere)
     buffer_fini(&expected);
 }
 
-TEST_ALONE(a_request_may_have_1048576_arguments)
+TEST_NO_FIXTURE(a_request_may_have_1048576_arguments)
 {
     const struct bytes *argv = NULL;
     struct resp resp = {0};
@@ -203,7 +203,7 @@ TEST_ALONE(a_request_may_have_1048576_arguments)
     resp_fini(&resp);
 }
 
-TEST_ALONE(arguments_stay_valid_when_the_buffer_moves)
+TEST_NO_FIXTURE(arguments_stay_valid_when_the_buffer_moves)
 {
     char body[100000];
     const struct bytes *argv;
@@ -228,7 +228,7 @@ TEST_ALONE(arguments_stay_valid_when_the_buffer_moves)
     resp_fini(&resp);
 }
 
-TEST_ALONE(after_an_error_no_request_is_parsed)
+TEST_NO_FIXTURE(after_an_error_no_request_is_parsed)
 {
     struct resp resp = {0};
     struct buffer notes = {0};
@@ -242,7 +242,7 @@ TEST_ALONE(after_an_error_no_request_is_parsed)
     resp_fini(&resp);
 }
 
-TEST_ALONE(the_memory_of_a_huge_request_is_freed)
+TEST_NO_FIXTURE(the_memory_of_a_huge_request_is_freed)
 {
     char body[100000];
     struct resp resp = {0};
@@ -263,7 +263,7 @@ TEST_ALONE(the_memory_of_a_huge_request_is_freed)
 }
 
 /* The error in quotes is another one, as its words are unquoted in place. */
-TEST_ALONE(bad_input_causes_its_error_again)
+TEST_NO_FIXTURE(bad_input_causes_its_error_again)
 {
     static const char *const inputs[] = {"PING\r\n*x\r\nmore", "*1\r\nPING\r\n", "*2\r\n$1\r\na\r\n$-1\r\n",
                                          "PING\r\nPING \"a\\x41\"b\r\n"};

@@ -13,7 +13,7 @@
 
 struct world {
     struct mockd *cluster;
-    char folder[PATH_MAX]; /* in which the test runs */
+    char dir[PATH_MAX]; /* in which the test runs */
     char before[PATH_MAX];
 };
 
@@ -22,9 +22,9 @@ static int set_up(void **state)
     struct world *world = xcalloc(1, sizeof(*world));
 
     assert_non_null(getcwd(world->before, sizeof(world->before)));
-    strcpy(world->folder, "/tmp/mockd-save-XXXXXX");
-    assert_non_null(mkdtemp(world->folder));
-    assert_int_equal(chdir(world->folder), 0);
+    strcpy(world->dir, "/tmp/mockd-save-XXXXXX");
+    assert_non_null(mkdtemp(world->dir));
+    assert_int_equal(chdir(world->dir), 0);
     assert_int_equal(mkdir("folder.scn", 0755), 0);
     close(open("empty.scn", O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
     world->cluster = mockd_new(&(struct mockd_options){.record = true});
@@ -42,7 +42,7 @@ static int tear_down(void **state)
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         unlink(files[i]);
     rmdir("folder.scn");
-    rc = chdir(world->before) != 0 || rmdir(world->folder) != 0;
+    rc = chdir(world->before) != 0 || rmdir(world->dir) != 0;
     free(world);
     return rc;
 }

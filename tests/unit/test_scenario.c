@@ -48,7 +48,7 @@ static void assert_error(const struct row *row)
             assert_error(&rows[i]);                                                                          \
     } while (0)
 
-TEST_ALONE(crlf_tabs_and_a_byte_order_mark_are_allowed)
+TEST_NO_FIXTURE(crlf_tabs_and_a_byte_order_mark_are_allowed)
 {
     struct scenario *s = parse("\xef\xbb\xbf# T\r\ncluster\t2\r\nA>\tPING\r\n\t[1,\r\n\t 2]\r\n\r\n");
 
@@ -62,7 +62,7 @@ TEST_ALONE(crlf_tabs_and_a_byte_order_mark_are_allowed)
                    "1:1", "cluster"});
 }
 
-TEST_ALONE(errors_in_the_cluster_line_are_found)
+TEST_NO_FIXTURE(errors_in_the_cluster_line_are_found)
 {
     ASSERT_ERRORS({"", "1:1", "cluster"}, {"# T\n", "2:1", "cluster"}, {"A> PING\n", "1:1", "cluster"},
                   {"wait 1s\n", "1:1", "cluster"}, {"cluster 1\ncluster 1\n", "2:1", "only one"},
@@ -80,7 +80,7 @@ TEST_ALONE(errors_in_the_cluster_line_are_found)
                   {"cluster 2 config.hz\n", "1:11", "hz"}, {"cluster 2 seed\n", "1:11", "seed"});
 }
 
-TEST_ALONE(a_file_may_be_no_scenario)
+TEST_NO_FIXTURE(a_file_may_be_no_scenario)
 {
     ASSERT_ERRORS({"# Title\n\n**Text** that\ngoes on\n  x\n\ncluster 3\nfoo\n", "3:1", "cluster"},
                   {"\x7f"
@@ -89,7 +89,7 @@ TEST_ALONE(a_file_may_be_no_scenario)
                   {" cluster 3\nA> SHOW $B.id\nfoo\n", "1:2", "indented"});
 }
 
-TEST_ALONE(unknown_steps_are_found)
+TEST_NO_FIXTURE(unknown_steps_are_found)
 {
     ASSERT_ERRORS({"cluster 3\npartiton A | B\n", "2:1", "is it partition?"},
                   {"cluster 1\nwiat 1s\n", "2:1", "is it wait?"}, {"claster 1\n", "1:1", "is it cluster?"},
@@ -104,7 +104,7 @@ TEST_ALONE(unknown_steps_are_found)
                   {"cluster 1\nA>> \"x\"\n 1\n", "3:2", "indented"});
 }
 
-TEST_ALONE(errors_in_steps_on_nodes_are_found)
+TEST_NO_FIXTURE(errors_in_steps_on_nodes_are_found)
 {
     ASSERT_ERRORS(
         {"cluster 2\nC> PING\n", "2:1", "node 'C'"},
@@ -127,7 +127,7 @@ TEST_ALONE(errors_in_steps_on_nodes_are_found)
         {"cluster 1\nA> PING\n  blocked\n  closed\n", "3:3", "blocked"});
 }
 
-TEST_ALONE(errors_in_values_are_found)
+TEST_NO_FIXTURE(errors_in_values_are_found)
 {
     ASSERT_ERRORS({"cluster 1\nfault A : reply [1, x]\n", "2:21", "x"},
                   {"cluster 1\nfault A : reply '[1, x]'\n", "2:22", "x"},
@@ -136,14 +136,14 @@ TEST_ALONE(errors_in_values_are_found)
                   {"cluster 1\nfault A : reply [1, $x]\n", "2:21", "$x"});
 }
 
-TEST_ALONE(errors_in_durations_are_found)
+TEST_NO_FIXTURE(errors_in_durations_are_found)
 {
     ASSERT_ERRORS({"cluster 1\nwait 5\n", "2:6", "unit"}, {"cluster 1\ncrash A for 5\n", "2:13", "unit"},
                   {"cluster 1\nwait\n", "2:5", "duration"}, {"cluster 1\nwait 5s 6s\n", "2:9", "6s"},
                   {"cluster 1\nwithin x\nA> PING\n", "2:8", "duration"});
 }
 
-TEST_ALONE(within_needs_a_command_whose_reply_can_match)
+TEST_NO_FIXTURE(within_needs_a_command_whose_reply_can_match)
 {
     struct scenario *s = parse("cluster 1\nwithin 2s\n\n# comment\nA> PING\n  +PONG\n");
 
@@ -157,7 +157,7 @@ TEST_ALONE(within_needs_a_command_whose_reply_can_match)
                   {"cluster 1\nwithin 1s\nA> PING\n  nothing\n", "2:1", "nothing"});
 }
 
-TEST_ALONE(a_misspelt_name_is_found_if_nothing_else_uses_it)
+TEST_NO_FIXTURE(a_misspelt_name_is_found_if_nothing_else_uses_it)
 {
     ASSERT_ERRORS({"cluster 1\nA> PING\n  [x, $job]\nA> PING $job\n", "3:4", "x"});
     ASSERT_ERRORS({"cluster 1\nA> PING\n  $job\nA> PING\n  [1, $jbo]\nA> PING $job\n", "5:7", "is it $job?"});
@@ -169,13 +169,13 @@ TEST_ALONE(a_misspelt_name_is_found_if_nothing_else_uses_it)
         parse("cluster 1\nA> PING\n  $job12\nA> PING\n  $job21\nA> PING\n  $job_a\nA> PING\n  $job_b\n"));
 }
 
-TEST_ALONE(a_step_of_mockd_may_have_variables_anywhere)
+TEST_NO_FIXTURE(a_step_of_mockd_may_have_variables_anywhere)
 {
     scenario_free(parse("cluster 2\nA> PING A\n  $a\ncrash $a\nrestart $a for 1s\npartition $a | B\n"
                         "hold A:${a}\nfault $a on PING : close\nexpect $a PING _\n"));
 }
 
-TEST_ALONE(names_in_a_repeat_are_unbound_at_its_end)
+TEST_NO_FIXTURE(names_in_a_repeat_are_unbound_at_its_end)
 {
     struct scenario *s =
         parse("cluster 1\nrepeat 3 as i\nrepeat 2\nA> PING ${i}\n  $x\nend\nend\nA> PING\n  $x\n");
@@ -189,7 +189,7 @@ TEST_ALONE(names_in_a_repeat_are_unbound_at_its_end)
                   {"cluster 1\nrepeat 2 as i\nend\nA> PING $i\n", "4:9", "$i"});
 }
 
-TEST_ALONE(errors_in_repeats_are_found)
+TEST_NO_FIXTURE(errors_in_repeats_are_found)
 {
     struct buffer deep = {0};
     struct row row = {.place = "34:1", .text = "32"};
@@ -216,7 +216,7 @@ TEST_ALONE(errors_in_repeats_are_found)
 
 #define CLIENT "cluster 1\nclient w nodes=A\n"
 
-TEST_ALONE(errors_in_steps_on_clients_are_found)
+TEST_NO_FIXTURE(errors_in_steps_on_clients_are_found)
 {
     ASSERT_ERRORS({"cluster 1\nclient\n", "2:7", "name"}, {"cluster 1\nclient W\n", "2:8", "name"},
                   {"cluster 1\nclient 1w\n", "2:8", "name"}, {"cluster 1\nclient wait\n", "2:8", "step"},
@@ -229,7 +229,7 @@ TEST_ALONE(errors_in_steps_on_clients_are_found)
                   {CLIENT "w: ping\n  closed\n", "4:3", "closed"});
 }
 
-TEST_ALONE(a_comment_may_follow_a_step)
+TEST_NO_FIXTURE(a_comment_may_follow_a_step)
 {
     scenario_free(
         parse("cluster 2 seed=7 # a\nclient w nodes=A # b\nrepeat 2 as i # c\nwait 1s # d\nend # e\n"

@@ -25,7 +25,7 @@ static void assert_change(const char *step, bool is_change)
         fail_msg("%s is%s a change", step, is_change ? " not" : "");
 }
 
-TEST_ALONE(what_stays_after_the_scenario_is_a_change)
+TEST_NO_FIXTURE(what_stays_after_the_scenario_is_a_change)
 {
     static const char *const changes[] = {
         "A> BGREWRITEAOF",          "A> client reply off",   "A> CLIENT KILL 127.0.0.1:1",
@@ -57,7 +57,7 @@ TEST_ALONE(what_stays_after_the_scenario_is_a_change)
         assert_change(others[i], false);
 }
 
-TEST_ALONE(a_step_counts_in_doubt)
+TEST_NO_FIXTURE(a_step_counts_in_doubt)
 {
     assert_change("A>> \"SHUTDOWN\\r\\n\"", true);
     assert_change("A>> \"PING\\r\\nSHUTDOWN\\r\\n\"", true);

@@ -243,7 +243,7 @@ TEST(a_fault_spares_a_reply_that_is_sent_in_parts, struct world *world)
 }
 
 /* Does a client wait for a reply that needs time to pass? */
-TEST_ALONE(who_waits_for_time_is_known)
+TEST_NO_FIXTURE(who_waits_for_time_is_known)
 {
     static const struct {
         const char *step, *others, *request;

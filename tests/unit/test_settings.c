@@ -106,7 +106,7 @@ static char **words_of(const struct row *row)
 
 /* ---- mockd ---- */
 
-TEST_ALONE(without_options_it_is_one_node_for_this_machine)
+TEST_NO_FIXTURE(without_options_it_is_one_node_for_this_machine)
 {
     static const struct row none = {
         {NULL},
@@ -124,7 +124,7 @@ TEST_ALONE(without_options_it_is_one_node_for_this_machine)
     free(text);
 }
 
-TEST_ALONE(each_option_changes_what_it_says)
+TEST_NO_FIXTURE(each_option_changes_what_it_says)
 {
 #define STEPS "cluster.check_delivery=1 cluster.record=1 takes_steps=1 "
     static const struct row rows[] = {
@@ -182,7 +182,7 @@ TEST_ALONE(each_option_changes_what_it_says)
     }
 }
 
-TEST_ALONE(an_option_that_is_wrong_is_explained)
+TEST_NO_FIXTURE(an_option_that_is_wrong_is_explained)
 {
 #define HIGH_PORT "ports above 55535 need --bus no, as nodes of other processes connect to port + 10000\n"
     static const struct row rows[] = {
@@ -251,7 +251,7 @@ static void assert_server_reads(const struct row *row, const struct settings *us
     disque_server_fini(&server);
 }
 
-TEST_ALONE(without_options_disque_server_is_one_node_for_all_machines)
+TEST_NO_FIXTURE(without_options_disque_server_is_one_node_for_all_machines)
 {
     static const struct row none = {
         {NULL},
@@ -262,7 +262,7 @@ TEST_ALONE(without_options_disque_server_is_one_node_for_all_machines)
     assert_server_reads(&none, &(struct settings){0});
 }
 
-TEST_ALONE(disque_server_takes_its_own_options_and_those_of_mockd)
+TEST_NO_FIXTURE(disque_server_takes_its_own_options_and_those_of_mockd)
 {
     static const struct row rows[] = {
         {{"--port", "7712"}, "cluster.base_port=7712 cluster.seed=7712 "},
@@ -289,7 +289,7 @@ TEST_ALONE(disque_server_takes_its_own_options_and_those_of_mockd)
     disque_server_fini(&server);
 }
 
-TEST_ALONE(only_its_own_name_makes_mockd_a_disque_server)
+TEST_NO_FIXTURE(only_its_own_name_makes_mockd_a_disque_server)
 {
     assert_true(disque_server_is("disque-server"));
     assert_true(disque_server_is("/usr/bin/disque-server"));

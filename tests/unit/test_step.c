@@ -264,7 +264,7 @@ TEST(a_value_is_read_as_in_a_scenario)
 
 /* Each row: a step, and what it expected and got. If that is NULL it succeeds, and later steps do not count
  * the requests again. Those without arguments need no recording. */
-TEST_ALONE(expect_compares_the_number_of_requests)
+TEST_NO_FIXTURE(expect_compares_the_number_of_requests)
 {
     static const char *const rows[][3] = {
         {"expect A PING within 5s", "ping 1 times on A", "2 times"},
@@ -313,7 +313,7 @@ TEST_ALONE(expect_compares_the_number_of_requests)
 
 /* Each row: a step, a request to A, and why the cluster has not converged right after them. It does so when
  * the last step has run; but not yet if that is empty. */
-TEST_ALONE(check_converged_says_what_is_missing)
+TEST_NO_FIXTURE(check_converged_says_what_is_missing)
 {
     static const struct {
         const char *step, *request, *got, *end;
@@ -369,7 +369,7 @@ static void ask(struct mockd *cluster, const char *request)
 }
 
 /* The job was delivered three times. */
-TEST_ALONE(check_delivery_tells_the_first_finding_that_is_not_allowed)
+TEST_NO_FIXTURE(check_delivery_tells_the_first_finding_that_is_not_allowed)
 {
     static const struct {
         const char *step, *why, *got; /* how it begins; NULL: the check succeeds */
@@ -405,7 +405,7 @@ TEST_ALONE(check_delivery_tells_the_first_finding_that_is_not_allowed)
 }
 
 /* A test should fail if one of its faults was never hit, or a client in the background still works. */
-TEST_ALONE(the_first_step_that_is_unfinished_is_named)
+TEST_NO_FIXTURE(the_first_step_that_is_unfinished_is_named)
 {
     static const struct {
         const char *steps[3], *unfinished, *why; /* NULL: all are finished */
@@ -461,7 +461,7 @@ TEST(settle_says_what_it_waits_for)
     assert_string_equal(mockd_last_actual(*state) + 40, " is queued on A");
 }
 
-TEST_ALONE(chaos_cannot_disturb_links_of_a_single_node)
+TEST_NO_FIXTURE(chaos_cannot_disturb_links_of_a_single_node)
 {
     struct mockd *cluster = mockd_new(NULL);
 

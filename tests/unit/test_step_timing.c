@@ -76,7 +76,7 @@ static void assert_events(const char *const *words, const struct row *rows, size
     }
 }
 
-TEST_ALONE(clients_in_the_background_send_their_commands_in_time)
+TEST_NO_FIXTURE(clients_in_the_background_send_their_commands_in_time)
 {
     static const char *const words[] = {">", "<", "connected", "fault", NULL};
     static const struct row rows[] = {
@@ -188,7 +188,7 @@ TEST_ALONE(clients_in_the_background_send_their_commands_in_time)
     assert_events(words, rows, ARRAY_LEN(rows));
 }
 
-TEST_ALONE(nodes_fail_and_come_back_when_steps_say)
+TEST_NO_FIXTURE(nodes_fail_and_come_back_when_steps_say)
 {
     static const char *const words[] = {"up",   "down",   "frozen", "thawed", "refuses", "accepts",
                                         "skew", "failed", "step",   "fault",  NULL};
@@ -264,7 +264,7 @@ TEST_ALONE(nodes_fail_and_come_back_when_steps_say)
 }
 
 /* The same seed repeats the same course of events; another one chooses another. */
-TEST_ALONE(chaos_depends_on_the_seed)
+TEST_NO_FIXTURE(chaos_depends_on_the_seed)
 {
     struct mockd *clusters[3];
     struct mockd_bytes events[3];
@@ -285,7 +285,7 @@ TEST_ALONE(chaos_depends_on_the_seed)
 
 /* Three faults in ten seconds, each for two seconds on average. Both times differ from fault to fault, and so
  * do the links. */
-TEST_ALONE(chaos_has_the_rate_and_duration_that_it_was_given)
+TEST_NO_FIXTURE(chaos_has_the_rate_and_duration_that_it_was_given)
 {
     const struct mockd_options options = {.nodes = 3, .on_event = ignore_event};
     struct mockd *cluster = mockd_new(&options);

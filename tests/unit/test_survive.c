@@ -526,7 +526,7 @@ TEST(each_kind_of_fault_has_its_own_moments)
 }
 
 /* In between nothing changes. */
-TEST_ALONE(a_fault_ends_just_before_and_after_each_event)
+TEST_NO_FIXTURE(a_fault_ends_just_before_and_after_each_event)
 {
     static const int64_t events_us[] = {900, 1100, 1102, 1300, 2001, 2100};
     static const int64_t expected_us[] = {99, 101, 103, 299, 301, 1000};
@@ -547,7 +547,7 @@ TEST_ALONE(a_fault_ends_just_before_and_after_each_event)
     arena_fini(&durations.arena);
 }
 
-TEST_ALONE(two_faults_have_one_order)
+TEST_NO_FIXTURE(two_faults_have_one_order)
 {
     const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .lasts_us = 9};
     struct injection second = first;
@@ -565,7 +565,7 @@ TEST_ALONE(two_faults_have_one_order)
 
 /* ---- How far it is ---- */
 
-TEST_ALONE(the_time_left_is_that_of_the_faults_that_were_not_tried)
+TEST_NO_FIXTURE(the_time_left_is_that_of_the_faults_that_were_not_tried)
 {
     static const struct {
         uint64_t tried;

@@ -16,7 +16,7 @@
 enum { FAILS = 1 << 8 }; /* exit status 1 */
 
 /* Sweeps in a new world with these acts, and checks the exit status. */
-static void run(struct world *world, const struct act *acts, const char *arguments, int code)
+static void run(struct sweep_fixture *world, const struct behavior *acts, const char *arguments, int code)
 {
     int ended;
 
@@ -42,7 +42,7 @@ static void assert_ends(const struct buffer *text, const char *expected)
 
 /* ---- Without a fault ---- */
 
-TEST_ALONE(the_test_must_pass_without_a_fault)
+TEST_NO_FIXTURE(the_test_must_pass_without_a_fault)
 {
 #define SENT_NOTHING                                                                                         \
     "./test has sent nothing to the Disque cluster: it must connect to {nodes} or DISQUE_NODES, now "        \
@@ -51,7 +51,7 @@ TEST_ALONE(the_test_must_pass_without_a_fault)
     "\"\"'"
     static const struct {
         const char *arguments;
-        struct act act;
+        struct behavior act;
         const char *errors;
     } cases[] = {
         {"",
@@ -79,19 +79,19 @@ TEST_ALONE(the_test_must_pass_without_a_fault)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct world world = {0};
+        struct sweep_fixture world = {0};
         char expected[600];
 
         run(&world, &cases[i].act, cases[i].arguments, 2);
         snprintf(expected, sizeof(expected), "scn: %s\n", cases[i].errors);
         assert_string_equal(world.errors.data, expected);
         assert_string_equal(world.output.data, "");
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 #undef SENT_NOTHING
 }
 
-TEST_ALONE(jobs_are_compared_only_if_they_are_the_same_each_time)
+TEST_NO_FIXTURE(jobs_are_compared_only_if_they_are_the_same_each_time)
 {
     static const struct {
         const char *first, *second, *with_fault, *totals;
@@ -106,10 +106,10 @@ TEST_ALONE(jobs_are_compared_only_if_they_are_the_same_each_time)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct act acts[] = {{.fault = "closed", .sends = "1:ADDJOB", .jobs = cases[i].with_fault},
-                             {.from = 1, .to = 1, .sends = "1:ADDJOB", .jobs = cases[i].first},
-                             {.sends = "1:ADDJOB", .jobs = cases[i].second}};
-        struct world world = {0};
+        struct behavior acts[] = {{.fault = "closed", .sends = "1:ADDJOB", .jobs = cases[i].with_fault},
+                                  {.from = 1, .to = 1, .sends = "1:ADDJOB", .jobs = cases[i].first},
+                                  {.sends = "1:ADDJOB", .jobs = cases[i].second}};
+        struct sweep_fixture world = {0};
 
         run(&world, acts, "--only closed", strstr(cases[i].totals, ": 0 passed") != NULL);
         assert_has(&world.output, cases[i].totals);
@@ -118,31 +118,31 @@ TEST_ALONE(jobs_are_compared_only_if_they_are_the_same_each_time)
                                 ? ""
                                 : "scn: two runs without a fault have handled different numbers of "
                                   "jobs: jobs that are lost or added twice will go unnoticed\n");
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 }
 
 /* ---- Which runs there are, and when ---- */
 
-TEST_ALONE(a_worker_that_is_free_takes_the_next_run)
+TEST_NO_FIXTURE(a_worker_that_is_free_takes_the_next_run)
 {
-    static const struct act acts[] = {{.fault = "reply-lost at ADDJOB", SHOP, .takes_ms = 120}, {SHOP}};
-    struct world world = {0};
+    static const struct behavior acts[] = {{.fault = "reply-lost at ADDJOB", SHOP, .takes_ms = 120}, {SHOP}};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--jobs 2 --only closed,reply-lost,ADDJOB,GETJOB", 0);
     assert_string_equal(strstr(world.ended.data, "closed"),
                         "closed at ADDJOB 1: 100 to 150\nclosed at GETJOB 1: 150 to 200\n"
                         "reply-lost at ADDJOB 1: 100 to 220\n"
                         "reply-lost at GETJOB 1: 200 to 250\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* A run that only waits will mostly hang. With a real server, --jobs 1 still means one run at a time. */
-TEST_ALONE(a_run_that_only_waits_makes_room_for_another_one)
+TEST_NO_FIXTURE(a_run_that_only_waits_makes_room_for_another_one)
 {
-    static const struct act acts[] = {{.fault = "closed at ADDJOB", SHOP, .takes_ms = 4000}, {SHOP}};
-    static const struct act real[] = {{.fault = "closed at SET", REAL, .takes_ms = 4000}, {REAL}};
-    struct world world = {0};
+    static const struct behavior acts[] = {{.fault = "closed at ADDJOB", SHOP, .takes_ms = 4000}, {SHOP}};
+    static const struct behavior real[] = {{.fault = "closed at SET", REAL, .takes_ms = 4000}, {REAL}};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--jobs 1 --only closed,ADDJOB,GETJOB", 0);
     assert_string_equal(strstr(world.ended.data, "closed"),
@@ -150,17 +150,17 @@ TEST_ALONE(a_run_that_only_waits_makes_room_for_another_one)
     run(&world, real, "--jobs 1 --spawn x{port} --only closed", 0);
     assert_string_equal(strstr(world.ended.data, "closed"),
                         "closed at SET 1: 100 to 4100\nclosed at GET 1: 4100 to 4150\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* If the first of them hangs, the others would too. */
-TEST_ALONE(the_first_run_without_a_reply_comes_first)
+TEST_NO_FIXTURE(the_first_run_without_a_reply_comes_first)
 {
-    static const struct act hangs[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .takes_ms = -1},
-                                       {.sends = "1:ADDJOB 1:ADDJOB"}};
-    static const struct act fails[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
-                                       {.sends = "1:ADDJOB 1:ADDJOB"}};
-    struct world world = {0};
+    static const struct behavior hangs[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .takes_ms = -1},
+                                            {.sends = "1:ADDJOB 1:ADDJOB"}};
+    static const struct behavior fails[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
+                                            {.sends = "1:ADDJOB 1:ADDJOB"}};
+    struct sweep_fixture world = {0};
 
     run(&world, hangs, "--jobs 1 --only closed,hang,ADDJOB", 1);
     assert_string_equal(world.begun.data, "-, -, hang at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
@@ -169,7 +169,7 @@ TEST_ALONE(the_first_run_without_a_reply_comes_first)
     run(&world, fails, "--jobs 1 --only closed,hang,ADDJOB", 1);
     assert_string_equal(world.begun.data,
                         "-, -, hang at ADDJOB 1, closed at ADDJOB 1, hang at ADDJOB 2, closed at ADDJOB 2");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* String comparisons are a deterministic measure of the work done in planning and reporting. */
@@ -196,7 +196,7 @@ int __wrap_strcmp(const char *a, const char *b)
 static uint64_t count_comparisons(const char *arguments, int count)
 {
     struct buffer sends = {0}, jobs = {0};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
 
     for (int i = 0; i < count; i++) {
         buffer_add_text(&sends, "1:ADDJOB ");
@@ -205,14 +205,14 @@ static uint64_t count_comparisons(const char *arguments, int count)
     for (int i = 0; i < count; i++)
         buffer_add_text(&sends, "1:GETJOB ");
     comparisons = 0;
-    run(&world, &(struct act){.sends = sends.data, .jobs = jobs.data}, arguments, 0);
-    world_fini(&world);
+    run(&world, &(struct behavior){.sends = sends.data, .jobs = jobs.data}, arguments, 0);
+    sweep_fixture_fini(&world);
     buffer_fini(&sends);
     buffer_fini(&jobs);
     return comparisons;
 }
 
-TEST_ALONE(planning_is_linear_in_request_count)
+TEST_NO_FIXTURE(planning_is_linear_in_request_count)
 {
 #define ONE_RUN "--jobs 1 --budget 160ms --format junit "
     static const char *const cases[] = {ONE_RUN, ONE_RUN "--quick", ONE_RUN "--spawn x{port}",
@@ -230,14 +230,14 @@ TEST_ALONE(planning_is_linear_in_request_count)
 
 /* How long a run may do nothing new. scn looks every 100 ms, and begins to count once the run takes more than
  * twice as long as usual. */
-TEST_ALONE(a_run_that_does_nothing_new_for_too_long_hangs)
+TEST_NO_FIXTURE(a_run_that_does_nothing_new_for_too_long_hangs)
 {
     static const struct {
         const char *arguments;
-        struct act act;
+        struct behavior act;
         const char *ended, *asked;
         int64_t advanced_ms;
-        struct act usual; /* 50 ms, if it is not set */
+        struct behavior usual; /* 50 ms, if it is not set */
     } cases[] = {
         {"", {SHOP, .takes_ms = -1}, "100 to 10610, killed\n", "5400: advance 120000ms\n", 10500, {0}},
         {"", {SHOP, .takes_ms = 10400}, "100 to 10500\n", "5400: advance 120000ms\n", 10300, {0}},
@@ -304,9 +304,9 @@ TEST_ALONE(a_run_that_does_nothing_new_for_too_long_hangs)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct act acts[] = {cases[i].act,
-                             cases[i].usual.sends != NULL ? cases[i].usual : (struct act){SHOP}};
-        struct world world = {0};
+        struct behavior acts[] = {cases[i].act,
+                                  cases[i].usual.sends != NULL ? cases[i].usual : (struct behavior){SHOP}};
+        struct sweep_fixture world = {0};
         char arguments[100];
 
         acts[0].fault = "closed";
@@ -316,21 +316,21 @@ TEST_ALONE(a_run_that_does_nothing_new_for_too_long_hangs)
                             cases[i].ended);
         assert_string_equal(world.asked.data, cases[i].asked);
         assert_int_equal(world.advanced_ms, cases[i].advanced_ms);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 }
 
 /* Twice as long as the test waits for a reply is enough, and three seconds more. */
-TEST_ALONE(the_first_run_without_a_reply_shows_how_long_others_may_wait)
+TEST_NO_FIXTURE(the_first_run_without_a_reply_shows_how_long_others_may_wait)
 {
-    static const struct act acts[] = {
+    static const struct behavior acts[] = {
         {.fault = "hang", SHOP, .takes_ms = 1000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
-    static const struct act elsewhere[] = {{.fault = "hang at GETJOB", SHOP, .takes_ms = 1000},
-                                           {.fault = "closed at GETJOB", SHOP, .takes_ms = -1},
-                                           {SHOP}};
-    static const struct act slow[] = {
+    static const struct behavior elsewhere[] = {{.fault = "hang at GETJOB", SHOP, .takes_ms = 1000},
+                                                {.fault = "closed at GETJOB", SHOP, .takes_ms = -1},
+                                                {SHOP}};
+    static const struct behavior slow[] = {
         {.fault = "hang", SHOP, .takes_ms = 3000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--jobs 1 --only hang,closed,GETJOB", 1);
     assert_string_equal(strstr(world.ended.data, "hang"),
@@ -342,29 +342,30 @@ TEST_ALONE(the_first_run_without_a_reply_shows_how_long_others_may_wait)
     run(&world, slow, "--jobs 1 --only hang,closed,GETJOB", 1);
     assert_string_equal(strstr(world.ended.data, "hang"),
                         "hang at GETJOB 1: 100 to 3100\nclosed at GETJOB 1: 1500 to 12010, killed\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* Else a client that sleeps until the node is back would wait for ever. */
-TEST_ALONE(time_passes_where_nodes_refuse_connections)
+TEST_NO_FIXTURE(time_passes_where_nodes_refuse_connections)
 {
-    static const struct act acts[] = {{.fault = "refused", SHOP, .takes_ms = 3000}, {SHOP, .takes_ms = 500}};
-    struct world world = {0};
+    static const struct behavior acts[] = {{.fault = "refused", SHOP, .takes_ms = 3000},
+                                           {SHOP, .takes_ms = 500}};
+    struct sweep_fixture world = {0};
 
     /* The first request of the usual run is seen after 100 ms, so the client has tried after 200 ms. */
     run(&world, acts, "--only refused", 0);
     assert_string_equal(world.ended.data, ": 0 to 500\n: 500 to 1000\nrefused at connect 1: 1000 to 4000\n");
     assert_int_equal(world.advanced_ms, 2900 - 300);
     assert_string_equal(world.asked.data, "");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* With a real server the limit is for the whole run. */
-TEST_ALONE(a_run_with_a_real_server_hangs_after_twenty_seconds)
+TEST_NO_FIXTURE(a_run_with_a_real_server_hangs_after_twenty_seconds)
 {
     static const struct {
         const char *arguments;
-        struct act act;
+        struct behavior act;
         const char *ended;
     } cases[] = {
         {"", {REAL, .takes_ms = -1, .chats_for_ms = 90000}, "100 to 20310, killed\n"},
@@ -374,8 +375,8 @@ TEST_ALONE(a_run_with_a_real_server_hangs_after_twenty_seconds)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct act acts[] = {cases[i].act, {REAL}};
-        struct world world = {0};
+        struct behavior acts[] = {cases[i].act, {REAL}};
+        struct sweep_fixture world = {0};
         char arguments[100];
 
         acts[0].fault = "closed";
@@ -383,7 +384,7 @@ TEST_ALONE(a_run_with_a_real_server_hangs_after_twenty_seconds)
         run(&world, acts, arguments, strstr(cases[i].ended, "killed") != NULL);
         assert_true(bytes_has_prefix(bytes_of(strstr(world.ended.data, "100 to ")), cases[i].ended));
         assert_string_equal(world.asked.data, "");
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 }
 
@@ -391,12 +392,12 @@ TEST_ALONE(a_run_with_a_real_server_hangs_after_twenty_seconds)
 
 #define CLOSED .fault = "closed", REAL, .status = FAILS, .prints = "Error: no\n"
 
-TEST_ALONE(a_failure_is_repeated_alone)
+TEST_NO_FIXTURE(a_failure_is_repeated_alone)
 {
 #define ONE "closed at SET 1"
     static const struct {
         const char *only;
-        struct act acts[4];
+        struct behavior acts[4];
         const char *begun, *said;
     } cases[] = {
         {"closed,SET", {{CLOSED}, {REAL}}, ONE ", " ONE, "✗ failed in 1 run: Error: no\n"},
@@ -430,42 +431,42 @@ TEST_ALONE(a_failure_is_repeated_alone)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct world world = {0};
+        struct sweep_fixture world = {0};
         char arguments[100];
 
         snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
         run(&world, cases[i].acts, arguments, strstr(cases[i].said, "flaky") == NULL);
         assert_string_equal(world.begun.data + strlen("-, -, "), cases[i].begun);
         assert_has(&world.output, cases[i].said);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 #undef ONE
 }
 
 /* The second SET was left out, as the test seemed to wait for ever at the first. */
-TEST_ALONE(what_was_left_out_because_of_chance_is_run)
+TEST_NO_FIXTURE(what_was_left_out_because_of_chance_is_run)
 {
-    static const struct act acts[] = {
+    static const struct behavior acts[] = {
         {.fault = "hang at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
         {.fault = "reply-late at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
         {.sends = "1:SET 1:SET"}};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
     assert_ends(&world.ended, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
     assert_has(&world.output, "hang         1 flaky\nreply-late   1 flaky\n");
     assert_has(&world.output, ": 2 passed, 0 failed, 2 flaky\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* On a busy machine the test may have ended before the next worker was there. */
-TEST_ALONE(a_worker_that_nobody_starts_again_is_no_failure)
+TEST_NO_FIXTURE(a_worker_that_nobody_starts_again_is_no_failure)
 {
 #define ALONE  .fault = "worker-killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
 #define BEFORE .fault = "worker-killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
 #define BESIDE .fault = "worker-killed", .sends = "1:SET 2:GET/1 3:GET/1"
     static const struct {
-        struct act acts[3];
+        struct behavior acts[3];
         const char *cell;
         int code;
     } cases[] = {
@@ -477,13 +478,13 @@ TEST_ALONE(a_worker_that_nobody_starts_again_is_no_failure)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct world world = {0};
+        struct sweep_fixture world = {0};
         char expected[100];
 
         run(&world, cases[i].acts, "--spawn x{port} --only worker-killed", cases[i].code);
         snprintf(expected, sizeof(expected), "         GET\nkilled   %s\n", cases[i].cell);
         assert_has(&world.output, expected);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 #undef ALONE
 #undef BEFORE
@@ -491,46 +492,48 @@ TEST_ALONE(a_worker_that_nobody_starts_again_is_no_failure)
 }
 
 /* A fixture cannot distinguish the test command from its workers. */
-TEST_ALONE(kill_regression_test_requires_worker_only_command)
+TEST_NO_FIXTURE(kill_regression_test_requires_worker_only_command)
 {
-    static const struct act acts[] = {
+    static const struct behavior acts[] = {
         {.fault = "worker-killed", .sends = "1:SET 2:SET/1 2:GET/1 3:GET/1", .status = FAILS},
         {.sends = "1:SET 2:SET/1 2:GET/1"}};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--spawn x{port} --only worker-killed,GET", 1);
     assert_has(&world.output, "def test_killed_at_get_1");
     run(&world, acts, "--spawn x{port} --only worker-killed,SET", 1);
     assert_null(strstr(world.output.data, "def test_"));
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
-TEST_ALONE(one_of_the_runs_without_another_worker_is_repeated)
+TEST_NO_FIXTURE(one_of_the_runs_without_another_worker_is_repeated)
 {
-    static const struct act acts[] = {
+    static const struct behavior acts[] = {
         {.fault = "worker-killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},
         {.sends = "1:SET 2:GET/1 2:TTL/1"}};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--jobs 1 --spawn x{port} --only worker-killed", 0);
     assert_string_equal(world.begun.data,
                         "-, -, worker-killed at GET 1, worker-killed at TTL 1, worker-killed at GET 1");
     assert_ends(&world.output, ": 0 passed, 0 failed, 2 not restarted\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* ---- Signals ---- */
 
 /* The report has what the sweep has found so far. */
-TEST_ALONE(a_signal_ends_the_sweep_with_a_report)
+TEST_NO_FIXTURE(a_signal_ends_the_sweep_with_a_report)
 {
-    static const struct act acts[] = {{.fault = "closed", REAL, .status = FAILS, .takes_ms = 10}, {REAL}};
-    static const struct act fails[] = {{REAL, .status = FAILS}};
-    static const struct act passes[] = {{REAL}},
-                            hangs[] = {{.fault = "hang at SET 1", .sends = "1:SET 1:SET", .takes_ms = -1},
-                                       {.sends = "1:SET 1:SET"}};
+    static const struct behavior acts[] = {{.fault = "closed", REAL, .status = FAILS, .takes_ms = 10},
+                                           {REAL}};
+    static const struct behavior fails[] = {{REAL, .status = FAILS}};
+    static const struct behavior passes[] = {{REAL}},
+                                 hangs[] = {
+                                     {.fault = "hang at SET 1", .sends = "1:SET 1:SET", .takes_ms = -1},
+                                     {.sends = "1:SET 1:SET"}};
     static const struct {
-        const struct act *acts;
+        const struct behavior *acts;
         int64_t stop_ms;
         const char *arguments;
         int code;
@@ -559,7 +562,7 @@ TEST_ALONE(a_signal_ends_the_sweep_with_a_report)
     static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct world world = {.stop_ms = cases[i].stop_ms, .signal = signals[i % ARRAY_LEN(signals)]};
+        struct sweep_fixture world = {.stop_ms = cases[i].stop_ms, .signal = signals[i % ARRAY_LEN(signals)]};
 
         run(&world, cases[i].acts, cases[i].arguments, cases[i].code);
         if (cases[i].code == 2)
@@ -567,14 +570,14 @@ TEST_ALONE(a_signal_ends_the_sweep_with_a_report)
         else
             assert_ends(&world.output, cases[i].said);
         assert_true(world.was_stopped);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 }
 
 /* What is likely to lose a job comes first, and failures are repeated in time. */
-TEST_ALONE(a_budget_is_spent_on_losses_first)
+TEST_NO_FIXTURE(a_budget_is_spent_on_losses_first)
 {
-    static const struct act acts[] = {{.fault = "reply-lost", REAL, .status = FAILS}, {REAL}};
+    static const struct behavior acts[] = {{.fault = "reply-lost", REAL, .status = FAILS}, {REAL}};
     static const struct {
         const char *budget, *begun, *totals;
     } cases[] = {
@@ -587,7 +590,7 @@ TEST_ALONE(a_budget_is_spent_on_losses_first)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct world world = {0};
+        struct sweep_fixture world = {0};
         char arguments[100];
 
         snprintf(arguments, sizeof(arguments),
@@ -595,57 +598,57 @@ TEST_ALONE(a_budget_is_spent_on_losses_first)
         run(&world, acts, arguments, 1);
         assert_string_equal(world.begun.data + strlen("-, -, "), cases[i].begun);
         assert_has(&world.output, cases[i].totals);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 }
 
 /* What proves to be chance is taken back. */
-TEST_ALONE(each_new_kind_of_failure_is_printed_when_it_is_found)
+TEST_NO_FIXTURE(each_new_kind_of_failure_is_printed_when_it_is_found)
 {
-    static const struct act acts[] = {
+    static const struct behavior acts[] = {
         {.fault = "closed", REAL, .status = FAILS, .prints = "Error: no\n"},
         {.fault = "reply-lost at SET", .from = 1, .to = 1, REAL, .status = FAILS},
         {REAL}};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--jobs 1 --spawn x{port} --only closed,reply-lost", 1);
     assert_true(bytes_has_prefix(buffer_bytes(&world.output), "✗ reply-lost at SET 1: failed: exit status 1\n"
                                                               "✗ closed at SET 1: failed: Error: no\n"
                                                               "~ reply-lost at SET 1: flaky\n\n"));
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* ioredis repeats a refused command at once. */
-TEST_ALONE(a_run_that_computes_without_end_is_not_waited_for)
+TEST_NO_FIXTURE(a_run_that_computes_without_end_is_not_waited_for)
 {
-    static const struct act acts[] = {{.fault = "closed", REAL, .takes_ms = -1, .is_computing = true},
-                                      {REAL}};
-    struct world world = {0};
+    static const struct behavior acts[] = {{.fault = "closed", REAL, .takes_ms = -1, .is_computing = true},
+                                           {REAL}};
+    struct sweep_fixture world = {0};
 
     run(&world, acts, "--jobs 1 --spawn x{port} --only closed,GET", 1);
     assert_has(&world.output,
                "✗ closed at GET 1: hung: still busy after 5.110 s, with far more work than usual\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
-TEST_ALONE(a_signal_that_nohup_ignores_does_not_end_the_sweep)
+TEST_NO_FIXTURE(a_signal_that_nohup_ignores_does_not_end_the_sweep)
 {
-    static const struct act act = {REAL};
-    struct world world = {.stop_ms = 120, .signal = SIGHUP, .is_ignored = true};
+    static const struct behavior act = {REAL};
+    struct sweep_fixture world = {.stop_ms = 120, .signal = SIGHUP, .is_ignored = true};
 
     run(&world, &act, "--jobs 1 --only closed", 0);
     assert_ends(&world.output, ": 2 passed, 0 failed\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* ---- What came of a run ---- */
 
-TEST_ALONE(the_result_says_what_was_wrong)
+TEST_NO_FIXTURE(the_result_says_what_was_wrong)
 {
 #define AFTER(title, what) "\n    " title "\n\n    After " title ":\n        " what "\n"
     static const struct {
         const char *arguments;
-        struct act usual, act;
+        struct behavior usual, act;
         int code;
         const char *said;
     } cases[] = {
@@ -724,21 +727,21 @@ TEST_ALONE(the_result_says_what_was_wrong)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct act acts[] = {cases[i].usual, cases[i].act};
-        struct world world = {0};
+        struct behavior acts[] = {cases[i].usual, cases[i].act};
+        struct sweep_fixture world = {0};
 
         acts[0].fault = "";
         run(&world, acts, cases[i].arguments, cases[i].code);
         assert_has(&world.output, cases[i].said);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 #undef AFTER
 }
 
-TEST_ALONE(the_test_is_told_where_its_cluster_is)
+TEST_NO_FIXTURE(the_test_is_told_where_its_cluster_is)
 {
-    static const struct act act = {SHOP};
-    struct world world = {0};
+    static const struct behavior act = {SHOP};
+    struct sweep_fixture world = {0};
 
     unsetenv("COLUMNS");
     unsetenv("REDIS_URL");
@@ -753,22 +756,23 @@ TEST_ALONE(the_test_is_told_where_its_cluster_is)
     run(&world, &act, "--spawn x{port} --only closed,ADDJOB", 0);
     assert_string_equal(getenv("COLUMNS"), "70");
     assert_string_equal(getenv("REDIS_URL"), "redis://127.0.0.1:1");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* ---- What it prints ---- */
 
-static const struct act known_acts[] = {{.fault = "closed", SHOP, .status = FAILS},
-                                        {.fault = "reply-lost", .sends = "1:ADDJOB 1:GETJOB", .jobs = "aa"},
-                                        {.fault = "reply-truncated", .sends = "1:ADDJOB 1:GETJOB"},
-                                        {SHOP}};
+static const struct behavior known_acts[] = {
+    {.fault = "closed", SHOP, .status = FAILS},
+    {.fault = "reply-lost", .sends = "1:ADDJOB 1:GETJOB", .jobs = "aa"},
+    {.fault = "reply-truncated", .sends = "1:ADDJOB 1:GETJOB"},
+    {SHOP}};
 
 /* Writes the text to the file, sweeps, and checks what is in it then. */
 static void assert_update(const char *before, const char *arguments, const char *after)
 {
     char path[] = "/tmp/test-sweep-XXXXXX", all[200];
     struct buffer text = {0};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
     int fd = mkstemp(path);
 
     assert_int_equal(write(fd, before, strlen(before)), strlen(before));
@@ -780,11 +784,11 @@ static void assert_update(const char *before, const char *arguments, const char 
     assert_string_equal(text.data, after);
     unlink(path);
     buffer_fini(&text);
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 /* Only a whole sweep shows that an entry is not needed any more. */
-TEST_ALONE(an_update_keeps_what_the_sweep_has_not_tried)
+TEST_NO_FIXTURE(an_update_keeps_what_the_sweep_has_not_tried)
 {
 #define FOUND                                                                                                \
     "failed closed at ADDJOB\nadded-twice reply-lost at ADDJOB\nlost reply-truncated at ADDJOB\n"            \
@@ -802,7 +806,7 @@ TEST_ALONE(an_update_keeps_what_the_sweep_has_not_tried)
 }
 
 /* The status is 2 if an option is wrong, or a file cannot be written. */
-TEST_ALONE(the_exit_status_tells_whether_something_new_has_failed)
+TEST_NO_FIXTURE(the_exit_status_tells_whether_something_new_has_failed)
 {
     static const struct {
         const char *arguments;
@@ -830,16 +834,16 @@ TEST_ALONE(the_exit_status_tells_whether_something_new_has_failed)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct world world = {0};
+        struct sweep_fixture world = {0};
 
         run(&world, known_acts, cases[i].arguments, cases[i].code);
         assert_string_equal(world.errors.data, cases[i].errors);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 }
 
 /* Sweeps with JUnit's format, and checks the summary in Markdown, which has the usual report too. */
-static void sweep_for_junit(struct world *world, const struct act *acts, const char *arguments,
+static void sweep_for_junit(struct sweep_fixture *world, const struct behavior *acts, const char *arguments,
                             const char *title)
 {
     char path[] = "/tmp/test-sweep-XXXXXX", all[200];
@@ -858,16 +862,16 @@ static void sweep_for_junit(struct world *world, const struct act *acts, const c
     buffer_fini(&expected);
 }
 
-TEST_ALONE(junit_leaves_standard_output_to_itself)
+TEST_NO_FIXTURE(junit_leaves_standard_output_to_itself)
 {
 #define SUMS "tests=\"2\" failures=\"1\" errors=\"0\" skipped=\"1\" time=\"0.310000\""
 #define CASE(name)                                                                                           \
     "  <testcase name=\"" name " at ADDJOB\" classname=\"scn sweep\" file=\"scn sweep\" time=\"0.100000\">"
-    static const struct act acts[] = {
+    static const struct behavior acts[] = {
         {.fault = "closed at ADDJOB 2", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
         {.fault = "reply-lost", .sends = "1:ADDJOB 1:ADDJOB", .is_missed = true},
         {.sends = "1:ADDJOB 1:ADDJOB"}};
-    struct world world = {0};
+    struct sweep_fixture world = {0};
 
     sweep_for_junit(&world, known_acts, "--only closed,reply-lost --allow added-twice", "2 failures");
     assert_has(&world.output, " tests=\"4\" failures=\"2\" errors=\"0\" skipped=\"2\" ");
@@ -887,19 +891,19 @@ TEST_ALONE(junit_leaves_standard_output_to_itself)
                              "./test\n</failure></testcase>\n" CASE(
                                  "reply-lost") "<skipped message=\"missed\">missed</skipped></testcase>\n"
                                                "</testsuite>\n</testsuites>\n");
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 #undef SUMS
 #undef CASE
 }
 
 /* ---- A single run ---- */
 
-TEST_ALONE(a_single_run_shows_all_that_was_said)
+TEST_NO_FIXTURE(a_single_run_shows_all_that_was_said)
 {
 #define SAID "\n# Hit by fault any on ADDJOB : close\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n"
     static const struct {
         const char *arguments;
-        struct act act;
+        struct behavior act;
         int code;
         const char *begun, *output, *asked;
     } cases[] = {
@@ -952,21 +956,21 @@ TEST_ALONE(a_single_run_shows_all_that_was_said)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct act acts[] = {{.fault = "", SHOP}, cases[i].act};
-        struct world world = {0};
+        struct behavior acts[] = {{.fault = "", SHOP}, cases[i].act};
+        struct sweep_fixture world = {0};
 
         run(&world, acts, cases[i].arguments, cases[i].code);
         assert_string_equal(world.begun.data + strlen("-, -, "), cases[i].begun);
         assert_string_equal(world.output.data, cases[i].output);
         assert_string_equal(world.asked.data, cases[i].asked);
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 #undef SAID
 }
 
 /* ---- The command line ---- */
 
-TEST_ALONE(options_that_exclude_each_other_are_refused)
+TEST_NO_FIXTURE(options_that_exclude_each_other_are_refused)
 {
     static const char *const cases[][2] = {
         {"--update", "--update needs --allow-file FILE"},
@@ -984,24 +988,24 @@ TEST_ALONE(options_that_exclude_each_other_are_refused)
         {"--save x --html /dev/null", "--save needs --fault STEP"},
         {"--only GETJOB,restart", "no fault fits --only GETJOB,restart"},
     };
-    static const struct act act = {SHOP};
+    static const struct behavior act = {SHOP};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct world world = {0};
+        struct sweep_fixture world = {0};
         char expected[400];
 
         run(&world, &act, cases[i][0], 2);
         snprintf(expected, sizeof(expected), "scn: %s\n", cases[i][1]);
         assert_string_equal(world.errors.data, expected);
         assert_string_equal(world.output.data, "");
-        world_fini(&world);
+        sweep_fixture_fini(&world);
     }
 }
 
-TEST_ALONE(unknown_only_name_lists_available_faults_and_commands)
+TEST_NO_FIXTURE(unknown_only_name_lists_available_faults_and_commands)
 {
-    static const struct act act = {SHOP};
-    struct world world = {0};
+    static const struct behavior act = {SHOP};
+    struct sweep_fixture world = {0};
 
     run(&world, &act, "--only FROB", 2);
     assert_has(&world.errors, "'FROB'");
@@ -1011,7 +1015,7 @@ TEST_ALONE(unknown_only_name_lists_available_faults_and_commands)
     run(&world, &act, "--spawn x{port} --only FROB", 2);
     assert_has(&world.errors, " demoted");
     assert_null(strstr(world.errors.data, "partition"));
-    world_fini(&world);
+    sweep_fixture_fini(&world);
 }
 
 RUN_TESTS

@@ -403,7 +403,7 @@ TEST(all_nodes_must_be_named, struct fixture *f)
     assert_string_equal(f->why.data, "the cluster has 2 nodes, but --target names 1");
 }
 
-TEST_ALONE(addresses_are_hosts_and_ports)
+TEST_NO_FIXTURE(addresses_are_hosts_and_ports)
 {
     static const struct {
         const char *addresses;
@@ -436,15 +436,15 @@ static void spawn(const char *command, const char *steps)
     buffer_fini(&why);
 }
 
-TEST_ALONE(a_command_starts_a_cluster_and_may_end_well)
+TEST_NO_FIXTURE(a_command_starts_a_cluster_and_may_end_well)
 {
-    char folder[] = "/tmp/test-real-XXXXXX", path[64], expected[64];
+    char dir[] = "/tmp/test-real-XXXXXX", path[64], expected[64];
     struct buffer command = {0}, content = {0};
     int out = dup(STDOUT_FILENO), port;
     FILE *said = tmpfile(), *in = tmpfile(); /* what scn reads is not for the command */
 
-    assert_non_null(mkdtemp(folder));
-    snprintf(path, sizeof(path), "%s/file", folder);
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof(path), "%s/file", dir);
     buffer_printf(&command,
                   "sh -c 'echo {n} {port} {n}{port} >%s; cat >>%s; "
                   "trap \"kill \\$!; echo end >>%s; exit\" TERM; " MOCKD " --nodes {n} --port {port} & wait'",
@@ -467,12 +467,12 @@ TEST_ALONE(a_command_starts_a_cluster_and_may_end_well)
     fclose(said);
     fclose(in);
     unlink(path);
-    rmdir(folder);
+    rmdir(dir);
     buffer_fini(&command);
     buffer_fini(&content);
 }
 
-TEST_ALONE(a_command_that_starts_no_cluster_is_an_error)
+TEST_NO_FIXTURE(a_command_that_starts_no_cluster_is_an_error)
 {
     struct buffer why = {0};
 

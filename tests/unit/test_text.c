@@ -2,7 +2,7 @@
 #include "scenarios/scn/runner/text.h"
 #include "tests/support/test.h"
 
-TEST_ALONE(printable_text_is_valid_utf8_without_control_characters)
+TEST_NO_FIXTURE(printable_text_is_valid_utf8_without_control_characters)
 {
     static const char bytes[] = "\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80\n\t\r\n" /* kept */
                                 "\r\x00\x7f\x1b\xc2\x9b"                       /* control characters */
@@ -20,7 +20,7 @@ TEST_ALONE(printable_text_is_valid_utf8_without_control_characters)
 }
 
 /* The last characters before each limit, and the first behind it. */
-TEST_ALONE(the_ends_of_each_range_are_right)
+TEST_NO_FIXTURE(the_ends_of_each_range_are_right)
 {
     static const char kept[] =
         " ~\xc2\xa0\xdf\xbf\xe0\xa0\x80\xed\x9f\xbf\xee\x80\x80\xef\xbf\xbd\xf0\x90\x80\x80\xf4\x8f\xbf\xbf";
@@ -42,7 +42,7 @@ TEST_ALONE(the_ends_of_each_range_are_right)
     buffer_fini(&text);
 }
 
-TEST_ALONE(a_duration_is_printed_in_hours_minutes_and_seconds)
+TEST_NO_FIXTURE(a_duration_is_printed_in_hours_minutes_and_seconds)
 {
     struct buffer text = {0};
 
@@ -63,7 +63,7 @@ TEST_ALONE(a_duration_is_printed_in_hours_minutes_and_seconds)
     buffer_fini(&text);
 }
 
-TEST_ALONE(a_word_for_a_shell_has_quotes_if_it_needs_them)
+TEST_NO_FIXTURE(a_word_for_a_shell_has_quotes_if_it_needs_them)
 {
     static const char *const words[][2] = {{"a/b-c_1.scn", "a/b-c_1.scn"},
                                            {"", "''"},

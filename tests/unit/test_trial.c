@@ -13,7 +13,7 @@ static struct verdict judge(const char *steps)
     return verdict;
 }
 
-TEST_ALONE(a_scenario_that_passes_has_no_verdict)
+TEST_NO_FIXTURE(a_scenario_that_passes_has_no_verdict)
 {
     struct verdict verdict = judge("A> QLEN q\n  1");
 
@@ -21,7 +21,7 @@ TEST_ALONE(a_scenario_that_passes_has_no_verdict)
 }
 
 /* Each group fails in one way, which differs from the ways of all others. */
-TEST_ALONE(a_kind_of_failure_is_the_command_and_what_is_wrong)
+TEST_NO_FIXTURE(a_kind_of_failure_is_the_command_and_what_is_wrong)
 {
     static const char *const groups[][2] = {
         {"A> QLEN q\n  7", "wait 1s\nA> QLEN q\n  9"},

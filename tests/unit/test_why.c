@@ -133,7 +133,7 @@ static void forget_until(struct log *log, const char *command)
     }
 }
 
-TEST_ALONE(a_fault_that_the_log_has_forgotten_is_told_as_such)
+TEST_NO_FIXTURE(a_fault_that_the_log_has_forgotten_is_told_as_such)
 {
     struct fixture f = {.cluster = mockd_new(&(struct mockd_options){.nodes = 2, .on_event = on_event})};
     struct mockd_conn *worker = mockd_connect(f.cluster, "A.w");
@@ -162,7 +162,7 @@ TEST_ALONE(a_fault_that_the_log_has_forgotten_is_told_as_such)
     mockd_free(f.cluster);
 }
 
-TEST_ALONE(nothing_is_told_of_a_job_that_was_done_at_once)
+TEST_NO_FIXTURE(nothing_is_told_of_a_job_that_was_done_at_once)
 {
     struct fixture f = {.cluster = mockd_new(&(struct mockd_options){.on_event = on_event})};
     struct mockd_conn *worker = mockd_connect(f.cluster, "A.w");
@@ -252,7 +252,7 @@ static struct mockd *begin(const char *step, const char *client, const char *req
     return cluster;
 }
 
-TEST_ALONE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
+TEST_NO_FIXTURE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
 {
     static const struct {
         const char *step, *cause;
@@ -284,7 +284,7 @@ TEST_ALONE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
     }
 }
 
-TEST_ALONE(a_node_that_takes_no_copies_is_named)
+TEST_NO_FIXTURE(a_node_that_takes_no_copies_is_named)
 {
     static const struct {
         const char *request, *told;
@@ -310,7 +310,7 @@ TEST_ALONE(a_node_that_takes_no_copies_is_named)
 }
 
 /* A had confirmed its copy before it went down. */
-TEST_ALONE(a_copy_that_was_confirmed_is_not_missing)
+TEST_NO_FIXTURE(a_copy_that_was_confirmed_is_not_missing)
 {
     struct mockd_conn *conn;
     struct mockd *cluster = begin("freeze B", "C.w", "ADDJOB mail x 0\r\n", &conn);
@@ -321,7 +321,7 @@ TEST_ALONE(a_copy_that_was_confirmed_is_not_missing)
     mockd_free(cluster);
 }
 
-TEST_ALONE(a_producer_that_adds_a_job_again_is_told_why)
+TEST_NO_FIXTURE(a_producer_that_adds_a_job_again_is_told_why)
 {
     static const struct {
         const char *step, *told, *next; /* the name of the next connection */
@@ -356,7 +356,7 @@ TEST_ALONE(a_producer_that_adds_a_job_again_is_told_why)
     }
 }
 
-TEST_ALONE(a_job_whose_body_begins_like_another_is_not_added_again)
+TEST_NO_FIXTURE(a_job_whose_body_begins_like_another_is_not_added_again)
 {
     const char *requests[] = {
         "ADDJOB mail '{\"class\":\"App.Jobs.SendMail\",\"queue\":\"mail\",\"attempts\":30,\"to\":\"Ada\"}' "
@@ -375,7 +375,7 @@ TEST_ALONE(a_job_whose_body_begins_like_another_is_not_added_again)
 }
 
 /* Its producer never got an ID, so nobody misses it. */
-TEST_ALONE(a_job_that_was_never_added_is_not_lost)
+TEST_NO_FIXTURE(a_job_that_was_never_added_is_not_lost)
 {
     struct mockd_conn *conn;
     struct mockd *cluster = begin("fault A.shop on ADDJOB : execute-then close", "A.shop",
@@ -389,7 +389,7 @@ TEST_ALONE(a_job_that_was_never_added_is_not_lost)
     mockd_free(cluster);
 }
 
-TEST_ALONE(what_other_clients_wait_for_is_named)
+TEST_NO_FIXTURE(what_other_clients_wait_for_is_named)
 {
     static const struct {
         const char *step, *request, *told;
@@ -428,7 +428,7 @@ TEST_ALONE(what_other_clients_wait_for_is_named)
 }
 
 /* Once A has noticed that other nodes are gone, it refuses ADDJOB at once. */
-TEST_ALONE(an_addjob_that_is_refused_for_lack_of_nodes_names_those_that_are_gone)
+TEST_NO_FIXTURE(an_addjob_that_is_refused_for_lack_of_nodes_names_those_that_are_gone)
 {
     static const struct {
         const char *step, *request, *gone;
@@ -459,7 +459,7 @@ TEST_ALONE(an_addjob_that_is_refused_for_lack_of_nodes_names_those_that_are_gone
     }
 }
 
-TEST_ALONE(a_client_is_told_who_has_a_job_for_it)
+TEST_NO_FIXTURE(a_client_is_told_who_has_a_job_for_it)
 {
     struct mockd_conn *conn;
     struct mockd *cluster = begin("partition A | B C", "A.w", "GETJOB FROM tea mail\r\n", &conn);
@@ -472,7 +472,7 @@ TEST_ALONE(a_client_is_told_who_has_a_job_for_it)
     mockd_free(cluster);
 }
 
-TEST_ALONE(each_client_that_waits_has_its_own_note)
+TEST_NO_FIXTURE(each_client_that_waits_has_its_own_note)
 {
     struct mockd_conn *conn;
     struct mockd *cluster = begin("crash B", "A.w", "GETJOB FROM mail\r\n", &conn);
@@ -494,7 +494,7 @@ static void count_lines(void *ctx, const char *line)
     ++*(int *)ctx;
 }
 
-TEST_ALONE(nothing_is_logged_after_the_end)
+TEST_NO_FIXTURE(nothing_is_logged_after_the_end)
 {
     int lines = 0, ended;
     struct mockd *cluster = mockd_new(&(struct mockd_options){.on_event = count_lines, .event_ctx = &lines});

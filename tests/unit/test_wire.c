@@ -108,7 +108,7 @@ static void describe(struct buffer *text, const struct message *message)
     describe_body(text, message);
 }
 
-TEST_ALONE(each_type_of_message_is_read)
+TEST_NO_FIXTURE(each_type_of_message_is_read)
 {
     static const struct {
         const char *recording;
@@ -178,7 +178,7 @@ static void check_rewritten(const struct recorded *recorded)
     message->base.free(&message->base);
 }
 
-TEST_ALONE(each_recorded_message_is_written_as_it_was)
+TEST_NO_FIXTURE(each_recorded_message_is_written_as_it_was)
 {
     size_t count = 0;
 
@@ -227,7 +227,7 @@ static bool names_sender(const struct message *message)
 }
 
 /* The sizes are those of recorded messages after the same requests: addjob-ackjob and leaving-enqueue. */
-TEST_ALONE(a_copy_names_all_holders_and_its_original_delay)
+TEST_NO_FIXTURE(a_copy_names_all_holders_and_its_original_delay)
 {
     static const struct {
         const char *requests;
@@ -261,7 +261,7 @@ TEST_ALONE(a_copy_names_all_holders_and_its_original_delay)
     }
 }
 
-TEST_ALONE(holders_that_the_reader_does_not_know_are_left_out)
+TEST_NO_FIXTURE(holders_that_the_reader_does_not_know_are_left_out)
 {
     struct recording recording = recording_read("addjob-ackjob"); /* holders A, B and C */
     const struct buffer *bytes = &recording.messages[0].bytes;
@@ -286,7 +286,7 @@ TEST_ALONE(holders_that_the_reader_does_not_know_are_left_out)
 
 /* ---- What a node must not trust ---- */
 
-TEST_ALONE(only_a_start_of_a_message_has_a_size)
+TEST_NO_FIXTURE(only_a_start_of_a_message_has_a_size)
 {
     static const struct {
         char start[WIRE_START_SIZE + 1];
@@ -320,7 +320,7 @@ static bool is_ignored(const char *data, size_t size)
     return is_ignored;
 }
 
-TEST_ALONE(a_message_of_another_size_than_its_fields_say_is_ignored)
+TEST_NO_FIXTURE(a_message_of_another_size_than_its_fields_say_is_ignored)
 {
     for (size_t i = 0; i < ARRAY_LEN(recordings); i++) {
         struct recording recording = recording_read(recordings[i]);
@@ -367,7 +367,7 @@ static struct message *read_with(const struct field *field, enum lie lie)
     return message;
 }
 
-TEST_ALONE(a_message_with_an_invalid_number_is_ignored)
+TEST_NO_FIXTURE(a_message_with_an_invalid_number_is_ignored)
 {
     static const struct field fields[] = {
         {"ver", "handshake", 0, 8, 2},

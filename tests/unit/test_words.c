@@ -158,7 +158,7 @@ TEST(key_equals_value_is_an_option, struct fixture *f)
     assert_true(bytes_is(word(f, 7), "D-7"));
 }
 
-TEST_ALONE(a_word_is_printed_with_quotes_if_it_needs_them)
+TEST_NO_FIXTURE(a_word_is_printed_with_quotes_if_it_needs_them)
 {
     static const char *const words[][2] = {
         {"mail", "mail"},       {"", "\"\""},          {"a b", "\"a b\""},      {"$job", "\"$job\""},

@@ -227,9 +227,9 @@ void exchanges_end(struct exchanges *all, struct exchange *exchange, struct byte
     exchange->reply = arena_take(&all->arena, &text);
     for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
         all->has_refused |= strstr(exchange->reply.data, refusals[i]) != NULL;
-    if (all->steps != NULL && !exchange->is_over)
+    if (all->steps != NULL && !exchange->done)
         find_action_on_reply(all, exchange, reply);
-    exchange->is_over = true;
+    exchange->done = true;
 }
 
 /* ---- For the control port ---- */
@@ -240,7 +240,7 @@ static bool had_effect(const struct exchanges *all, size_t at)
 
     if (action == NULL || action->hit_condition != HIT_ON_CONNECT)
         return action != NULL &&
-               (action->hit_condition == HIT_ON_REFUSAL ? all->has_refused : all->list[at]->is_over);
+               (action->hit_condition == HIT_ON_REFUSAL ? all->has_refused : all->list[at]->done);
     for (size_t i = at + 1; i < all->count; i++)
         if (all->list[i]->sender.opened_after > at)
             return true;

@@ -38,7 +38,7 @@ struct exchange {
     const struct action *action; /* what the proxy does with it; NULL: it passes it on */
     struct waiting_step *cause;  /* the step of that action */
     bool is_undecided;           /* the reply decides whether it is hit */
-    bool is_over;                /* it has its reply, or will never have one */
+    bool done;                   /* it has its reply, or will never have one */
 };
 
 struct exchanges {

@@ -141,7 +141,7 @@ static struct exchange *find_oldest(const struct proxy *proxy, struct link *link
     for (; link->answered < proxy->exchanges.count; link->answered++) {
         struct exchange *exchange = proxy->exchanges.list[link->answered];
 
-        if (exchange->sender.connection == link->sender.connection && !exchange->is_over)
+        if (exchange->sender.connection == link->sender.connection && !exchange->done)
             return exchange;
     }
     return NULL;
@@ -175,7 +175,7 @@ static void end_unseen(struct proxy *proxy, struct link *link)
     if (exchange == NULL || exchange->action == NULL || exchange->action->instead == NULL ||
         exchange->action->instead[0] != '\0')
         return;
-    exchange->is_over = true;
+    exchange->done = true;
     proxy->injected_at_us = real_now_us();
     exchange->action->on_reply(proxy, link, exchange, bytes_of(""));
 }
@@ -307,7 +307,7 @@ void proxy_answer_last(struct proxy *proxy)
     const struct exchange *last = proxy->exchanges.list[proxy->exchanges.count - 1];
 
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
-        while (link->sender.connection == last->sender.connection && !last->is_over && !is_over(link) &&
+        while (link->sender.connection == last->sender.connection && !last->done && !is_over(link) &&
                !link->server.is_paused && !real_server_blocks(&proxy->server, link->server.handle))
             pass_replies(proxy, link);
 }

@@ -53,9 +53,9 @@ static int remove_entry(const char *path, const struct stat *status, int type, s
 
 static void remove_folder(struct real_server *server)
 {
-    if (server->folder[0] != '\0')
-        nftw(server->folder, remove_entry, FOLDERS_OPEN_MAX, FTW_DEPTH | FTW_PHYS);
-    server->folder[0] = '\0';
+    if (server->dir[0] != '\0')
+        nftw(server->dir, remove_entry, FOLDERS_OPEN_MAX, FTW_DEPTH | FTW_PHYS);
+    server->dir[0] = '\0';
 }
 
 /* ---- The server ---- */
@@ -144,7 +144,7 @@ bool real_server_start(struct real_server *server, struct buffer *error)
     if (answers_ping(server))
         return fail(server, "has started a server that does not end with it", error);
     vars_bind(&places, bytes_of("port"), bytes_of(strchr(server->address, ':') + 1));
-    rc = chdir(server->folder) != 0 ? errno : 0;
+    rc = chdir(server->dir) != 0 ? errno : 0;
     if (rc == 0)
         rc = subprocess_start(&server->process, subprocess_expand(&places, argv, &arena), false);
     vars_fini(&places);
@@ -166,10 +166,10 @@ bool real_server_renew(struct real_server *server, struct buffer *error)
     subprocess_fini(&server->process);
     subprocess_fini(&server->demoted);
     remove_folder(server);
-    strcpy(server->folder, "/tmp/scn-sweep-XXXXXX");
-    if (mkdtemp(server->folder) == NULL) {
+    strcpy(server->dir, "/tmp/scn-sweep-XXXXXX");
+    if (mkdtemp(server->dir) == NULL) {
         buffer_printf(error, "cannot make a folder in /tmp: %s", strerror(errno));
-        server->folder[0] = '\0';
+        server->dir[0] = '\0';
         return false;
     }
     return real_server_start(server, error) && is_own_and_empty(server, error);

@@ -14,7 +14,7 @@ struct real_server {
     struct disq_env env;
     int port_holder;           /* a socket that is bound to the port, so that nobody else gets it */
     char address[32];          /* 127.0.0.1:PORT */
-    char folder[64];           /* the folder in which it runs; "": there is none yet */
+    char dir[64];              /* the folder in which it runs; "": there is none yet */
     struct subprocess process; /* subprocess_fini kills it as a power failure would: it saves nothing */
     struct subprocess demoted; /* the process before real_server_fail_over */
     struct arena arena;        /* keeps its last reply */

@@ -20,7 +20,7 @@ struct pool_state {
     uint64_t from, to;
     uint64_t next;              /* the number that is tried next */
     uint64_t tried;             /* how many were tried */
-    bool is_over;               /* the processes must end */
+    bool done;                  /* the processes must end */
     uint64_t numbers[JOBS_MAX]; /* the number that each process tries */
     pid_t pids[JOBS_MAX];       /* 0: it has ended */
 };
@@ -50,7 +50,7 @@ static bool is_over(const struct pool_state *state)
 {
     int64_t over_at_us = state->processes->over_at_us;
 
-    return state->is_over || (over_at_us > 0 && real_now_us() >= over_at_us);
+    return state->done || (over_at_us > 0 && real_now_us() >= over_at_us);
 }
 
 /* Tries numbers until there are none left, until one fails, or until the parent has ended. */
@@ -121,7 +121,7 @@ static bool run_crew(struct pool_state *state)
         if (status == 0)
             continue;
         number = state->numbers[index];
-        state->is_over |= processes->ends_early;
+        state->done |= processes->ends_early;
         if (!is_over(state))
             running += start_process(state, index);
         processes->on_failure(processes->ctx, number);

@@ -166,7 +166,7 @@ int subprocess_start(struct subprocess *program, char *const *argv, bool shows_o
     if (program->supervisor == 0) {
         close_inherited(outputs[1]);
         *program->exit_info = supervise(argv, outputs[1], parent);
-        program->exit_info->is_over = true;
+        program->exit_info->done = true;
         exit(0);
     }
     if (!shows_output) {
@@ -193,7 +193,7 @@ static void read_output(struct subprocess *program)
 bool subprocess_has_exited(struct subprocess *program)
 {
     read_output(program);
-    if (!program->exit_info->is_over && waitpid(program->supervisor, NULL, WNOHANG) == 0)
+    if (!program->exit_info->done && waitpid(program->supervisor, NULL, WNOHANG) == 0)
         return false;
     waitpid(program->supervisor, NULL, 0); /* only once it has ended, all is written */
     read_output(program);

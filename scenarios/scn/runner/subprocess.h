@@ -10,9 +10,9 @@
 #include <sys/types.h>
 
 struct exit_info {
-    int error;    /* errno if the program could not be started; then the status is 0 */
-    int status;   /* see waitpid */
-    bool is_over; /* the supervisor has nothing left to do but to end */
+    int error;  /* errno if the program could not be started; then the status is 0 */
+    int status; /* see waitpid */
+    bool done;  /* the supervisor has nothing left to do but to end */
 };
 
 struct cpu_usage {

@@ -47,7 +47,7 @@ static void time_starts(int nodes, const char *what, double disque_us)
 
     for (int i = 0; i < STARTS; i++)
         mockd_free(new_cluster(nodes, false));
-    figures_row(what, (cpu_us() - start) / STARTS, "us", disque_us);
+    measurements_row(what, (cpu_us() - start) / STARTS, "us", disque_us);
 }
 
 #define BULK(size, text) "$" #size "\r\n" text "\r\n"
@@ -138,17 +138,19 @@ static void measure_held(void)
     double few = time_lives(cluster, LIVES);
     double before;
 
-    figures_row("a job's life, as bytes", few * 1000, "ns", 24000);
-    figures_row("a job's life, through the client library", time_client_lives(), "us", 24);
+    measurements_row("a job's life, as bytes", few * 1000, "ns", 24000);
+    measurements_row("a job's life, through the client library", time_client_lives(), "us", 24);
     before = heap_bytes();
     add_jobs(cluster, "A", HELD_JOBS, 1);
-    figures_row("memory of a queued job, of 1,000,000", (heap_bytes() - before) / HELD_JOBS, "bytes", 644);
-    figures_row("a job's life beside them, of one beside none", time_lives(cluster, LIVES) / few, "times", 0);
+    measurements_row("memory of a queued job, of 1,000,000", (heap_bytes() - before) / HELD_JOBS, "bytes",
+                     644);
+    measurements_row("a job's life beside them, of one beside none", time_lives(cluster, LIVES) / few,
+                     "times", 0);
     mockd_free(cluster);
 
     cluster = new_cluster(1, false);
     add_jobs(cluster, "A", HELD_QUEUES, HELD_QUEUES);
-    figures_row("the same beside 100,000 queues", time_lives(cluster, LIVES) / few, "times", 0);
+    measurements_row("the same beside 100,000 queues", time_lives(cluster, LIVES) / few, "times", 0);
     mockd_free(cluster);
 }
 
@@ -167,8 +169,8 @@ static void measure_nodes(void)
     double apart = bytes_of(CROWD, true);
     double joined = bytes_of(CROWD, false);
 
-    figures_row("memory of an empty node", apart / CROWD / 1024, "KB", 900);
-    figures_row("memory of a peer", (joined - apart) / CROWD / (CROWD - 1), "bytes", 0);
+    measurements_row("memory of an empty node", apart / CROWD / 1024, "KB", 900);
+    measurements_row("memory of a peer", (joined - apart) / CROWD / (CROWD - 1), "bytes", 0);
 }
 
 static void measure_idle_hour(void)
@@ -177,7 +179,7 @@ static void measure_idle_hour(void)
     double start = cpu_us();
 
     need(mockd_advance(cluster, INT64_C(3600) * 1000000) == 0, "the cluster does not come to rest");
-    figures_row("an idle hour of 3 nodes", (cpu_us() - start) / 1000, "ms", 0);
+    measurements_row("an idle hour of 3 nodes", (cpu_us() - start) / 1000, "ms", 0);
     mockd_free(cluster);
 }
 
@@ -210,7 +212,7 @@ static void measure_day(void)
         need(mockd_advance(cluster, 1000000) == 0, "the cluster does not come to rest");
         need(mockd_recv(conns[second / 10 % 7], reply, sizeof(reply)) > 0, "no reply");
     }
-    figures_row("a day of 7 nodes, a job every 10 seconds", (cpu_us() - start) / 1e6, "s", 0);
+    measurements_row("a day of 7 nodes, a job every 10 seconds", (cpu_us() - start) / 1e6, "s", 0);
     mockd_free(cluster);
 }
 
@@ -222,21 +224,21 @@ static void measure_scale(void)
 
     for (int i = 0; i < CROWD; i++)
         add_jobs(cluster, mockd_node_name(cluster, i), HELD_JOBS / CROWD, 100);
-    figures_row("100 nodes and 1,000,000 jobs: to add them", (cpu_us() - start) / 1e6, "s", 0);
-    figures_row("  memory of it all", (heap_bytes() - before) / 1e6, "MB", 0);
+    measurements_row("100 nodes and 1,000,000 jobs: to add them", (cpu_us() - start) / 1e6, "s", 0);
+    measurements_row("  memory of it all", (heap_bytes() - before) / 1e6, "MB", 0);
     start = cpu_us();
     need(mockd_advance(cluster, INT64_C(60) * 1000000) == 0, "the cluster does not come to rest");
-    figures_row("  a minute of it, in which all nodes gossip", (cpu_us() - start) / 1e6, "s", 0);
+    measurements_row("  a minute of it, in which all nodes gossip", (cpu_us() - start) / 1e6, "s", 0);
     mockd_free(cluster);
 }
 
 void measure_inside(void)
 {
-    figures_group("In process, in virtual time: CPU time");
+    measurements_group("In process, in virtual time: CPU time");
     time_starts(3, "3 nodes, made and ended", 914000);
     time_starts(7, "7 nodes, made and ended", 1900000);
     measure_held();
-    figures_row("ADDJOB REPLICATE 3, on all nodes", time_replicated(), "us", 22);
+    measurements_row("ADDJOB REPLICATE 3, on all nodes", time_replicated(), "us", 22);
     measure_nodes();
     measure_idle_hour();
     measure_day();

@@ -41,7 +41,7 @@ double heap_bytes(void)
     return (double)(info.uordblks + info.hblkhd);
 }
 
-void figures_group(const char *heading)
+void measurements_group(const char *heading)
 {
     printf("\n%-50s %14s %16s\n", heading, "measured", "real Disque");
 }
@@ -56,7 +56,7 @@ static void print_cell(int width, double value, const char *unit)
     printf(" %*s", width, cell);
 }
 
-void figures_row(const char *what, double measured, const char *unit, double disque)
+void measurements_row(const char *what, double measured, const char *unit, double disque)
 {
     printf("%-50s", what);
     print_cell(14, measured, unit);

@@ -8,11 +8,11 @@
 #include <stdint.h>
 
 /* Starts a group of rows, under this heading. */
-void figures_group(const char *heading);
+void measurements_group(const char *heading);
 
 /* Prints a row: what was measured, its unit, and what real Disque 1.0-rc1 takes for the same; 0 if that is
  * not known. */
-void figures_row(const char *what, double measured, const char *unit, double disque);
+void measurements_row(const char *what, double measured, const char *unit, double disque);
 
 /* The CPU time of this process and the time on the wall, in microseconds. */
 double cpu_us(void);

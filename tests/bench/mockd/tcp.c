@@ -110,8 +110,8 @@ static bool is_there(const char *program)
     char *rest = path, file[4096];
     bool found = false;
 
-    for (char *folder; !found && (folder = strsep(&rest, ":")) != NULL;) {
-        snprintf(file, sizeof(file), "%s/%s", folder, program);
+    for (char *dir; !found && (dir = strsep(&rest, ":")) != NULL;) {
+        snprintf(file, sizeof(file), "%s/%s", dir, program);
         found = access(file, X_OK) == 0;
     }
     free(path);
@@ -270,10 +270,11 @@ static void measure_pairs(const struct server *mockd, const struct server *redis
     };
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        figures_row(rows[i].what, per_job(mockd, work, rows[i].pipelined), "us", rows[i].disque_us * stretch);
+        measurements_row(rows[i].what, per_job(mockd, work, rows[i].pipelined), "us",
+                         rows[i].disque_us * stretch);
         if (redis != NULL)
-            figures_row("  redis-server: RPOPLPUSH and LREM", per_job(redis, work_redis, rows[i].pipelined),
-                        "us", 0);
+            measurements_row("  redis-server: RPOPLPUSH and LREM",
+                             per_job(redis, work_redis, rows[i].pipelined), "us", 0);
     }
 }
 
@@ -302,8 +303,8 @@ static void measure_starts(const char *path)
     double system_us = time_start((char *const[]){mockd, "--version", NULL});
     double all_us = time_start((char *const[]){mockd, "--nodes", "3", "--port", "0", NULL});
 
-    figures_row("3 nodes ready, without the process' own start", all_us - system_us, "us", 914000);
-    figures_row("  and for the system to start a process", system_us, "us", 0);
+    measurements_row("3 nodes ready, without the process' own start", all_us - system_us, "us", 914000);
+    measurements_row("  and for the system to start a process", system_us, "us", 0);
 }
 
 /* So that there are enough for all pairs: some were added when adding was measured. */
@@ -319,11 +320,11 @@ static void measure_requests(const struct server *mockd, const struct server *re
     double stretch = lpush_us / REDIS_LPUSH_US;
 
     if (redis != NULL) {
-        figures_row("redis-server: LPUSH, 16 pipelined", lpush_us, "us", 0);
-        figures_row("  here, of one where Disque was measured", stretch, "times", 0);
+        measurements_row("redis-server: LPUSH, 16 pipelined", lpush_us, "us", 0);
+        measurements_row("  here, of one where Disque was measured", stretch, "times", 0);
         add_more(redis, push);
     }
-    figures_row("ADDJOB, 16 pipelined", per_job(mockd, add, 16), "us", 2.2 * stretch);
+    measurements_row("ADDJOB, 16 pipelined", per_job(mockd, add, 16), "us", 2.2 * stretch);
     add_more(mockd, add);
     measure_pairs(mockd, redis, stretch);
 }
@@ -333,7 +334,7 @@ void measure_tcp(const char *path)
     struct server mockd, redis;
 
     stay_on_one_cpu();
-    figures_group("The daemon, on TCP: its CPU time, bodies of 100 bytes");
+    measurements_group("The daemon, on TCP: its CPU time, bodies of 100 bytes");
     measure_starts(path);
     mockd = start_mockd(path, "1");
     if (is_there("redis-server")) {
