@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What libmockd-clock replaces in a program. The dynamic linker looks for these functions in the program and
- * its libraries before libc, and so does the static one. */
+/* The libc functions that libmockd-clock overrides. These definitions take precedence because both the
+ * dynamic and the static linker search the program and its libraries before libc. */
 #include "mockd/clock.h"
 
 #include <errno.h>
@@ -15,22 +15,22 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { ENTROPY_MAX = 256 }; /* getentropy fails above it */
+enum { ENTROPY_MAX = 256 }; /* largest size that getentropy accepts */
 
-/* The project has no other global variable, but these functions have no argument for it. */
+/* Per-thread virtual clock state. It must be global because the libc functions take no context argument. */
 static _Thread_local struct {
-    int64_t now_us; /* 0: the machine's clocks and random numbers */
+    int64_t now_us; /* virtual time; 0 selects the real clocks and real random numbers */
     uint64_t random;
-    bool has_warned; /* that a client blocks */
-} own;
+    bool has_warned; /* true once the warning about blocking calls has been printed */
+} state;
 
 void mockd_set_clock(int64_t now_us, uint64_t seed)
 {
-    if (own.now_us == 0) {
-        own.random = seed;
-        own.has_warned = false;
+    if (state.now_us == 0) {
+        state.random = seed;
+        state.has_warned = false;
     }
-    own.now_us = now_us;
+    state.now_us = now_us;
 }
 
 /* ---- Time ---- */
@@ -39,9 +39,9 @@ void mockd_set_clock(int64_t now_us, uint64_t seed)
 
 int clock_gettime(clockid_t id, struct timespec *now)
 {
-    if (own.now_us == 0 || id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID || id < 0)
+    if (state.now_us == 0 || id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID || id < 0)
         return (int)syscall(SYS_clock_gettime, id, now);
-    *now = (struct timespec){.tv_sec = own.now_us / 1000000, .tv_nsec = own.now_us % 1000000 * 1000};
+    *now = (struct timespec){.tv_sec = state.now_us / 1000000, .tv_nsec = state.now_us % 1000000 * 1000};
     return 0;
 }
 
@@ -49,7 +49,7 @@ int gettimeofday(struct timeval *restrict now, void *restrict zone)
 {
     struct timespec exact;
 
-    (void)zone; /* obsolete */
+    (void)zone; /* the time zone argument is obsolete */
     if (clock_gettime(CLOCK_REALTIME, &exact) != 0)
         return -1;
     *now = (struct timeval){.tv_sec = exact.tv_sec, .tv_usec = exact.tv_nsec / 1000};
@@ -71,49 +71,49 @@ int timespec_get(struct timespec *now, int base)
     return base == TIME_UTC && clock_gettime(CLOCK_REALTIME, now) == 0 ? base : 0;
 }
 
-/* The kernel knows nothing of virtual time, which would jump past the timer. Setting it to 0 ends it. */
-int timerfd_settime(int fd, int flags, const struct itimerspec *time, struct itimerspec *before)
+/* Aborts if a timerfd is armed in virtual time, because kernel timers only follow real time. */
+int timerfd_settime(int fd, int flags, const struct itimerspec *time, struct itimerspec *old_value)
 {
-    if (own.now_us != 0 && (time->it_value.tv_sec != 0 || time->it_value.tv_nsec != 0)) {
-        fputs("mockd-clock: a timerfd would not end in virtual time: use a timer of libevent\n", stderr);
+    if (state.now_us != 0 && (time->it_value.tv_sec != 0 || time->it_value.tv_nsec != 0)) {
+        fputs("mockd-clock: timerfd is not supported in virtual time; use a libevent timer\n", stderr);
         abort();
     }
-    return (int)syscall(SYS_timerfd_settime, fd, flags, time, before);
+    return (int)syscall(SYS_timerfd_settime, fd, flags, time, old_value);
 }
 
-/* A client that blocks keeps the cluster from answering, so its timeout is sure to pass. */
-int poll(struct pollfd *polled, nfds_t count, int timeout_ms)
+/* In virtual time, advances the clock by the timeout instead of blocking. Waiting would be pointless, because
+ * the cluster runs on this thread and could not reply. */
+int poll(struct pollfd *fds, nfds_t count, int timeout_ms)
 {
     const int64_t timeout_us = (int64_t)timeout_ms * 1000;
-    const bool is_virtual = own.now_us != 0 && timeout_ms > 0;
-    struct timespec left = {.tv_sec = is_virtual ? 0 : timeout_us / 1000000,
-                            .tv_nsec = is_virtual ? 0 : timeout_us % 1000000 * 1000};
-    int ready = (int)syscall(SYS_ppoll, polled, count, timeout_ms >= 0 ? &left : NULL, NULL, 0);
+    const bool is_virtual = state.now_us != 0 && timeout_ms > 0;
+    struct timespec timeout = {.tv_sec = is_virtual ? 0 : timeout_us / 1000000,
+                               .tv_nsec = is_virtual ? 0 : timeout_us % 1000000 * 1000};
+    int ready = (int)syscall(SYS_ppoll, fds, count, timeout_ms >= 0 ? &timeout : NULL, NULL, 0);
 
     if (ready != 0 || !is_virtual)
         return ready;
-    own.now_us += timeout_us;
-    if (count > 0 && !own.has_warned)
-        fputs(
-            "mockd-clock: a call that blocks gets no reply, because the cluster runs on the same thread: use "
-            "calls that do not block, such as disq_addjob_start\n",
-            stderr);
-    own.has_warned |= count > 0;
+    state.now_us += timeout_us;
+    if (count > 0 && !state.has_warned)
+        fputs("mockd-clock: a blocking call cannot get a reply because the cluster runs on the same thread; "
+              "use non-blocking calls such as disq_addjob_start\n",
+              stderr);
+    state.has_warned |= count > 0;
     return 0;
 }
 
-/* ---- Chance ---- */
+/* ---- Randomness ---- */
 
 ssize_t getrandom(void *bytes, size_t size, unsigned flags)
 {
     unsigned char *next = bytes;
 
-    if (own.now_us == 0)
+    if (state.now_us == 0)
         return syscall(SYS_getrandom, bytes, size, flags);
     for (size_t i = 0; i < size; i++) {
-        /* Knuth's linear congruential generator: its upper bits are good enough for clients. */
-        own.random = own.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-        next[i] = (unsigned char)(own.random >> 56);
+        /* Knuth's linear congruential generator. Only the high bits are used, as the low bits are weak. */
+        state.random = state.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+        next[i] = (unsigned char)(state.random >> 56);
     }
     return (ssize_t)size;
 }

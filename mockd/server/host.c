@@ -16,11 +16,11 @@
 #include <unistd.h>
 
 enum {
-    /* After so many turns of a borrowed base without a call of host_enter, the clients only wait. */
-    IDLE_TURNS = 3,
-    /* After so many turns of a base that shares its clock, at one instant, each takes TURN_US. */
-    BUSY_TURNS = 1000,
-    TURN_US = 10,
+    /* Clients count as idle after this many iterations of a borrowed event base without a host_enter call. */
+    IDLE_ITERATIONS = 3,
+    /* After this many iterations at the same virtual time, each further iteration takes ITERATION_US. */
+    BUSY_ITERATIONS = 1000,
+    ITERATION_US = 10,
 };
 
 #define WAIT_MAX_US (3600 * INT64_C(1000000))
@@ -30,21 +30,21 @@ struct host {
     struct loop *loop;
     struct event_base *base;
     bool is_base_borrowed;
-    int idle_turns;
+    int idle_iterations;
     bool is_stopped;
-    struct event *work; /* serves the cluster; NULL: mockd_run does, in virtual time */
+    struct event *work; /* event that serves the cluster; NULL if mockd_run serves it in virtual time */
 
-    host_set_clock *set_clock; /* sets the clock of the program; NULL: time is that of the machine */
-    int64_t again_at_us;       /* on that clock, when the cluster has more to do */
-    int echo;                  /* a datagram socket that is connected to itself; or -1 */
-    bool has_delivered;        /* all that was sent before has arrived */
-    int busy_turns;            /* how many turns there were since time has jumped */
+    host_set_clock *set_clock; /* sets the program's virtual clock; NULL when running in real time */
+    int64_t wakeup_at_us;      /* virtual time of the cluster's next wakeup */
+    int echo_fd;               /* UDP socket connected to itself, or -1 */
+    bool is_flushed;           /* true if all earlier loopback traffic has been delivered */
+    int busy_iterations;       /* event loop iterations since the clock last jumped */
 };
 
-/* ---- Making and freeing ---- */
+/* ---- Construction and destruction ---- */
 
-/* libev's compatibility layer defines event_get_version, which returns libev's version, but not
- * event_get_version_number. */
+/* Detects the conflict by comparing versions. libev's compatibility layer overrides event_get_version with
+ * its own version, but does not define event_get_version_number. */
 const char *host_check_libevent(void)
 {
     if (strtoul(event_get_version(), NULL, 10) == event_get_version_number() >> 24)
@@ -53,7 +53,7 @@ const char *host_check_libevent(void)
            "-Wl,--no-as-needed -levent_core -lev";
 }
 
-/* By default libevent's timers are late by up to 4 ms. */
+/* Creates an event base with precise timers, because libevent's default timers fire up to 4 ms late. */
 static struct event_base *new_base(void)
 {
     struct event_config *config = event_config_new();
@@ -67,12 +67,12 @@ static struct event_base *new_base(void)
         event_config_free(config);
     if (base != NULL)
         return base;
-    fprintf(stderr, "mockd: %s\n", conflict != NULL ? conflict : "libevent cannot start");
+    fprintf(stderr, "mockd: %s\n", conflict != NULL ? conflict : "cannot create a libevent event base");
     abort();
 }
 
-/* Does not run a borrowed base: its owner may use the cluster in a callback of that base, which cannot run
- * then. */
+/* Polls the sockets without blocking. Skips a borrowed event base, because its owner may be calling us from
+ * an event callback and event_base_loop is not reentrant. */
 static void poll_sockets(struct loop_host *in_loop)
 {
     const struct host *host = container_of(in_loop, struct host, in_loop);
@@ -91,8 +91,8 @@ static void host_free(struct loop_host *in_loop)
         event_base_free(host->base);
     if (host->set_clock != NULL)
         host->set_clock(0, 0);
-    if (host->echo >= 0)
-        close(host->echo);
+    if (host->echo_fd >= 0)
+        close(host->echo_fd);
     free(host);
 }
 
@@ -103,7 +103,7 @@ static struct host *host_new(struct loop *loop, struct event_base *base)
     assert(loop->host == NULL);
     host->in_loop = (struct loop_host){poll_sockets, host_free};
     host->loop = loop;
-    host->echo = -1;
+    host->echo_fd = -1;
     host->is_base_borrowed = base != NULL;
     host->base = base != NULL ? base : new_base();
     loop->host = &host->in_loop;
@@ -120,14 +120,14 @@ struct event_base *host_base(struct loop *loop)
     return host_of(loop)->base;
 }
 
-/* ---- Serving ---- */
+/* ---- Serving in real time ---- */
 
 static void on_work(evutil_socket_t fd, short what, void *ctx)
 {
     struct host *host = ctx;
     int64_t wait_us;
 
-    host->loop->is_idle = host->is_base_borrowed && ++host->idle_turns >= IDLE_TURNS;
+    host->loop->is_idle = host->is_base_borrowed && ++host->idle_iterations >= IDLE_ITERATIONS;
     wait_us = host_serve_now(host->loop) - host_real_us();
 
     wait_us = wait_us < 0 ? 0 : wait_us > WAIT_MAX_US ? WAIT_MAX_US : wait_us;
@@ -142,7 +142,7 @@ static void start_serving(struct host *host)
 
 /* ---- Serving in the program's virtual time ---- */
 
-static int compare_timer(const struct event_base *base, const struct event *event, void *ctx)
+static int track_earliest_timer(const struct event_base *base, const struct event *event, void *ctx)
 {
     int64_t *next_us = ctx, at_us;
     struct timeval at;
@@ -159,11 +159,11 @@ static int64_t next_timer_us(struct event_base *base)
 {
     int64_t next_us = INT64_MAX;
 
-    event_base_foreach_event(base, compare_timer, &next_us);
+    event_base_foreach_event(base, track_earliest_timer, &next_us);
     return next_us;
 }
 
-static int open_echo(void)
+static int open_echo_socket(void)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof(address);
@@ -176,76 +176,76 @@ static int open_echo(void)
     return fd;
 }
 
-/* Waits until all that was sent on this machine has arrived. Linux delivers it within the call of send, but
- * before 6.5 it leaves that to another thread if there is much traffic. A datagram then arrives last. */
-static void deliver(struct host *host)
+/* Waits for pending loopback traffic by sending a datagram to ourselves and reading it back. Linux normally
+ * delivers packets inside send(2), but kernels before 6.5 defer delivery to another thread under load. */
+static void flush_loopback(struct host *host)
 {
     char byte = 0;
 
-    if (send(host->echo, &byte, 1, MSG_NOSIGNAL) == 1)
-        recv(host->echo, &byte, 1, 0);
-    host->has_delivered = true;
+    if (send(host->echo_fd, &byte, 1, MSG_NOSIGNAL) == 1)
+        recv(host->echo_fd, &byte, 1, 0);
+    host->is_flushed = true;
 }
 
-/* Nobody has anything to do if host->work was the only active event since it ran last. Then time jumps to the
- * next timer, if there is one. A client that asks again and again, without a pause, would stop time: so it
- * passes slowly. */
-static void pass_time(struct host *host)
+/* Advances the virtual clock to the next timer if the program is idle, meaning that host->work was the only
+ * active event since its last run. A client that polls in a tight loop would stall the clock, so after
+ * BUSY_ITERATIONS busy iterations the clock advances in small steps. */
+static void advance_clock(struct host *host)
 {
-    int most = event_base_get_max_events(host->base, EVENT_BASE_COUNT_ACTIVE, true);
-    int left = event_base_get_num_events(host->base, EVENT_BASE_COUNT_ACTIVE);
+    int max_active = event_base_get_max_events(host->base, EVENT_BASE_COUNT_ACTIVE, true);
+    int active = event_base_get_num_events(host->base, EVENT_BASE_COUNT_ACTIVE);
     int64_t next_us;
 
-    if (most > 1 || left > 0 || host->again_at_us <= host_real_us()) {
-        host->has_delivered = false;
-        if (++host->busy_turns > BUSY_TURNS)
-            host->set_clock(host_real_us() + TURN_US, 0);
+    if (max_active > 1 || active > 0 || host->wakeup_at_us <= host_real_us()) {
+        host->is_flushed = false;
+        if (++host->busy_iterations > BUSY_ITERATIONS)
+            host->set_clock(host_real_us() + ITERATION_US, 0);
         return;
     }
-    if (!host->has_delivered) {
-        deliver(host);
+    if (!host->is_flushed) {
+        flush_loopback(host);
         return;
     }
     next_us = next_timer_us(host->base);
-    next_us = next_us < host->again_at_us ? next_us : host->again_at_us;
+    next_us = next_us < host->wakeup_at_us ? next_us : host->wakeup_at_us;
     if (next_us != INT64_MAX && next_us > host_real_us())
         host->set_clock(next_us, 0);
-    host->has_delivered = false;
-    host->busy_turns = 0;
+    host->is_flushed = false;
+    host->busy_iterations = 0;
     event_base_update_cache_time(host->base);
 }
 
-/* Runs in each turn of the base, so that libevent never waits; after all events with a priority. */
-static void on_turn(evutil_socket_t fd, short what, void *ctx)
+/* Runs at the lowest priority in every event loop iteration, so that libevent never blocks. */
+static void on_iteration(evutil_socket_t fd, short what, void *ctx)
 {
     struct host *host = ctx;
 
-    pass_time(host);
-    host->again_at_us = loop_serve_at(host->loop, host_real_us());
+    advance_clock(host);
+    host->wakeup_at_us = loop_serve_at(host->loop, host_real_us());
     event_add(host->work, &(struct timeval){0});
 }
 
-/* Returns NULL, or what keeps the program and libevent from sharing the clock. */
-static const char *begin_time(struct host *host, host_set_clock *set_clock, uint64_t seed)
+/* Switches the program and libevent to the virtual clock. Returns NULL, or an error message. */
+static const char *start_virtual_clock(struct host *host, host_set_clock *set_clock, uint64_t seed)
 {
     const struct real_time now = host_time(1);
 
-    if (now.real_us == now.since_1970_us) /* only -lmockd-clock gives all clocks the same time */
-        return "set_clock: another cluster of this thread has this clock. Free it first";
+    if (now.real_us == now.since_1970_us) /* the two clocks are equal only in virtual time */
+        return "set_clock: another cluster on this thread is using the clock; free that cluster first";
     if (next_timer_us(host->base) != INT64_MAX)
-        return "set_clock: the base has a timer already";
+        return "set_clock: the event base already has a pending timer";
     host->set_clock = set_clock;
-    host->echo = open_echo();
+    host->echo_fd = open_echo_socket();
     set_clock(MOCKD_EPOCH_US, seed);
-    host->work = evtimer_new(host->base, on_turn, host);
+    host->work = evtimer_new(host->base, on_iteration, host);
     event_priority_set(host->work, event_base_get_npriorities(host->base) - 1);
     event_add(host->work, &(struct timeval){0});
     if (host_real_us() != MOCKD_EPOCH_US)
-        return "set_clock: clock_gettime still has the machine's time. Link the program with -lmockd-clock, "
+        return "set_clock: clock_gettime still returns real time; link the program with -lmockd-clock, "
                "and do not hide its symbols from shared libraries";
     if (next_timer_us(host->base) != MOCKD_EPOCH_US)
-        return "set_clock: libevent still has the machine's time. Call mockd_serve before the base runs, and "
-               "do not hide clock_gettime of -lmockd-clock from libevent";
+        return "set_clock: libevent still uses real time; call mockd_serve before running the event base, "
+               "and do not hide the clock_gettime of -lmockd-clock from libevent";
     return NULL;
 }
 
@@ -255,14 +255,14 @@ void host_set_quickack(struct loop *loop, int fd)
         setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 }
 
-/* ---- Beginning and ending ---- */
+/* ---- Starting and stopping ---- */
 
 const char *host_attach(struct loop *loop, struct event_base *base, host_set_clock *set_clock, uint64_t seed)
 {
     struct host *host = host_new(loop, base);
 
     if (set_clock != NULL)
-        return begin_time(host, set_clock, seed);
+        return start_virtual_clock(host, set_clock, seed);
     start_serving(host);
     return NULL;
 }
@@ -280,7 +280,7 @@ void host_enter(struct loop *loop)
 {
     struct host *host = host_of(loop);
 
-    host->idle_turns = 0;
+    host->idle_iterations = 0;
     if (host->work == NULL)
         return;
     loop_keep_time(loop, host_real_us());

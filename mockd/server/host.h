@@ -9,31 +9,31 @@ struct loop;
 
 typedef void host_set_clock(int64_t now_us, uint64_t seed);
 
-/* Runs a cluster's loop on sockets and in real time, through libevent. It belongs to the loop, and is made by
- * the first of these functions, so a cluster without sockets makes no system call. */
+/* Runs a cluster's loop on real sockets and in real time, using libevent. The loop owns its host. The host is
+ * created on first use, so a cluster without sockets makes no system calls. */
 struct host;
 
-/* Returns NULL, or an error message if libev's functions of the same names override libevent's. */
+/* Returns an error message if libev's compatibility functions override libevent's, and NULL otherwise. */
 const char *host_check_libevent(void);
 
-/* Returns libevent's base. */
+/* Returns the libevent event base that drives `loop`. */
 struct event_base *host_base(struct loop *loop);
 
-/* Serves the cluster until host_stop. */
+/* Serves the cluster, blocking until host_stop is called. */
 void host_serve(struct loop *loop);
 void host_stop(struct loop *loop);
 
-/* Serves the cluster whenever the program runs this base, which is borrowed. Call it before the cluster has
- * any socket, and before its clock begins. With set_clock, begins the virtual time that all in the base
- * share: see serve.h. Returns NULL, or why that is impossible. */
+/* Serves the cluster from the program's event base, which is borrowed. Must be called before the cluster
+ * opens a socket or starts its clock. If `set_clock` is not NULL, all users of the event base switch to a
+ * shared virtual clock (see serve.h). Returns NULL, or an error message. */
 const char *host_attach(struct loop *loop, struct event_base *base, host_set_clock *set_clock, uint64_t seed);
 
-/* Call it after reading from a client. Without TCP_NODELAY, its system holds more bytes back until the last
- * ones are acknowledged, which takes up to 40 ms of real time. If time jumps, that is too long. */
+/* Disables delayed ACKs in virtual time. Call this after each read from a client. A client without
+ * TCP_NODELAY buffers data for up to 40 ms while it waits for an ACK, and the clock could jump meanwhile. */
 void host_set_quickack(struct loop *loop, int fd);
 
-/* Call it first in each callback of libevent. Moves the cluster's time to the present, and has the cluster
- * served once libevent's other callbacks have run. */
+/* Advances the cluster's clock to the current time and schedules the cluster to be served after the other
+ * pending callbacks. Call this at the start of every libevent callback. */
 void host_enter(struct loop *loop);
 
 #endif

@@ -6,11 +6,11 @@
 #include <time.h>
 
 enum {
-    SHORT_US = 50,       /* a shorter wait costs less than a system call */
-    SHORT_WAITS_MAX = 8, /* how many short waits there can be before sockets are polled again */
+    SPIN_US = 50,  /* busy-wait threshold; below it, spinning is cheaper than a system call */
+    SPINS_MAX = 8, /* maximum number of consecutive busy-waits before sockets are polled again */
 };
 
-static int64_t read_us(clockid_t id)
+static int64_t read_clock_us(clockid_t id)
 {
     struct timespec now;
 
@@ -20,23 +20,23 @@ static int64_t read_us(clockid_t id)
 
 int64_t host_real_us(void)
 {
-    return read_us(CLOCK_MONOTONIC);
+    return read_clock_us(CLOCK_MONOTONIC);
 }
 
 struct real_time host_time(double speed)
 {
     return (struct real_time){
-        .speed = speed, .since_1970_us = read_us(CLOCK_REALTIME), .real_us = host_real_us()};
+        .speed = speed, .since_1970_us = read_clock_us(CLOCK_REALTIME), .real_us = host_real_us()};
 }
 
 int64_t host_serve_now(struct loop *loop)
 {
-    int64_t now_us = host_real_us(), again_at_us = loop_serve_at(loop, now_us);
+    int64_t now_us = host_real_us(), wakeup_at_us = loop_serve_at(loop, now_us);
 
-    for (int i = 0; i < SHORT_WAITS_MAX && again_at_us > now_us && again_at_us - now_us < SHORT_US; i++) {
-        while ((now_us = host_real_us()) < again_at_us)
+    for (int i = 0; i < SPINS_MAX && wakeup_at_us > now_us && wakeup_at_us - now_us < SPIN_US; i++) {
+        while ((now_us = host_real_us()) < wakeup_at_us)
             continue;
-        again_at_us = loop_serve_at(loop, now_us);
+        wakeup_at_us = loop_serve_at(loop, now_us);
     }
-    return again_at_us;
+    return wakeup_at_us;
 }

@@ -2,20 +2,20 @@
 #ifndef MOCKD_SERVER_HOST_TIME_H
 #define MOCKD_SERVER_HOST_TIME_H
 
-/* This machine's time, for every host. */
+/* Access to the system clock, shared by the libevent and JavaScript hosts. */
 
 #include "mockd/sim/clock.h"
 
 struct loop;
 
-/* This machine's time, in microseconds since any moment. */
+/* Returns the monotonic system time in microseconds. */
 int64_t host_real_us(void);
 
-/* Serves the cluster once. Messages between nodes take a few microseconds: serves them too. Returns the real
- * time at which there is more to do. */
+/* Runs the cluster's pending work, busy-waiting for messages between nodes that are due within microseconds.
+ * Returns the real time of the next wakeup. */
 int64_t host_serve_now(struct loop *loop);
 
-/* Returns what a cluster's clock needs to follow this machine's time, `speed` times as fast. */
+/* Returns the parameters for a cluster clock that runs at `speed` times real time. */
 struct real_time host_time(double speed);
 
 #endif

@@ -15,8 +15,8 @@
 
 enum {
     REQUEST_BYTES_MAX = 65536,
-    UNREAD_BYTES_MAX = 64 << 20, /* bytes of all answers together that browsers have not read */
-    DELAY_US = 100000,           /* how long parts of an answer are collected before they are sent */
+    UNREAD_BYTES_MAX = 64 << 20, /* limit on unread response bytes, summed over all connections */
+    FLUSH_DELAY_US = 100000,     /* time that response data is buffered before it is sent */
 };
 
 struct http_server {
@@ -24,125 +24,125 @@ struct http_server {
     struct evhttp *http;
     int port;
     struct http_site site;
-    struct list_node answers;
+    struct list_node responses;
 };
 
 struct http_answer {
     struct list_node in_list;
     struct http_server *server;
     struct evhttp_request *request;
-    struct evbuffer *parts; /* the parts of the answer that were not sent yet */
-    struct event *send;     /* sends them */
-    void (*on_gone)(void *ctx);
+    struct evbuffer *pending;  /* response data that has not been sent yet */
+    struct event *flush_timer; /* timer that flushes the pending data */
+    void (*on_abort)(void *ctx);
     void *ctx;
 };
 
-static const char *header(struct evhttp_request *request, const char *name)
+static const char *get_header(struct evhttp_request *request, const char *name)
 {
     return evhttp_find_header(evhttp_request_get_input_headers(request), name);
 }
 
-/* ---- Answers ---- */
+/* ---- Responses ---- */
 
-static void answer_free(struct http_answer *answer)
+static void response_free(struct http_answer *response)
 {
-    list_remove(&answer->in_list);
-    evbuffer_free(answer->parts);
-    event_free(answer->send);
-    free(answer);
+    list_remove(&response->in_list);
+    evbuffer_free(response->pending);
+    event_free(response->flush_timer);
+    free(response);
 }
 
-static void lose_answer(struct http_answer *answer)
+static void abort_response(struct http_answer *response)
 {
-    if (answer->on_gone != NULL)
-        answer->on_gone(answer->ctx);
-    answer_free(answer);
+    if (response->on_abort != NULL)
+        response->on_abort(response->ctx);
+    response_free(response);
 }
 
-/* The connection has failed. libevent does not free the request then. */
+/* Handles a broken connection. libevent does not free the request in this case, so we must. */
 static void on_closed(struct evhttp_connection *connection, void *ctx)
 {
-    struct http_answer *answer = ctx;
+    struct http_answer *response = ctx;
 
-    evhttp_request_free(answer->request);
-    lose_answer(answer);
+    evhttp_request_free(response->request);
+    abort_response(response);
 }
 
-/* libevent frees the request too. */
-static void disconnect(struct http_answer *answer)
+/* Closes the response's connection, which also makes libevent free the request. */
+static void disconnect(struct http_answer *response)
 {
-    struct evhttp_connection *connection = evhttp_request_get_connection(answer->request);
+    struct evhttp_connection *connection = evhttp_request_get_connection(response->request);
 
     evhttp_connection_set_closecb(connection, NULL, NULL);
     evhttp_connection_free(connection);
-    lose_answer(answer);
+    abort_response(response);
 }
 
-/* Disconnects the browser that leaves the most unread, if all together leave too much. */
-static void limit_unread(struct http_server *server)
+/* Disconnects the browser with the most unread data if the total exceeds UNREAD_BYTES_MAX. */
+static void enforce_unread_limit(struct http_server *server)
 {
-    struct http_answer *worst = NULL;
-    size_t most = 0, sum = 0;
+    struct http_answer *slowest = NULL;
+    size_t max_unread = 0, sum = 0;
 
-    LIST_FOR_EACH (struct http_answer, answer, &server->answers, in_list) {
-        struct evhttp_connection *connection = evhttp_request_get_connection(answer->request);
+    LIST_FOR_EACH (struct http_answer, response, &server->responses, in_list) {
+        struct evhttp_connection *connection = evhttp_request_get_connection(response->request);
         struct bufferevent *stream = evhttp_connection_get_bufferevent(connection);
         size_t unread = evbuffer_get_length(bufferevent_get_output(stream));
 
         sum += unread;
-        if (unread <= most)
+        if (unread <= max_unread)
             continue;
-        worst = answer;
-        most = unread;
+        slowest = response;
+        max_unread = unread;
     }
     if (sum > UNREAD_BYTES_MAX)
-        disconnect(worst);
+        disconnect(slowest);
 }
 
-static void on_send(evutil_socket_t fd, short what, void *ctx)
+static void on_flush(evutil_socket_t fd, short what, void *ctx)
 {
-    struct http_answer *answer = ctx;
+    struct http_answer *response = ctx;
 
-    evhttp_send_reply_chunk(answer->request, answer->parts);
-    limit_unread(answer->server);
+    evhttp_send_reply_chunk(response->request, response->pending);
+    enforce_unread_limit(response->server);
 }
 
-/* Sends the headers at once: libevent notices only then that a browser closes its connection. */
+/* Sends the headers immediately, because libevent cannot detect a disconnect until they have been sent. */
 struct http_answer *http_answer_new(struct http_server *server, void *request, int code, const char *type)
 {
-    struct http_answer *answer = xcalloc(1, sizeof(*answer));
+    struct http_answer *response = xcalloc(1, sizeof(*response));
     struct evkeyvalq *headers = evhttp_request_get_output_headers(request);
 
-    *answer = (struct http_answer){.server = server, .request = request, .parts = evbuffer_new()};
-    answer->send = evtimer_new(host_base(server->loop), on_send, answer);
-    list_append(&server->answers, &answer->in_list);
-    evhttp_connection_set_closecb(evhttp_request_get_connection(request), on_closed, answer);
+    *response = (struct http_answer){.server = server, .request = request, .pending = evbuffer_new()};
+    response->flush_timer = evtimer_new(host_base(server->loop), on_flush, response);
+    list_append(&server->responses, &response->in_list);
+    evhttp_connection_set_closecb(evhttp_request_get_connection(request), on_closed, response);
     evhttp_add_header(headers, "Content-Type", type);
     for (size_t i = 0; http_headers[i][0] != NULL; i++)
         evhttp_add_header(headers, http_headers[i][0], http_headers[i][1]);
     evhttp_send_reply_start(request, code, NULL);
-    return answer;
+    return response;
 }
 
-void http_answer_add(struct http_answer *answer, struct bytes part)
+void http_answer_add(struct http_answer *response, struct bytes chunk)
 {
-    evbuffer_add(answer->parts, part.data, part.size);
-    if (!evtimer_pending(answer->send, NULL))
-        event_add(answer->send, &(struct timeval){.tv_usec = DELAY_US});
+    evbuffer_add(response->pending, chunk.data, chunk.size);
+    if (!evtimer_pending(response->flush_timer, NULL))
+        event_add(response->flush_timer, &(struct timeval){.tv_usec = FLUSH_DELAY_US});
 }
 
-void http_answer_end(struct http_answer *answer)
+void http_answer_end(struct http_answer *response)
 {
-    evhttp_connection_set_closecb(evhttp_request_get_connection(answer->request), NULL, NULL);
-    evhttp_send_reply_chunk(answer->request, answer->parts);
-    evhttp_send_reply_end(answer->request);
-    answer_free(answer);
+    evhttp_connection_set_closecb(evhttp_request_get_connection(response->request), NULL, NULL);
+    evhttp_send_reply_chunk(response->request, response->pending);
+    evhttp_send_reply_end(response->request);
+    response_free(response);
 }
 
-void http_answer_watch(struct http_answer *answer, void (*on_gone)(void *ctx), void *ctx)
+void http_answer_watch(struct http_answer *response, void (*on_abort)(void *ctx), void *ctx)
 {
-    answer->on_gone = on_gone;
-    answer->ctx = ctx;
+    response->on_abort = on_abort;
+    response->ctx = ctx;
 }
 
 /* ---- Requests ---- */
@@ -151,17 +151,17 @@ static void on_request(struct evhttp_request *request, void *ctx)
 {
     struct http_server *server = ctx;
     struct evbuffer *body = evhttp_request_get_input_buffer(request);
-    const struct http_request asked = {
+    const struct http_request parsed = {
         .is_post = evhttp_request_get_command(request) == EVHTTP_REQ_POST,
         .path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(request)),
-        .host = header(request, "Host"),
-        .origin = header(request, "Origin"),
-        .content_type = header(request, "Content-Type"),
+        .host = get_header(request, "Host"),
+        .origin = get_header(request, "Origin"),
+        .content_type = get_header(request, "Content-Type"),
         .posted = {(const char *)evbuffer_pullup(body, -1), evbuffer_get_length(body)},
     };
 
     host_enter(server->loop);
-    http_answer_request(&server->site, &asked, server, request);
+    http_answer_request(&server->site, &parsed, server, request);
 }
 
 struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
@@ -176,12 +176,12 @@ struct http_server *http_new(struct loop *loop, const char *hosts, int port, con
     server = xcalloc(1, sizeof(*server));
     *server = (struct http_server){
         .loop = loop, .http = evhttp_new(host_base(loop)), .port = listener->port, .site = *site};
-    list_init(&server->answers);
+    list_init(&server->responses);
     evhttp_set_allowed_methods(server->http, EVHTTP_REQ_GET | EVHTTP_REQ_POST);
     evhttp_set_max_headers_size(server->http, REQUEST_BYTES_MAX);
     evhttp_set_max_body_size(server->http, REQUEST_BYTES_MAX);
     evhttp_set_gencb(server->http, on_request, server);
-    while ((socket = listener_take_socket(listener)) != NULL) {
+    while ((socket = listener_detach_socket(listener)) != NULL) {
         evhttp_bind_listener(server->http, socket);
         evconnlistener_enable(socket);
     }
@@ -193,8 +193,8 @@ void http_free(struct http_server *server)
 {
     if (server == NULL)
         return;
-    LIST_FOR_EACH_SAFE (struct http_answer, answer, &server->answers, in_list)
-        disconnect(answer);
+    LIST_FOR_EACH_SAFE (struct http_answer, response, &server->responses, in_list)
+        disconnect(response);
     evhttp_free(server->http);
     free(server);
 }

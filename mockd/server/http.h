@@ -6,48 +6,47 @@
 
 struct loop;
 
-/* An HTTP server for a page that people open on their own machine. It refuses the requests that pages of
- * other sites make a browser send. */
+/* An HTTP server for the local web UI. It rejects cross-site requests. */
 struct http_server;
 
-/* An answer to a request. It can be sent in parts. */
+/* An HTTP response, which may be streamed in multiple chunks. */
 struct http_answer;
 
-/* A path that the server answers. */
+/* A URL path and its request handler. */
 struct http_resource {
     const char *path;
-    const char *posted; /* the content type that is posted there; NULL: it takes a GET */
-    const char *type;   /* the content type of the answer */
-    /* Adds parts to the answer and ends it, now or later. */
-    void (*on_request)(void *ctx, struct http_answer *answer, struct bytes posted);
+    const char *posted; /* content type required for a POST; NULL for a GET resource */
+    const char *type;   /* content type of the response */
+    /* Handles a request. The handler must write and end the response, but may do so after it returns. */
+    void (*on_request)(void *ctx, struct http_answer *response, struct bytes body);
 };
 
-/* What a server serves. */
+/* The resources that a server provides and the host names that it accepts. */
 struct http_site {
-    const char *names;                     /* host names of the page, with commas between them; or NULL */
-    const struct http_resource *resources; /* what the server has; the last one has no path */
-    void *ctx;                             /* the argument of on_request */
+    const char *names;                     /* additional host names, comma-separated; may be NULL */
+    const struct http_resource *resources; /* array terminated by an entry with a NULL path */
+    void *ctx;                             /* context passed to on_request */
 };
 
-/* Listens at a port of these hosts, as listener_at_port does, and returns NULL for the same reasons. The page
- * can be opened at localhost, at IP addresses, and at the site's names. Borrows the loop, and what the site
- * points to. */
+/* Creates a server that listens on `hosts` and `port`. See listener_bind for the arguments and errors.
+ * Requests must be addressed to localhost, an IP address or one of the site's host names. Borrows `loop` and
+ * the data that `site` points to. */
 struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
                              char *error, size_t error_size);
 
-/* Closes the port and all connections. The loop must not run any more. NULL is fine. */
+/* Closes the port and all connections. The loop must not run afterwards. Does nothing if `server` is NULL. */
 void http_free(struct http_server *server);
 
 int http_port(const struct http_server *server);
 
-/* Adds a part, which is copied. Parts are sent together after 100 ms. */
-void http_answer_add(struct http_answer *answer, struct bytes part);
+/* Appends a copy of `chunk` to the response. Data is buffered for 100 ms before it is sent. */
+void http_answer_add(struct http_answer *response, struct bytes chunk);
 
-/* Sends what was added. The answer is gone then. */
-void http_answer_end(struct http_answer *answer);
+/* Sends any buffered data, then finishes and frees the response. */
+void http_answer_end(struct http_answer *response);
 
-/* Calls on_gone if the answer ends otherwise: the browser closed its connection, or left the most unread when
- * all together left 64 MB, or the server was freed. The answer is gone then. */
-void http_answer_watch(struct http_answer *answer, void (*on_gone)(void *ctx), void *ctx);
+/* Registers a callback that runs just before an aborted response is freed. A response is aborted if the
+ * browser disconnects, the server is freed, or unread data exceeds 64 MB and this response has the most. */
+void http_answer_watch(struct http_answer *response, void (*on_abort)(void *ctx), void *ctx);
 
 #endif

@@ -15,14 +15,14 @@ const char *const http_headers[][2] = {
     {0},
 };
 
-/* ---- Who may ask ----
+/* ---- Cross-site request protection ----
  *
- * A page of any site can make a browser send requests to this machine. The browser then names that site in
- * the header Origin; or in Host, if the site's name resolves to this machine. */
+ * Any website can make a browser send requests to this machine. Such a request carries the site's name in the
+ * Origin header, or in the Host header if the name resolves to this machine (DNS rebinding). */
 
-/* True for localhost, IP addresses and the server's other names, with or without a port. The names have
- * commas between them; NULL: there are none. */
-static bool is_own_host(const char *names, const char *host)
+/* Returns true if `host`, ignoring any port, is localhost, an IP address or one of `names`. `names` is a
+ * comma-separated list and may be NULL. */
+static bool is_allowed_host(const char *names, const char *host)
 {
     bool is_v6 = host[0] == '[';
     struct in6_addr address;
@@ -34,26 +34,26 @@ static bool is_own_host(const char *names, const char *host)
            inet_pton(is_v6 ? AF_INET6 : AF_INET, name, &address) == 1;
 }
 
-static bool is_from_own_page(const char *names, const struct http_request *request)
+static bool is_same_origin(const char *names, const struct http_request *request)
 {
     const char *host = request->host, *origin = request->origin;
 
-    if (host == NULL || !is_own_host(names, host))
+    if (host == NULL || !is_allowed_host(names, host))
         return false;
     if (origin == NULL)
         return true;
-    /* A server with names of its own may be behind a proxy that speaks TLS. */
+    /* A server with configured host names may be behind a TLS-terminating proxy. */
     if (names != NULL && strncmp(origin, "https://", 8) == 0)
         return strcmp(origin + 8, host) == 0;
     return strncmp(origin, "http://", 7) == 0 && strcmp(origin + 7, host) == 0;
 }
 
-static void refuse(struct http_server *server, void *ctx, int code, const char *why)
+static void send_error(struct http_server *server, void *ctx, int code, const char *message)
 {
-    struct http_answer *answer = http_answer_new(server, ctx, code, "text/plain; charset=utf-8");
+    struct http_answer *response = http_answer_new(server, ctx, code, "text/plain; charset=utf-8");
 
-    http_answer_add(answer, bytes_of(why));
-    http_answer_end(answer);
+    http_answer_add(response, bytes_of(message));
+    http_answer_end(response);
 }
 
 void http_answer_request(const struct http_site *site, const struct http_request *request,
@@ -65,13 +65,13 @@ void http_answer_request(const struct http_site *site, const struct http_request
     while (resource->path != NULL &&
            (strcmp(resource->path, request->path) != 0 || request->is_post != (resource->posted != NULL)))
         resource++;
-    if (!is_from_own_page(site->names, request))
-        refuse(server, ctx, 403,
-               "open this page at localhost or at an IP address, or allow its name: --web-hosts\n");
+    if (!is_same_origin(site->names, request))
+        send_error(server, ctx, 403,
+                   "host or origin not allowed; use localhost, an IP address or a name in --web-hosts\n");
     else if (resource->path == NULL)
-        refuse(server, ctx, 404, "there is no such page\n");
+        send_error(server, ctx, 404, "not found\n");
     else if (resource->posted != NULL && (type == NULL || strcmp(type, resource->posted) != 0))
-        refuse(server, ctx, 415, "this content type is not accepted here\n");
+        send_error(server, ctx, 415, "unsupported content type\n");
     else
         resource->on_request(site->ctx, http_answer_new(server, ctx, 200, resource->type), request->posted);
 }

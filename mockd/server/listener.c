@@ -17,11 +17,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-enum { BACKLOG = 511 }; /* Disque's tcp-backlog */
+enum { BACKLOG = 511 }; /* Disque's default tcp-backlog */
 
 /* ---- Addresses ---- */
 
-/* A name stands for an IPv4 address. Returns NULL, or why there is no address. */
+/* Resolves `host` and `port`. Host names resolve to IPv4 only. Returns NULL, or an error message. */
 static const char *resolve(const char *host, int port, struct addrinfo **address)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
@@ -34,8 +34,8 @@ static const char *resolve(const char *host, int port, struct addrinfo **address
     return rc != 0 ? gai_strerror(rc) : NULL;
 }
 
-/* Writes the IP address to which the socket is bound, also as text. Returns its size. */
-static socklen_t read_address(int fd, struct sockaddr_storage *address, char host[LISTENER_HOST_SIZE])
+/* Stores the socket's local address in `address`, and its text form in `host`. Returns the address length. */
+static socklen_t get_local_address(int fd, struct sockaddr_storage *address, char host[LISTENER_HOST_SIZE])
 {
     socklen_t size = sizeof(*address);
 
@@ -51,7 +51,7 @@ static in_port_t *port_of(struct sockaddr_storage *address)
                                          : &((struct sockaddr_in6 *)address)->sin6_port;
 }
 
-static bool is_any_address(const char *host)
+static bool is_wildcard_address(const char *host)
 {
     return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 }
@@ -65,7 +65,7 @@ static void close_if_open(int fd)
     errno = error;
 }
 
-/* Returns a socket bound to the address, or -1 with errno. An IPv6 socket takes no IPv4 clients. */
+/* Returns a socket bound to `address`, or -1 with errno set. IPv6 sockets do not accept IPv4 clients. */
 static int bind_socket(const struct sockaddr *address, socklen_t size)
 {
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -79,9 +79,9 @@ static int bind_socket(const struct sockaddr *address, socklen_t size)
     return -1;
 }
 
-/* A socket whose port was chosen by the system loses that port when it stops listening. Therefore a second
- * socket is bound to the port that the system has chosen for the first. */
-static int bind_chosen_port(const struct addrinfo *address)
+/* Returns a socket bound to a free port. A socket loses a kernel-assigned port when it stops listening, so a
+ * temporary socket obtains the port and a second socket binds to it explicitly. */
+static int bind_ephemeral_port(const struct addrinfo *address)
 {
     struct sockaddr_storage chosen;
     socklen_t size = sizeof(chosen);
@@ -97,7 +97,7 @@ static int bind_chosen_port(const struct addrinfo *address)
 
 /* ---- Clients ---- */
 
-static void on_client(struct evconnlistener *socket, int fd, struct sockaddr *address, int size, void *ctx)
+static void on_accept(struct evconnlistener *socket, int fd, struct sockaddr *address, int size, void *ctx)
 {
     struct listener *listener = ctx;
 
@@ -116,34 +116,34 @@ struct listener *listener_new(struct loop *loop, listener_fn *serve)
 static void add_socket(struct listener *listener, int fd)
 {
     listener->sockets[listener->socket_count++] =
-        evconnlistener_new(host_base(listener->loop), on_client, listener,
+        evconnlistener_new(host_base(listener->loop), on_accept, listener,
                            LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_CLOSE_ON_FREE | LEV_OPT_DISABLED, 0, fd);
 }
 
-int listener_add_host(struct listener *listener, const char *host, int port, const char **problem)
+int listener_add_host(struct listener *listener, const char *host, int port, const char **reason)
 {
     struct addrinfo *address = NULL;
     struct sockaddr_storage bound;
     int fd, error = 0;
 
-    *problem = resolve(host, port, &address);
-    if (*problem == NULL && listener->socket_count == LISTENER_HOSTS_MAX)
-        *problem = "too many addresses";
-    if (*problem != NULL) {
+    *reason = resolve(host, port, &address);
+    if (*reason == NULL && listener->socket_count == LISTENER_HOSTS_MAX)
+        *reason = "too many addresses";
+    if (*reason != NULL) {
         freeaddrinfo(address);
         return EADDRNOTAVAIL;
     }
-    fd = port != 0 ? bind_socket(address->ai_addr, address->ai_addrlen) : bind_chosen_port(address);
+    fd = port != 0 ? bind_socket(address->ai_addr, address->ai_addrlen) : bind_ephemeral_port(address);
     freeaddrinfo(address);
     if (fd < 0 || listen(fd, BACKLOG) != 0) {
         error = errno;
         close_if_open(fd);
-        *problem = strerror(error);
+        *reason = strerror(error);
         return error;
     }
-    if (listener->socket_count == 0) { /* clients of this machine use the first address */
-        read_address(fd, &bound, listener->host);
-        if (is_any_address(listener->host))
+    if (listener->socket_count == 0) { /* local clients connect to the first address */
+        get_local_address(fd, &bound, listener->host);
+        if (is_wildcard_address(listener->host))
             strcpy(listener->host, bound.ss_family == AF_INET ? "127.0.0.1" : "::1");
         listener->port = ntohs(*port_of(&bound));
     }
@@ -173,7 +173,7 @@ int listener_add_path(struct listener *listener, const char *path)
     return 0;
 }
 
-struct evconnlistener *listener_take_socket(struct listener *listener)
+struct evconnlistener *listener_detach_socket(struct listener *listener)
 {
     return listener->socket_count > 0 ? listener->sockets[--listener->socket_count] : NULL;
 }
@@ -181,7 +181,7 @@ struct evconnlistener *listener_take_socket(struct listener *listener)
 void listener_close(struct listener *listener)
 {
     while (listener->socket_count > 0)
-        evconnlistener_free(listener_take_socket(listener));
+        evconnlistener_free(listener_detach_socket(listener));
     if (listener->path != NULL)
         unlink(listener->path);
     listener->path = NULL;
@@ -189,13 +189,13 @@ void listener_close(struct listener *listener)
     listener->port = 0;
 }
 
-/* Only addresses of this machine can be bound. */
+/* Uses bind(2) to test whether `host` is a local address, because binding to any other address fails. */
 bool listener_hears(const struct listener *listener, const char *host)
 {
     struct addrinfo *address;
-    struct sockaddr_storage own, probed;
-    char own_host[LISTENER_HOST_SIZE], probed_host[LISTENER_HOST_SIZE];
-    bool is_heard = false;
+    struct sockaddr_storage local, probed;
+    char local_host[LISTENER_HOST_SIZE], probed_host[LISTENER_HOST_SIZE];
+    bool is_bound = false;
     int probe;
 
     if (!listener_is_address(host) || resolve(host, 0, &address) != NULL)
@@ -204,17 +204,17 @@ bool listener_hears(const struct listener *listener, const char *host)
     freeaddrinfo(address);
     if (probe < 0)
         return false;
-    read_address(probe, &probed, probed_host);
+    get_local_address(probe, &probed, probed_host);
     close(probe);
     for (size_t i = 0; i < listener->socket_count; i++) {
-        read_address(evconnlistener_get_fd(listener->sockets[i]), &own, own_host);
-        is_heard |= own.ss_family == probed.ss_family &&
-                    (is_any_address(own_host) || strcmp(own_host, probed_host) == 0);
+        get_local_address(evconnlistener_get_fd(listener->sockets[i]), &local, local_host);
+        is_bound |= local.ss_family == probed.ss_family &&
+                    (is_wildcard_address(local_host) || strcmp(local_host, probed_host) == 0);
     }
-    return is_heard;
+    return is_bound;
 }
 
-/* A Unix socket cannot listen again after shutdown(2), so it is closed and later replaced. */
+/* Opens or closes the Unix socket. The socket is recreated because it cannot listen after shutdown(2). */
 static void set_path_open(struct listener *listener, bool is_open)
 {
     int error;
@@ -222,7 +222,7 @@ static void set_path_open(struct listener *listener, bool is_open)
     if (listener->path == NULL || listener->is_path_open == is_open)
         return;
     if (!is_open) {
-        evconnlistener_free(listener_take_socket(listener));
+        evconnlistener_free(listener_detach_socket(listener));
         listener->is_path_open = false;
     } else if ((error = listener_add_path(listener, listener->path)) != 0) {
         fprintf(stderr, "mockd: cannot reopen the Unix socket %s: %s\n", listener->path, strerror(error));
@@ -249,19 +249,19 @@ void listener_open(struct listener *listener, void *ctx)
     listener->is_ignoring = false;
 }
 
-/* Binds a new socket to the listener's first address of this family, unless that stands for all addresses. */
+/* Creates an outbound socket, bound to the listener's first non-wildcard address in `family`, if any. */
 static int bind_source(const struct listener *listener, int family)
 {
-    struct sockaddr_storage own;
+    struct sockaddr_storage local;
     char host[LISTENER_HOST_SIZE];
 
     for (size_t i = 0; i < listener->socket_count; i++) {
-        socklen_t size = read_address(evconnlistener_get_fd(listener->sockets[i]), &own, host);
+        socklen_t size = get_local_address(evconnlistener_get_fd(listener->sockets[i]), &local, host);
 
-        if (own.ss_family != family || is_any_address(host))
+        if (local.ss_family != family || is_wildcard_address(host))
             continue;
-        *port_of(&own) = 0;
-        return bind_socket((struct sockaddr *)&own, size);
+        *port_of(&local) = 0;
+        return bind_socket((struct sockaddr *)&local, size);
     }
     return socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 }
@@ -284,16 +284,16 @@ int listener_connect(const struct listener *listener, const char *host, int port
     return fd;
 }
 
-/* The kernel drops what clients send to connect while another connection waits to be accepted. */
+/* Fills the accept queue with a dummy connection, so that the kernel drops further SYN packets. */
 void listener_ignore(struct listener *listener)
 {
     for (size_t i = 0; i < listener->socket_count; i++) {
-        struct sockaddr_storage own;
+        struct sockaddr_storage local;
         char host[LISTENER_HOST_SIZE];
         int fd = evconnlistener_get_fd(listener->sockets[i]);
 
         listen(fd, 0);
-        read_address(fd, &own, host);
+        get_local_address(fd, &local, host);
         close_if_open(listener_connect(listener, host, listener->port));
     }
     listener->is_ignoring = true;

@@ -10,68 +10,68 @@ struct loop;
 
 enum {
     LISTENER_HOST_SIZE = 256,
-    LISTENER_HOSTS_MAX = 16, /* as in Disque */
+    LISTENER_HOSTS_MAX = 16, /* same limit as in Disque */
 };
 
-/* Takes the descriptor of a new client. */
+/* Callback for an accepted connection. Takes ownership of `fd`. */
 typedef void listener_fn(struct loop *loop, void *ctx, int fd);
 
-/* A TCP port that clients connect to. It is bound when it is made, because a node must know its port before
- * it starts, and accepts clients only while it is open. */
+/* A TCP listening port. The port is bound on creation, because a node must know its port number before it
+ * starts. Connections are accepted only while the listener is open. */
 struct listener {
     struct loop *loop;
     listener_fn *serve;
-    void *ctx;                     /* NULL: it refuses clients */
-    char host[LISTENER_HOST_SIZE]; /* the IP address at which programs on this machine reach it */
+    void *ctx;                     /* context passed to `serve`; NULL while the listener is closed */
+    char host[LISTENER_HOST_SIZE]; /* IP address that local clients should connect to */
     int port;
 
-    /* The rest is used by listener.c only. */
-    const char *path;  /* of its Unix socket; NULL: it has none */
-    bool is_path_open; /* the Unix socket is listening, and is the last of `sockets` */
-    bool is_ignoring;  /* see listener_ignore */
+    /* The remaining fields are private to listener.c. */
+    const char *path;  /* path of the Unix socket, or NULL */
+    bool is_path_open; /* true if the Unix socket is listening; it is then the last entry in `sockets` */
+    bool is_ignoring;  /* true if connection attempts are being dropped; see listener_ignore */
     size_t socket_count;
     struct evconnlistener *sockets[LISTENER_HOSTS_MAX];
 };
 
-/* Binds a port at these hosts: IP addresses or names with spaces or commas between them. A host that starts
- * with "-" is skipped if this machine does not have it. With port 0 the system chooses a port. Borrows the
- * loop, which must outlive the listener. On an error returns NULL, with the reason in `error`. */
+/* Binds `port` on each of `hosts`, a list of IP addresses or names separated by spaces or commas. A host
+ * prefixed with "-" is skipped if it is unavailable on this machine. Port 0 selects a free port. `loop` must
+ * outlive the listener. On failure, returns NULL and writes a message to `error`. */
 struct listener *listener_at_port(struct loop *loop, const char *hosts, int port, listener_fn *serve,
                                   char *error, size_t error_size);
 
-/* Also listens at a Unix socket, in place of one that is there. Borrows the path. Returns 0 or an errno. */
+/* Also listens on a Unix socket, replacing any existing one. Borrows `path`. Returns 0 or an errno value. */
 int listener_add_path(struct listener *listener, const char *path);
 
-/* Removes a socket from the listener, for a library that accepts clients itself. NULL: no socket is left. */
-struct evconnlistener *listener_take_socket(struct listener *listener);
+/* Removes one socket from the listener and transfers ownership to the caller. Returns NULL if none remain. */
+struct evconnlistener *listener_detach_socket(struct listener *listener);
 
-/* True if connections to the listener's port at this IP address arrive here. */
+/* Returns true if the listener is bound to the local IP address `host`, either directly or by wildcard. */
 bool listener_hears(const struct listener *listener, const char *host);
 
-/* Accepts clients and passes them to `serve` with this ctx. NULL closes the listener again: the port stays
- * bound but refuses clients. A new listener is closed. */
+/* Starts accepting connections and passes them to `serve` with `ctx`. A NULL `ctx` closes the listener, which
+ * keeps the port bound but refuses connections. A new listener is initially closed. */
 void listener_open(struct listener *listener, void *ctx);
 
-/* A closed port no longer refuses clients: they get no answer, and wait until they give up. Ends with
- * listener_open. */
+/* Makes a closed listener drop connection attempts instead of refusing them, so that clients time out. This
+ * lasts until listener_open reopens the listener. */
 void listener_ignore(struct listener *listener);
 
-/* Begins to connect to this IP address and port, from the listener's first address of the same kind. Returns
- * a non-blocking socket, or -1 with errno. */
+/* Starts connecting to an IP address and port, using the listener's first address of the same family as the
+ * source address. Returns a non-blocking socket, or -1 with errno set. */
 int listener_connect(const struct listener *listener, const char *host, int port);
 
-/* Closes the port. Clients that were accepted stay connected. NULL is fine. */
+/* Closes the port and frees the listener. Accepted connections stay open. `listener` may be NULL. */
 void listener_free(struct listener *listener);
 
-/* ---- What listener_hosts.c needs of whoever carries the bytes: listener.c or js_host.c ---- */
+/* ---- Backend interface for listener_hosts.c, implemented by listener.c and js_host.c ---- */
 
-/* Returns a listener that has no port yet. */
+/* Creates a listener that is not yet bound to a port. */
 struct listener *listener_new(struct loop *loop, listener_fn *serve);
 
-/* Listens at one more host. Returns 0, or an errno and what the problem is. */
-int listener_add_host(struct listener *listener, const char *host, int port, const char **problem);
+/* Starts listening on an additional host. Returns 0, or an errno value with a message in `*reason`. */
+int listener_add_host(struct listener *listener, const char *host, int port, const char **reason);
 
-/* Leaves all hosts and the port. */
+/* Closes all of the listener's sockets and releases its port. */
 void listener_close(struct listener *listener);
 
 bool listener_is_address(const char *host);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The rules for a list of hosts to listen at. */
+/* Parses a list of hosts and binds a listener to each of them. */
 #include "mockd/server/listener.h"
 
 #include <arpa/inet.h>
@@ -9,19 +9,19 @@
 
 #define SEPARATORS ", "
 
-enum { CHOICES_MAX = 100 }; /* how often the system may choose another port */
+enum { BIND_ATTEMPTS_MAX = 100 }; /* maximum number of attempts to find a port that is free on all hosts */
 
-/* Reads the next host and moves *hosts behind it. Returns false if there is none. */
+/* Parses the next host and advances `*hosts` past it. Returns false at the end of the list. */
 static bool next_host(const char **hosts, char host[LISTENER_HOST_SIZE], bool *is_optional)
 {
-    const char *word = *hosts + strspn(*hosts, SEPARATORS);
-    size_t size = strcspn(word, SEPARATORS);
+    const char *token = *hosts + strspn(*hosts, SEPARATORS);
+    size_t size = strcspn(token, SEPARATORS);
 
-    *hosts = word + size;
+    *hosts = token + size;
     if (size == 0)
         return false;
-    *is_optional = word[0] == '-';
-    snprintf(host, LISTENER_HOST_SIZE, "%.*s", (int)size - *is_optional, word + *is_optional);
+    *is_optional = token[0] == '-';
+    snprintf(host, LISTENER_HOST_SIZE, "%.*s", (int)size - *is_optional, token + *is_optional);
     return true;
 }
 
@@ -32,40 +32,40 @@ bool listener_is_address(const char *host)
     return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
 }
 
-/* Listens at each of the hosts. Returns 0; or an errno, the host that has failed, and its problem. If this
- * machine does not have the address of an optional host, that host is left out. */
-static int listen_at_all(struct listener *listener, const char *hosts, int port,
-                         char host[LISTENER_HOST_SIZE], const char **problem)
+/* Listens on each of `hosts`, skipping optional hosts that are unavailable on this machine. Returns 0 on
+ * success. On failure, returns an errno value and sets `host` and `*reason` to describe the error. */
+static int listen_on_all_hosts(struct listener *listener, const char *hosts, int port,
+                               char host[LISTENER_HOST_SIZE], const char **reason)
 {
     bool is_optional;
 
     while (next_host(&hosts, host, &is_optional)) {
-        int error = listener_add_host(listener, host, listener->port > 0 ? listener->port : port, problem);
+        int error = listener_add_host(listener, host, listener->port > 0 ? listener->port : port, reason);
 
         if (error != 0 &&
             (!is_optional || error == EADDRINUSE || error == EMFILE || error == ENFILE || error == EACCES))
             return error;
     }
-    *problem = "there is no such address";
+    *reason = "address not available";
     return listener->port == 0 ? EADDRNOTAVAIL : 0;
 }
 
-/* The port that the system chose for the first host may be in use at the next: then it chooses again. */
+/* Retries if `port` is 0, because the port assigned for the first host may be in use on another host. */
 struct listener *listener_at_port(struct loop *loop, const char *hosts, int port, listener_fn *serve,
                                   char *error, size_t error_size)
 {
     struct listener *listener = listener_new(loop, serve);
     char host[LISTENER_HOST_SIZE] = "";
-    const char *problem;
-    int failure, tries = port == 0 ? CHOICES_MAX : 1;
+    const char *reason;
+    int failure, tries = port == 0 ? BIND_ATTEMPTS_MAX : 1;
 
     do {
         listener_close(listener);
-        failure = listen_at_all(listener, hosts, port, host, &problem);
+        failure = listen_on_all_hosts(listener, hosts, port, host, &reason);
     } while (failure == EADDRINUSE && --tries > 0);
     if (failure == 0)
         return listener;
-    snprintf(error, error_size, "cannot listen at %s port %d: %s", host, port, problem);
+    snprintf(error, error_size, "cannot listen on %s port %d: %s", host, port, reason);
     listener_free(listener);
     return NULL;
 }

@@ -7,38 +7,37 @@
 struct cluster_options;
 struct loop;
 
-/* Where to listen. The strings are borrowed. */
+/* Listening options for a cluster's nodes. The strings are borrowed. */
 struct listen_options {
-    const char *hosts;      /* IP addresses or names, see listener_at_port */
-    const char *announced;  /* the host that clients and other nodes are told; NULL: the first of `hosts` */
-    const char *unixsocket; /* the path of a Unix socket for clients of the first node; NULL: none */
-    bool ends_loop;         /* end the loop when clients have shut down all nodes */
-    bool has_bus;           /* nodes of other processes can connect to port + 10000 */
+    const char *hosts;      /* IP addresses or host names to bind; see listener_bind */
+    const char *announced;  /* host advertised to clients and peers; NULL for the first of `hosts` */
+    const char *unixsocket; /* Unix socket path for clients of the first node, or NULL */
+    bool ends_loop;         /* stop the loop once clients have shut down all nodes */
+    bool has_bus;           /* accept connections from remote nodes on the client port + 10000 */
 };
 
-/* The TCP ports of a cluster's nodes. They can outlive a cluster: the next one then has the
- * same ports. */
+/* The TCP ports of a cluster's nodes. They can outlive the cluster, so that its replacement reuses them. */
 struct node_ports;
 
 enum { NODE_PORTS_ERROR_SIZE = CONTROL_ERROR_SIZE };
 
-/* Creates an empty set. Borrows everything. `options` are those of the first cluster: node
- * number i has the port base_port + i, or any free port if base_port is 0. */
-struct node_ports *node_ports_new(const struct listen_options *where, const struct mockd_options *options,
+/* Creates an empty set of ports, borrowing all arguments. `options` describes the first cluster. Node i
+ * listens on base_port + i, or on any free port if base_port is 0. */
+struct node_ports *node_ports_new(const struct listen_options *config, const struct mockd_options *options,
                                   struct loop *loop);
 
-/* Closes all ports. The cluster must be gone. NULL is fine. */
+/* Closes and frees all ports. The cluster must be freed first. Does nothing if `listeners` is NULL. */
 void node_ports_free(struct node_ports *listeners);
 
-/* Listens for that many nodes; must come before the cluster is created, as nodes need to know their ports.
- * Returns false and writes an error if a port cannot be used; then nothing has changed. */
+/* Binds ports for `nodes` nodes. Call this before creating the cluster, because nodes need their port
+ * numbers. On failure, writes a message to `error`, leaves the set unchanged and returns false. */
 bool node_ports_reserve(struct node_ports *listeners, int nodes, char error[NODE_PORTS_ERROR_SIZE]);
 
-/* Tells a cluster where it is reached, how it reaches nodes of other processes, and which loop serves it. */
+/* Fills in the host, ports, bus transport and loop in the options for a new cluster. */
 void node_ports_describe(struct node_ports *listeners, struct cluster_options *options);
 
-/* Connects clients to the nodes of this cluster from now on. When it is gone, call this with another one, or
- * node_ports_free. */
+/* Starts routing incoming connections to the nodes of `cluster`. After freeing the cluster, either call this
+ * function with a new cluster or call node_ports_free. */
 void node_ports_open(struct node_ports *listeners, struct mockd *cluster);
 
 #endif

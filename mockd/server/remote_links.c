@@ -14,55 +14,55 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-enum { WRITTEN_AT_ONCE = 1 << 20 }; /* in bytes; then other links have their turn */
+enum { WRITE_BYTES_MAX = 1 << 20 }; /* maximum bytes per write, so that one link cannot starve the others */
 
-struct foreign_link {
+struct remote_link {
     struct remote_links *links;
     struct list_node in_links;
-    struct bufferevent *stream; /* NULL: it could not connect, or has ended */
+    struct bufferevent *stream; /* NULL if the connection failed or was closed */
 
     struct bus *bus;
-    struct connection *connection; /* NULL: it has ended, or the foreign node has said nothing yet */
+    struct connection *connection; /* bus connection; NULL before the first message and after closing */
 
-    /* If the foreign node has opened the link. */
-    struct channel own;
-    int node;                /* the node of this process that it has connected to; else -1 */
-    int port;                /* where it listens, by its last message; -1: no message yet */
-    char host[HOST_SIZE];    /* its address */
-    char reached[HOST_SIZE]; /* the IP address at which the other end has reached this one */
+    /* The following fields describe inbound links, which are opened by the remote node. */
+    struct channel channel;
+    int node;                   /* index of the local node that accepted the link; -1 if outbound */
+    int port;                   /* sender port in the remote node's latest message, or -1 */
+    char host[HOST_SIZE];       /* IP address of the remote node */
+    char local_host[HOST_SIZE]; /* local IP address of the socket (also set for outbound links) */
 };
 
-static void hang_up(struct foreign_link *link)
+static void close_stream(struct remote_link *link)
 {
     if (link->stream != NULL)
         bufferevent_free(link->stream);
     link->stream = NULL;
 }
 
-static void free_link(struct foreign_link *link)
+static void free_link(struct remote_link *link)
 {
-    hang_up(link);
+    close_stream(link);
     list_remove(&link->in_links);
     free(link);
 }
 
-/* Ends a connection that is broken, or that breaks the rules. The link remains until the bus has no use for
- * the connection: a node must be told, or messages that have come are still held. */
-static void end_link(struct foreign_link *link)
+/* Closes the socket after a connection or protocol error. The link is not freed until the bus releases the
+ * connection, because the bus may still have to notify a node or deliver held messages. */
+static void abort_link(struct remote_link *link)
 {
-    hang_up(link);
+    close_stream(link);
     if (link->connection == NULL)
         free_link(link);
     else if (link->node < 0)
         bus_lose(link->connection);
     else
-        bus_close(&link->own);
+        bus_close(&link->channel);
 }
 
-/* Writes the address that getpeername or getsockname gives. Returns false if the connection is reset already.
- */
-static bool write_host(int fd, int (*get)(int fd, struct sockaddr *address, socklen_t *size),
-                       char host[HOST_SIZE])
+/* Stores the IP address reported by `get` (getpeername or getsockname) in `host`. Returns false if the
+ * connection has already been reset. */
+static bool get_socket_host(int fd, int (*get)(int fd, struct sockaddr *address, socklen_t *size),
+                            char host[HOST_SIZE])
 {
     struct sockaddr_storage address;
     socklen_t size = sizeof(address);
@@ -73,20 +73,20 @@ static bool write_host(int fd, int (*get)(int fd, struct sockaddr *address, sock
 
 static void on_event(struct bufferevent *stream, short what, void *ctx)
 {
-    struct foreign_link *link = ctx;
+    struct remote_link *link = ctx;
 
     host_enter(link->links->loop);
     if (what & BEV_EVENT_CONNECTED)
-        write_host(bufferevent_getfd(stream), getsockname, link->reached);
+        get_socket_host(bufferevent_getfd(stream), getsockname, link->local_host);
     if (what & (BEV_EVENT_EOF | BEV_EVENT_ERROR))
-        end_link(link);
+        abort_link(link);
 }
 
-/* ---- Messages to foreign nodes ---- */
+/* ---- Messages to remote nodes ---- */
 
 static void send_message(struct connection *connection, struct bus_message *base)
 {
-    struct foreign_link *link = connection->link;
+    struct remote_link *link = connection->link;
     const struct message *message = container_of(base, struct message, base);
     struct buffer bytes = {0};
 
@@ -97,9 +97,9 @@ static void send_message(struct connection *connection, struct bus_message *base
     base->free(base);
 }
 
-static bool is_behind(const struct connection *connection)
+static bool has_backlog(const struct connection *connection)
 {
-    const struct foreign_link *link = connection->link;
+    const struct remote_link *link = connection->link;
 
     return link->stream != NULL && evbuffer_get_length(bufferevent_get_output(link->stream)) > 0;
 }
@@ -109,13 +109,13 @@ static void on_written(struct bufferevent *stream, void *link)
     free_link(link);
 }
 
-/* What the node has sent is still written. */
+/* Closes a link on behalf of the bus, first flushing any data that the node has already sent. */
 static void close_link(struct connection *connection)
 {
-    struct foreign_link *link = connection->link;
+    struct remote_link *link = connection->link;
 
     link->connection = NULL;
-    if (!is_behind(connection)) {
+    if (!has_backlog(connection)) {
         free_link(link);
         return;
     }
@@ -123,11 +123,11 @@ static void close_link(struct connection *connection)
     bufferevent_setcb(link->stream, NULL, on_written, on_event, link);
 }
 
-/* ---- Messages from foreign nodes ---- */
+/* ---- Messages from remote nodes ---- */
 
-/* A foreign node is known by its address and the port in its messages, not by that of its connection. Returns
- * false if there are too many foreign nodes. */
-static bool note_sender(struct foreign_link *link, int port)
+/* Identifies the remote node by its IP address and the port advertised in its message, rather than the TCP
+ * source port. Returns false if there are too many remote nodes. */
+static bool identify_sender(struct remote_link *link, int port)
 {
     int index;
 
@@ -138,16 +138,16 @@ static bool note_sender(struct foreign_link *link, int port)
         return false;
     link->port = port;
     if (link->connection == NULL) {
-        bus_open(link->bus, &link->own, index, link->node);
-        link->connection = link->own.connection;
+        bus_open(link->bus, &link->channel, index, link->node);
+        link->connection = link->channel.connection;
         link->connection->link = link;
     }
     link->connection->from = index;
     return true;
 }
 
-/* Receives the messages that are complete. Returns false if the link must end. */
-static bool receive_all(struct foreign_link *link, struct evbuffer *input)
+/* Processes all complete messages in `input`. Returns false on a protocol error. */
+static bool receive_all(struct remote_link *link, struct evbuffer *input)
 {
     char start[WIRE_START_SIZE];
     struct message *message;
@@ -162,14 +162,15 @@ static bool receive_all(struct foreign_link *link, struct evbuffer *input)
             return size != 0;
         message = wire_read((struct bytes){(const char *)evbuffer_pullup(input, (ssize_t)size), size});
         evbuffer_drain(input, size);
-        if (link->node < 0 || note_sender(link, message->sender_port))
-            message_receive(message, link->connection, link->reached);
+        if (link->node < 0 || identify_sender(link, message->sender_port))
+            message_receive(message, link->connection, link->local_host);
         else
             message->base.free(&message->base);
     }
 }
 
-/* libevent reads 4 KB in each turn of its loop, and keeps others from adding to its buffer. */
+/* Reads more data into `input`, bypassing libevent's limit of 4 KB per loop iteration. The buffer must be
+ * unfrozen first, because a bufferevent does not let other code append to it. */
 static bool read_more(struct evbuffer *input, int fd)
 {
     int size;
@@ -180,35 +181,35 @@ static bool read_more(struct evbuffer *input, int fd)
     return size > 0;
 }
 
-/* Reads all that has arrived, as Disque does. A process that was stopped may find two links of the same node,
- * and must not read the rest of the older one last. */
+/* Reads all available data, as Disque does. A process that resumes after being stopped may have two links
+ * from the same node, and must finish reading the older link before the newer one. */
 static void on_readable(struct bufferevent *stream, void *ctx)
 {
-    struct foreign_link *link = ctx;
+    struct remote_link *link = ctx;
     struct evbuffer *input = bufferevent_get_input(stream);
-    bool is_good;
+    bool ok;
 
     host_enter(link->links->loop);
     do
-        is_good = receive_all(link, input);
-    while (is_good && read_more(input, bufferevent_getfd(stream)));
-    if (!is_good)
-        end_link(link);
+        ok = receive_all(link, input);
+    while (ok && read_more(input, bufferevent_getfd(stream)));
+    if (!ok)
+        abort_link(link);
 }
 
 /* ---- Connections ---- */
 
-static struct foreign_link *link_new(struct remote_links *links, struct bus *bus, int fd)
+static struct remote_link *link_new(struct remote_links *links, struct bus *bus, int fd)
 {
-    struct foreign_link *link = xcalloc(1, sizeof(*link));
+    struct remote_link *link = xcalloc(1, sizeof(*link));
 
-    *link = (struct foreign_link){.links = links, .bus = bus, .node = -1, .port = -1};
+    *link = (struct remote_link){.links = links, .bus = bus, .node = -1, .port = -1};
     list_append(&links->links, &link->in_links);
     if (fd < 0)
         return link;
     link->stream = bufferevent_socket_new(host_base(links->loop), fd, BEV_OPT_CLOSE_ON_FREE);
     bufferevent_setcb(link->stream, on_readable, NULL, on_event, link);
-    bufferevent_set_max_single_write(link->stream, WRITTEN_AT_ONCE);
+    bufferevent_set_max_single_write(link->stream, WRITE_BYTES_MAX);
     return link;
 }
 
@@ -218,7 +219,7 @@ static void connect_link(void *ctx, struct connection *connection)
     struct bus *bus = connection->bus;
     int fd = listener_connect(links->source, bus->nodes[connection->to].host,
                               bus->nodes[connection->to].port + BUS_PORT_OFFSET);
-    struct foreign_link *link = link_new(links, bus, fd);
+    struct remote_link *link = link_new(links, bus, fd);
 
     link->connection = connection;
     connection->link = link;
@@ -232,29 +233,29 @@ void remote_links_accept(struct loop *loop, void *ctx, int fd)
 {
     struct node *node = ctx;
     struct remote_links *links = node->bus->transport->ctx;
-    struct foreign_link *link = link_new(links, node->bus, fd);
+    struct remote_link *link = link_new(links, node->bus, fd);
 
     link->node = node->self->address.bus_index;
-    if (write_host(fd, getpeername, link->host) && write_host(fd, getsockname, link->reached))
+    if (get_socket_host(fd, getpeername, link->host) && get_socket_host(fd, getsockname, link->local_host))
         bufferevent_enable(link->stream, EV_READ | EV_WRITE);
     else
         free_link(link);
 }
 
-void remote_links_end_silent(struct remote_links *links, int node)
+void remote_links_close_unidentified(struct remote_links *links, int node)
 {
-    LIST_FOR_EACH_SAFE (struct foreign_link, link, &links->links, in_links)
+    LIST_FOR_EACH_SAFE (struct remote_link, link, &links->links, in_links)
         if (link->connection == NULL && link->node == node)
-            end_link(link);
+            abort_link(link);
 }
 
-/* Channels of this process's nodes are closed already. */
-static void end_all(void *ctx)
+/* Closes all remaining links. The channels of the local nodes are already closed at this point. */
+static void abort_all_links(void *ctx)
 {
     struct remote_links *links = ctx;
 
-    LIST_FOR_EACH_SAFE (struct foreign_link, link, &links->links, in_links)
-        end_link(link);
+    LIST_FOR_EACH_SAFE (struct remote_link, link, &links->links, in_links)
+        abort_link(link);
 }
 
 struct remote_links *remote_links_new(struct loop *loop)
@@ -266,8 +267,8 @@ struct remote_links *remote_links_new(struct loop *loop)
                                               .open = connect_link,
                                               .close = close_link,
                                               .send = send_message,
-                                              .is_behind = is_behind,
-                                              .end = end_all};
+                                              .is_behind = has_backlog,
+                                              .end = abort_all_links};
     list_init(&links->links);
     return links;
 }

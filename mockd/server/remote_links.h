@@ -7,30 +7,30 @@
 struct listener;
 struct loop;
 
-/* The TCP connections of nodes to foreign nodes, which are those of other processes: other mockd's or real
- * Disque servers. Each node listens at its port + BUS_PORT_OFFSET (docs/bus.md, §1). */
+/* TCP cluster bus connections to remote nodes, which run in other mockd processes or are real Disque servers.
+ * Each node listens on its client port + BUS_PORT_OFFSET (docs/bus.md, §1). */
 struct remote_links {
     struct loop *loop;
-    struct bus_transport transport; /* can serve one bus after another */
+    struct bus_transport transport; /* bus transport, reusable when the cluster is replaced */
 
-    /* Connections to foreign nodes come from the first address of this listener, as the others take it for
-     * the node's own. Borrowed. */
+    /* Borrowed listener whose first address is the source address of outbound connections. Remote nodes use
+     * the source address to identify the sender. */
     const struct listener *source;
 
-    /* The rest is used by remote_links.c only. */
+    /* The remaining fields are private to remote_links.c. */
     struct list_node links;
 };
 
 enum { BUS_PORT_OFFSET = 10000 };
 
-/* Borrows the loop. Free the result with free, when the bus that uses the carrier is gone. */
+/* Creates an empty set of links, borrowing `loop`. Release it with free() after the bus has been freed. */
 struct remote_links *remote_links_new(struct loop *loop);
 
-/* A foreign node has connected: a listener_fn, whose ctx is the struct node. */
+/* Accepts a connection from a remote node. This is a listener_fn whose context is the local struct node. */
 void remote_links_accept(struct loop *loop, void *node, int fd);
 
-/* Call it when the node goes down: ends the connections to it on which nothing has arrived. The bus knows the
- * others, and ends them. */
-void remote_links_end_silent(struct remote_links *links, int node);
+/* Closes a node's inbound connections that have not received a message yet. Call this when the node goes
+ * down, because the bus closes only the connections that it already tracks. */
+void remote_links_close_unidentified(struct remote_links *links, int node);
 
 #endif

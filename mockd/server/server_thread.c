@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* mockd_serve of serve.h: serves a cluster on its own thread, or in the program's libevent loop. */
+/* Implements serve.h: serves a cluster on a dedicated thread or in the program's libevent loop. */
 #include "mockd/conn/loop.h"
 #include "mockd/serve.h"
 #include "mockd/server/host.h"
@@ -17,14 +17,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* Only the thread that serves a cluster uses it. Other threads send that thread requests, and wait. A request
- * lives on the stack of the thread that waits. */
+/* A request to the server thread, which is the only thread that may access the cluster. The calling thread
+ * allocates the request on its stack and blocks until the request completes. */
 struct request {
     struct task task;
     struct mockd_server *server;
     bool done;
 
-    void (*fn)(struct mockd *cluster, void *ctx); /* what mockd_server_call has to call; or NULL */
+    void (*fn)(struct mockd *cluster, void *ctx); /* callback passed to mockd_server_call, or NULL */
     void *ctx;
     struct mockd_step *step; /* current step of the script passed to mockd_server_step */
     struct mockd_outcome *outcome;
@@ -33,25 +33,25 @@ struct request {
 
 struct mockd_server {
     struct mockd_serve_options options;
-    struct listen_options listening;
+    struct listen_options listen_options;
     struct loop *loop;
     struct node_ports *listeners;
     struct mockd *cluster;
-    pthread_t thread; /* set while the mutex is held */
+    pthread_t thread; /* server thread; assigned while holding the mutex */
     bool has_thread;
-    bool is_busy;        /* a request runs now */
-    int new_requests[2]; /* a pipe that brings the thread pointers to requests; -1: none */
+    bool is_busy;        /* true while a request is executing */
+    int request_pipe[2]; /* pipe that carries request pointers to the server thread; -1 if unused */
 
-    pthread_mutex_t mutex;  /* protects the rest */
-    pthread_cond_t changed; /* a request is over, `waiting` went down, or is_ending was set */
-    size_t waiting;         /* threads */
-    bool is_ending;
+    pthread_mutex_t mutex;  /* protects the fields below */
+    pthread_cond_t changed; /* signaled when a request completes or a field below changes */
+    size_t waiting;         /* number of threads blocked on a request */
+    bool is_stopping;
 };
 
-/* ---- In the thread that serves ---- */
+/* ---- Server thread ---- */
 
-/* Returns what task.run does. */
-static int64_t run(struct mockd *cluster, struct request *request)
+/* Runs the request's callback or steps. Returns TASK_OVER, or the time at which to resume the request. */
+static int64_t execute_request(struct mockd *cluster, struct request *request)
 {
     if (request->fn != NULL) {
         request->fn(cluster, request->ctx);
@@ -62,7 +62,7 @@ static int64_t run(struct mockd *cluster, struct request *request)
         request->outcome->line = request->step->line;
         if (request->rc != 0)
             break;
-        loop_serve_instant(cluster->loop); /* as scn does between steps */
+        loop_serve_instant(cluster->loop); /* process pending work between steps, as scn does */
     }
     return request->rc == MOCKD_AGAIN ? request->outcome->again_at_us : TASK_OVER;
 }
@@ -74,7 +74,7 @@ static int64_t run_request(struct task *task)
     int64_t again_at_us;
 
     server->is_busy = true;
-    again_at_us = run(server->cluster, request);
+    again_at_us = execute_request(server->cluster, request);
     server->is_busy = false;
     if (again_at_us != TASK_OVER)
         return again_at_us;
@@ -106,11 +106,11 @@ static void *run_thread(void *ctx)
     return NULL;
 }
 
-/* ---- In other threads ---- */
+/* ---- Calling threads ---- */
 
-/* With options.base, this thread runs the loop. In one of its callbacks, a request that takes time is
- * dropped. */
-static int do_here(struct mockd_server *server, struct request *request)
+/* Runs a request on the calling thread, which drives the event loop when options.base is set. Inside an event
+ * callback the loop cannot be reentered, so a request that would have to wait is abandoned. */
+static int run_inline(struct mockd_server *server, struct request *request)
 {
     struct event_base *base = server->options.base;
 
@@ -124,23 +124,23 @@ static int do_here(struct mockd_server *server, struct request *request)
     return 0;
 }
 
-/* Returns 0 once the request is over, or why it was not done. */
-static int do_request(struct mockd_server *server, struct request *request)
+/* Submits a request and waits for it to complete. Returns 0, MOCKD_INVALID or MOCKD_RESET. */
+static int submit_request(struct mockd_server *server, struct request *request)
 {
     request->server = server;
     request->task.run = run_request;
     list_init(&request->task.in_loop);
     if (server->options.base != NULL)
-        return do_here(server, request);
+        return run_inline(server, request);
     if (pthread_equal(pthread_self(), server->thread))
         return MOCKD_INVALID;
     pthread_mutex_lock(&server->mutex);
     server->waiting++;
-    if (write(server->new_requests[1], &request, sizeof(request)) != sizeof(request))
-        abort(); /* a pipe takes it at once or never */
-    while (!request->done && !server->is_ending)
+    if (write(server->request_pipe[1], &request, sizeof(request)) != sizeof(request))
+        abort(); /* a pipe write of this size is atomic */
+    while (!request->done && !server->is_stopping)
         pthread_cond_wait(&server->changed, &server->mutex);
-    if (!request->done) /* the server has ended, and its tasks with it */
+    if (!request->done) /* the server stopped before completing the request */
         list_remove(&request->task.in_loop);
     server->waiting--;
     pthread_cond_broadcast(&server->changed);
@@ -150,27 +150,27 @@ static int do_request(struct mockd_server *server, struct request *request)
 
 int mockd_server_call(struct mockd_server *server, void (*fn)(struct mockd *cluster, void *ctx), void *ctx)
 {
-    return do_request(server, &(struct request){.fn = fn, .ctx = ctx});
+    return submit_request(server, &(struct request){.fn = fn, .ctx = ctx});
 }
 
-/* Runs parsed steps on the serving thread. */
+/* Runs parsed steps on the server thread. */
 static int run_steps(struct mockd_server *server, struct mockd_step *steps, struct mockd_outcome *outcome)
 {
     struct request request = {.step = steps, .outcome = outcome};
-    int rc = do_request(server, &request);
+    int rc = submit_request(server, &request);
 
     if (rc == MOCKD_RESET)
-        return step_fail(outcome, rc, "the server has ended");
+        return step_fail(outcome, rc, "the server has stopped");
     if (rc != 0)
-        return step_fail(outcome, rc, "the thread that serves cannot wait for itself");
+        return step_fail(outcome, rc, "cannot run a step from the server's own callback: it would deadlock");
     if (request.rc == MOCKD_AGAIN)
-        return step_fail(outcome, MOCKD_INVALID, "the step takes time, which a callback cannot wait for");
+        return step_fail(outcome, MOCKD_INVALID, "cannot run a blocking step from an event callback");
     return request.rc;
 }
 
 int mockd_server_step(struct mockd_server *server, const char *script, struct mockd_outcome *outcome)
 {
-    struct mockd_outcome unread, *result = outcome != NULL ? outcome : &unread;
+    struct mockd_outcome ignored, *result = outcome != NULL ? outcome : &ignored;
     struct mockd_step *steps;
     int rc = step_parse_script(server->options.cluster.nodes, script, &steps, result);
 
@@ -182,25 +182,25 @@ int mockd_server_step(struct mockd_server *server, const char *script, struct mo
     return rc;
 }
 
-static void on_limit(evutil_socket_t fd, short what, void *is_over)
+static void on_timeout(evutil_socket_t fd, short what, void *timed_out)
 {
-    *(bool *)is_over = true;
+    *(bool *)timed_out = true;
 }
 
 int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)(void *ctx), void *ctx)
 {
     struct event_base *base = server->options.base;
-    bool is_over = false, is_done = false;
-    struct event *limit;
+    bool timed_out = false, is_done = false;
+    struct event *timer;
     int rc = 0;
 
     if (base == NULL || limit_us < 0)
         return MOCKD_INVALID;
-    limit = evtimer_new(base, on_limit, &is_over);
-    event_add(limit, &(struct timeval){limit_us / 1000000, limit_us % 1000000});
-    while (rc >= 0 && !(is_done = done != NULL && done(ctx)) && !is_over)
+    timer = evtimer_new(base, on_timeout, &timed_out);
+    event_add(timer, &(struct timeval){limit_us / 1000000, limit_us % 1000000});
+    while (rc >= 0 && !(is_done = done != NULL && done(ctx)) && !timed_out)
         rc = event_base_loop(base, EVLOOP_ONCE);
-    event_free(limit);
+    event_free(timer);
     return rc < 0 ? MOCKD_INVALID : is_done || done == NULL ? 0 : MOCKD_TIMEOUT;
 }
 
@@ -222,15 +222,15 @@ int mockd_server_port(const struct mockd_server *server, int node)
     return mockd_node_port(server->cluster, node);
 }
 
-/* ---- Its life ---- */
+/* ---- Server lifecycle ---- */
 
-/* For a report, the cluster must keep its events. */
+/* Discards an event. Installing this callback makes the cluster retain its events for the report. */
 static void ignore_event(void *ctx, const char *line)
 {
 }
 
-/* Returns NULL, or what is wrong with the options. */
-static const char *take_options(struct mockd_server *server, const struct mockd_serve_options *options)
+/* Copies the options, applies defaults and validates the result. Returns NULL, or an error message. */
+static const char *apply_options(struct mockd_server *server, const struct mockd_serve_options *options)
 {
     struct mockd_options *cluster = &server->options.cluster;
 
@@ -238,14 +238,14 @@ static const char *take_options(struct mockd_server *server, const struct mockd_
         server->options = *options;
     if (cluster->nodes == 0)
         cluster->nodes = 1;
-    server->listening = (struct listen_options){.hosts = "127.0.0.1,-::1"};
+    server->listen_options = (struct listen_options){.hosts = "127.0.0.1,-::1"};
     if (server->options.speed != 0 && cluster->clock != MOCKD_WALL)
-        return "speed needs MOCKD_WALL";
+        return "speed requires MOCKD_WALL";
     if (server->options.set_clock != NULL) {
         if (server->options.base == NULL)
-            return "set_clock needs base: a cluster on a thread of its own cannot share the program's clock";
+            return "set_clock requires base, because a separate server thread cannot share the virtual clock";
         if (cluster->clock != MOCKD_WALL || server->options.speed != 0)
-            return "set_clock needs MOCKD_WALL, and no speed";
+            return "set_clock requires MOCKD_WALL and cannot be used with speed";
         cluster->record = true;
         if (cluster->on_event == NULL)
             cluster->on_event = ignore_event;
@@ -257,31 +257,31 @@ static const char *take_options(struct mockd_server *server, const struct mockd_
     return mockd_options_check(cluster);
 }
 
-/* Blocks signals in the new thread, so that the program's own threads get them; but not those that a thread
- * causes itself, such as SIGSEGV. */
+/* Starts the server thread with asynchronous signals blocked, so that they are delivered to the program's own
+ * threads. Signals that a thread raises itself, such as SIGSEGV, stay unblocked. */
 static int start_thread(struct mockd_server *server)
 {
-    static const int own[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF};
-    sigset_t others, before;
+    static const int synchronous[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF};
+    sigset_t blocked, saved;
     int rc;
 
-    event_base_once(host_base(server->loop), server->new_requests[0], EV_READ, start_request, server, NULL);
-    sigfillset(&others);
-    for (size_t i = 0; i < ARRAY_LEN(own); i++)
-        sigdelset(&others, own[i]);
-    pthread_sigmask(SIG_SETMASK, &others, &before);
+    event_base_once(host_base(server->loop), server->request_pipe[0], EV_READ, start_request, server, NULL);
+    sigfillset(&blocked);
+    for (size_t i = 0; i < ARRAY_LEN(synchronous); i++)
+        sigdelset(&blocked, synchronous[i]);
+    pthread_sigmask(SIG_SETMASK, &blocked, &saved);
     pthread_mutex_lock(&server->mutex);
     rc = pthread_create(&server->thread, NULL, run_thread, server);
     pthread_mutex_unlock(&server->mutex);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_sigmask(SIG_SETMASK, &saved, NULL);
     server->has_thread = rc == 0;
     return rc;
 }
 
-/* Returns false, with a reason in `problem`, if that fails. */
-static bool start_server(struct mockd_server *server, char problem[NODE_PORTS_ERROR_SIZE])
+/* Binds the ports, creates the cluster and starts serving. On failure, fills in `error` and returns false. */
+static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERROR_SIZE])
 {
-    struct cluster_options all = {.options = server->options.cluster};
+    struct cluster_options config = {.options = server->options.cluster};
     const char *reason = host_check_libevent();
     int rc;
 
@@ -290,38 +290,38 @@ static bool start_server(struct mockd_server *server, char problem[NODE_PORTS_ER
         reason = host_attach(server->loop, server->options.base, server->options.set_clock,
                              server->options.cluster.seed);
     if (reason != NULL) {
-        snprintf(problem, NODE_PORTS_ERROR_SIZE, "%s", reason);
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "%s", reason);
         return false;
     }
-    server->listeners = node_ports_new(&server->listening, &server->options.cluster, server->loop);
-    if (!node_ports_reserve(server->listeners, all.options.nodes, problem))
+    server->listeners = node_ports_new(&server->listen_options, &server->options.cluster, server->loop);
+    if (!node_ports_reserve(server->listeners, config.options.nodes, error))
         return false;
-    if (all.options.clock == MOCKD_WALL)
-        all.time = host_time(server->options.speed);
-    all.time.is_exact = server->options.set_clock != NULL;
-    node_ports_describe(server->listeners, &all);
-    server->cluster = cluster_new(&all);
+    if (config.options.clock == MOCKD_WALL)
+        config.time = host_time(server->options.speed);
+    config.time.is_exact = server->options.set_clock != NULL;
+    node_ports_describe(server->listeners, &config);
+    server->cluster = cluster_new(&config);
     node_ports_open(server->listeners, server->cluster);
     if (server->options.base != NULL)
         return true;
-    rc = pipe2(server->new_requests, O_CLOEXEC) == 0 ? start_thread(server) : errno;
+    rc = pipe2(server->request_pipe, O_CLOEXEC) == 0 ? start_thread(server) : errno;
     if (rc != 0)
-        snprintf(problem, NODE_PORTS_ERROR_SIZE, "cannot serve: %s", strerror(rc));
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "cannot start the server thread: %s", strerror(rc));
     return rc == 0;
 }
 
 struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size)
 {
     struct mockd_server *server = xcalloc(1, sizeof(*server));
-    const char *invalid = take_options(server, options);
-    char problem[NODE_PORTS_ERROR_SIZE];
+    const char *options_error = apply_options(server, options);
+    char start_error[NODE_PORTS_ERROR_SIZE];
 
-    server->new_requests[0] = server->new_requests[1] = -1;
+    server->request_pipe[0] = server->request_pipe[1] = -1;
     pthread_mutex_init(&server->mutex, NULL);
     pthread_cond_init(&server->changed, NULL);
-    if (invalid == NULL && start_server(server, problem))
+    if (options_error == NULL && start_server(server, start_error))
         return server;
-    snprintf(error, error_size, "%s", invalid != NULL ? invalid : problem);
+    snprintf(error, error_size, "%s", options_error != NULL ? options_error : start_error);
     (void)!mockd_server_free(server);
     return NULL;
 }
@@ -341,9 +341,9 @@ int mockd_server_free(struct mockd_server *server)
     if (server->has_thread) {
         mockd_server_call(server, stop, server->loop);
         pthread_join(server->thread, NULL);
-        /* Steps that other threads wait for return MOCKD_RESET. */
+        /* Wake any threads that are blocked on a request, so that their calls return MOCKD_RESET. */
         pthread_mutex_lock(&server->mutex);
-        server->is_ending = true;
+        server->is_stopping = true;
         pthread_cond_broadcast(&server->changed);
         while (server->waiting > 0)
             pthread_cond_wait(&server->changed, &server->mutex);
@@ -352,8 +352,8 @@ int mockd_server_free(struct mockd_server *server)
     rc = mockd_free(server->cluster);
     node_ports_free(server->listeners);
     loop_free(server->loop);
-    close(server->new_requests[0]);
-    close(server->new_requests[1]);
+    close(server->request_pipe[0]);
+    close(server->request_pipe[1]);
     pthread_cond_destroy(&server->changed);
     pthread_mutex_destroy(&server->mutex);
     free(server);

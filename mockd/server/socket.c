@@ -15,14 +15,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { READ_SIZE = 65536, LAST_READS_MAX = 64 };
+enum { READ_SIZE = 65536, DRAIN_READS_MAX = 64 };
 
 struct socket {
     struct session session;
     int fd;
     struct event *readable;
     struct event *writable;
-    bool is_reading; /* readable is added */
+    bool is_reading; /* true if the `readable` event is enabled */
 };
 
 static void set_reading(struct socket *socket, bool is_reading)
@@ -36,7 +36,7 @@ static void set_reading(struct socket *socket, bool is_reading)
         event_del(socket->readable);
 }
 
-static bool is_temporary(int error)
+static bool is_transient_error(int error)
 {
     return error == EAGAIN || error == EWOULDBLOCK || error == EINTR;
 }
@@ -47,7 +47,7 @@ static void on_readable(evutil_socket_t fd, short what, void *ctx)
     char bytes[READ_SIZE];
     ssize_t size;
 
-    host_enter(socket->session.loop); /* the loop runs the requests after this callback */
+    host_enter(socket->session.loop); /* requests are executed after this callback returns */
     size = recv(fd, bytes, sizeof(bytes), 0);
     host_set_quickack(socket->session.loop, fd);
     if (size > 0) {
@@ -56,7 +56,7 @@ static void on_readable(evutil_socket_t fd, short what, void *ctx)
     } else if (size == 0) {
         set_reading(socket, false);
         session_end_input(&socket->session);
-    } else if (!is_temporary(errno)) {
+    } else if (!is_transient_error(errno)) {
         set_reading(socket, false);
         session_lose(&socket->session);
     }
@@ -80,7 +80,7 @@ static void socket_send(struct session *session)
         size = send(socket->fd, output.data, output.size, MSG_NOSIGNAL);
         if (size >= 0)
             session_sent(session, (size_t)size);
-        else if (!is_temporary(errno))
+        else if (!is_transient_error(errno))
             session->end = SESSION_LOST;
         if (session_output(session).size > 0 && session_can_send(session))
             event_add(socket->writable, NULL);
@@ -89,8 +89,8 @@ static void socket_send(struct session *session)
         set_reading(socket, !session->has_input_ended && session_takes_input(session));
 }
 
-/* If a socket is closed with unread input the system resets the connection, and the client may lose the last
- * replies. So that is read first. */
+/* Closes the socket. Unless a reset is intended, unread input is drained first, because otherwise the kernel
+ * would reset the connection and the client could lose the last replies. */
 static void socket_free(struct session *session)
 {
     struct socket *socket = container_of(session, struct socket, session);
@@ -102,14 +102,14 @@ static void socket_free(struct session *session)
     if (session->end == SESSION_RESET)
         setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
     else
-        while (reads < LAST_READS_MAX && recv(fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
+        while (reads < DRAIN_READS_MAX && recv(fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
             reads++;
     close(fd);
     free(socket);
 }
 
-/* The address for CLIENT LIST and CLIENT KILL. A pair of sockets has none. */
-static void write_address(struct client *client, int fd)
+/* Records the peer address for CLIENT LIST and CLIENT KILL. Unix sockets have no such address. */
+static void set_peer_address(struct client *client, int fd)
 {
     struct sockaddr_storage address;
     socklen_t size = sizeof(address);
@@ -134,7 +134,7 @@ struct session *socket_start_session(struct loop *loop, struct node *node, int f
     session_init(&socket->session, loop, node, &transport, name);
     session_report_change(&socket->session, SESSION_OPENED);
     if (node != NULL)
-        write_address(&socket->session.client, fd);
+        set_peer_address(&socket->session.client, fd);
     set_reading(socket, true);
     return &socket->session;
 }

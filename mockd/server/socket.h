@@ -2,15 +2,15 @@
 #ifndef MOCKD_SERVER_SOCKET_H
 #define MOCKD_SERVER_SOCKET_H
 
-/* A session on a stream socket. Replies are written once per pass of the loop. libevent's bufferevents would
- * need twice as many system calls. */
+/* A client session on a stream socket. Replies are written once per loop iteration. This module avoids
+ * libevent's bufferevents because they would double the number of system calls. */
 
 struct loop;
 struct node;
 struct session;
 
-/* Starts a session on a connected TCP socket. Takes the descriptor and makes it non-blocking.
- * `node` may be NULL; see session_init. The loop owns the session. */
+/* Starts a session on a connected socket. Takes ownership of `fd` and makes it non-blocking. `node` may be
+ * NULL (see session_init). The loop owns the returned session. */
 struct session *socket_start_session(struct loop *loop, struct node *node, int fd, const char *name);
 
 #endif

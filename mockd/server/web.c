@@ -9,24 +9,24 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* A page that is open. It gets the events of this cluster. */
+/* A browser tab that is subscribed to the cluster's events. */
 struct viewer {
     struct list_node in_list;
-    struct http_answer *answer;
+    struct http_answer *response;
 };
 
-/* A step that a page has sent, and which has no reply yet. */
+/* A step that was submitted from the web UI and is waiting for its reply. */
 struct web_step {
     struct task task;
-    struct http_answer *answer;
-    struct mockd_conn *conn; /* the page's connection to the control port */
-    struct buffer reply;     /* the part of a reply that has arrived */
+    struct http_answer *response;
+    struct mockd_conn *conn; /* connection to the control port */
+    struct buffer reply;     /* reply bytes received so far */
 };
 
-static void send_page(void *service, struct http_answer *answer, struct bytes posted)
+static void send_page(void *service, struct http_answer *response, struct bytes body)
 {
-    http_answer_add(answer, (struct bytes){(const char *)page_html, page_size});
-    http_answer_end(answer);
+    http_answer_add(response, (struct bytes){(const char *)page_html, page_size});
+    http_answer_end(response);
 }
 
 /* ---- Events ---- */
@@ -39,31 +39,31 @@ static void viewer_free(void *ctx)
     free(viewer);
 }
 
-/* Sends the last events. */
-static void send_events(void *ctx, struct http_answer *answer, struct bytes posted)
+/* Sends the most recent events and subscribes the browser to future ones. */
+static void send_events(void *ctx, struct http_answer *response, struct bytes body)
 {
     struct service *service = ctx;
     const struct log *log = &service->cluster->log;
     struct viewer *viewer = xcalloc(1, sizeof(*viewer));
     struct buffer lines = {0};
 
-    viewer->answer = answer;
+    viewer->response = response;
     list_append(&service->viewers, &viewer->in_list);
-    http_answer_watch(answer, viewer_free, viewer);
+    http_answer_watch(response, viewer_free, viewer);
     log_print_whole(log, CLUSTER_EVENTS_MAX, '\n', &lines);
-    http_answer_add(answer, buffer_bytes(&lines));
+    http_answer_add(response, buffer_bytes(&lines));
     buffer_fini(&lines);
 }
 
-/* For a new cluster the answers end, and the pages ask again. */
+/* When the cluster is replaced, ends every event stream so that the browsers reconnect. */
 void web_publish(struct service *service, const char *event)
 {
     LIST_FOR_EACH_SAFE (struct viewer, viewer, &service->viewers, in_list) {
         if (event != NULL) {
-            http_answer_add(viewer->answer, bytes_of(event));
-            http_answer_add(viewer->answer, bytes_of("\n"));
+            http_answer_add(viewer->response, bytes_of(event));
+            http_answer_add(viewer->response, bytes_of("\n"));
         } else {
-            http_answer_end(viewer->answer);
+            http_answer_end(viewer->response);
             viewer_free(viewer);
         }
     }
@@ -91,36 +91,36 @@ static int64_t web_step_run(struct task *task)
     while ((size = mockd_recv(step->conn, bytes, sizeof(bytes))) > 0)
         buffer_add(&step->reply, bytes, (size_t)size);
     if (size == MOCKD_AGAIN && (step->reply.size == 0 || reply_size(buffer_bytes(&step->reply)) == 0))
-        return TASK_WAITS; /* more will come */
+        return TASK_WAITS; /* the reply is still incomplete */
     if (step->reply.size > 0)
         reply_print(buffer_bytes(&step->reply), NULL, &text);
     else
         buffer_add_text(&text, "closed");
-    http_answer_add(step->answer, buffer_bytes(&text));
-    http_answer_end(step->answer);
+    http_answer_add(step->response, buffer_bytes(&text));
+    http_answer_end(step->response);
     buffer_fini(&text);
     web_step_free(step);
     return TASK_OVER;
 }
 
-/* The answer is the reply as a scenario has it. */
-static void run_step(void *ctx, struct http_answer *answer, struct bytes posted)
+/* Runs the step in the request body and responds with its reply, formatted in scenario syntax. */
+static void run_step(void *ctx, struct http_answer *response, struct bytes body)
 {
     struct service *service = ctx;
     struct web_step *step = xcalloc(1, sizeof(*step));
     struct buffer request = {0};
 
     *step = (struct web_step){
-        .task.run = web_step_run, .answer = answer, .conn = control_connect(service->control)};
+        .task.run = web_step_run, .response = response, .conn = control_connect(service->control)};
     list_init(&step->task.in_loop);
-    http_answer_watch(answer, web_step_free, step);
-    reply_bulks(&request, &posted, 1);
+    http_answer_watch(response, web_step_free, step);
+    reply_bulks(&request, &body, 1);
     mockd_send(step->conn, request.data, request.size);
     buffer_fini(&request);
     loop_start_task(service->loop, &step->task);
 }
 
-/* No form can send the content type of a step. */
+/* /step requires a content type that HTML forms cannot send, which prevents cross-site request forgery. */
 static const struct http_resource resources[] = {
     {"/", NULL, "text/html; charset=utf-8", send_page},
     {"/events", NULL, "text/plain; charset=utf-8", send_events},

@@ -2,17 +2,17 @@
 #ifndef MOCKD_SERVER_WEB_H
 #define MOCKD_SERVER_WEB_H
 
-/* The page of a running cluster (--web): it draws events as they happen, and runs steps. */
+/* The web UI (--web), which displays a running cluster's events live and lets the user run steps. */
 
 #include "mockd/server/service.h"
 
-/* Serves the page at the port in the settings. Returns false, with a reason in `error`, if that fails. */
+/* Starts the web UI on the configured port. On failure, writes a message to `error` and returns false. */
 bool web_start(struct service *service, char error[NODE_PORTS_ERROR_SIZE]);
 
-/* Sends an event of the cluster to all pages. NULL: another cluster is about to begin. */
+/* Sends an event to all connected browsers. A NULL `event` means that the cluster is being replaced. */
 void web_publish(struct service *service, const char *event);
 
-/* The page: mockd/html with the files web.* of this folder. Made by page.cmake. */
+/* The web UI's HTML, which page.cmake generates from mockd/html and the web.* files in this directory. */
 extern const unsigned char page_html[];
 extern const size_t page_size;
 

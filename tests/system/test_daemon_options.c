@@ -88,14 +88,14 @@ static void an_address_of_another_machine_is_named(void **state)
 
     start_process(world, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,192.0.2.1", NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
-    assert_non_null(strstr(err, "cannot listen at 192.0.2.1 port"));
+    assert_non_null(strstr(err, "cannot listen on 192.0.2.1 port"));
     start_process(world, (const char *const[]){"--port", "0", "--bind", "-192.0.2.1", NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
-    assert_non_null(strstr(err, "cannot listen at 192.0.2.1 port 0: there is no such address"));
+    assert_non_null(strstr(err, "cannot listen on 192.0.2.1 port 0: address not available"));
 
     start_process(world, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,no:where", NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
-    assert_non_null(strstr(err, "cannot listen at no:where port 0: "));
+    assert_non_null(strstr(err, "cannot listen on no:where port 0: "));
 
     START(world, "--port", "0", "--bind", "localhost,-192.0.2.1");
     assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
@@ -256,7 +256,7 @@ static void an_option_whose_port_is_in_use_is_named(void **state)
 
     snprintf(port, sizeof(port), "%d", take_a_port(world));
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
-        snprintf(expected, sizeof(expected), "%s: cannot listen at 127.0.0.1 port %s", options[i], port);
+        snprintf(expected, sizeof(expected), "%s: cannot listen on 127.0.0.1 port %s", options[i], port);
         start_process(world, (const char *const[]){"--port", "0", options[i], port, NULL});
         assert_int_equal(end_of(world, err, sizeof(err)), 1);
         assert_non_null(strstr(err, expected));

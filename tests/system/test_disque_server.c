@@ -180,7 +180,7 @@ static void errors_are_those_of_disque_server(void **state)
         {{"--nodes"}, "--nodes"},
         {{"--cluster-config-file", "no/such"}, "no/such: No such file or directory\n"},
         {{"--logfile", "no/such"}, "no/such: No such file or directory\n"},
-        {{"--unixsocket", "bad.conf"}, "cannot listen at bad.conf: Address already in use\n"},
+        {{"--unixsocket", "bad.conf"}, "cannot listen on bad.conf: Address already in use\n"},
     };
     struct daemon_fixture *world = *state;
     char err[4096];

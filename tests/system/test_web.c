@@ -96,8 +96,8 @@ static void assert_answer(struct daemon_fixture *world, const char *what, const 
 static void each_answer_says_what_it_is(void **state)
 {
 #define FOREIGN "Host: example.com\r\n"
-#define NO_PAGE "there is no such page\n"
-#define NO_NAME "open this page at localhost or at an IP address, or allow its name: --web-hosts\n"
+#define NO_PAGE "not found\n"
+#define NO_NAME "host or origin not allowed; use localhost, an IP address or a name in --web-hosts\n"
     static const struct {
         const char *what, *headers, *body;
         int status;
@@ -105,7 +105,7 @@ static void each_answer_says_what_it_is(void **state)
     } rows[] = {
         {"POST /step", LOCAL STEP, "heal", 200, "+OK"},
         {"POST /step", LOCAL STEP, "crash A then crash A", 200, "-FAILED A is down"},
-        {"POST /step", LOCAL, "heal", 415, "this content type is not accepted here\n"},
+        {"POST /step", LOCAL, "heal", 415, "unsupported content type\n"},
         {"GET /step", LOCAL STEP, "", 404, NO_PAGE},
         {"POST /events", LOCAL STEP, "", 404, NO_PAGE},
         {"POST /", LOCAL STEP, "", 404, NO_PAGE},

@@ -295,7 +295,7 @@ static void wait_in_a_callback(evutil_socket_t fd, short what, void *ctx)
     struct mockd_outcome outcome;
 
     assert_int_equal(mockd_server_step(f->server, "wait 10s", &outcome), MOCKD_INVALID);
-    assert_string_equal(outcome.text, "the step takes time, which a callback cannot wait for");
+    assert_non_null(strstr(outcome.text, "blocking step"));
     assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), MOCKD_INVALID);
     step(f, "crash B");
     f->replies++;
@@ -472,16 +472,16 @@ TEST(what_cannot_work_is_an_error, struct fixture *f)
 {
     struct event_base *base = event_base_new();
 
-    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock}, "needs base");
+    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock}, "requires base");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base, .speed = 2},
-                 "needs MOCKD_WALL");
+                 "requires MOCKD_WALL");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = f->base},
                  "another cluster");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "another cluster");
     assert_int_equal(since_begin_us(), 0); /* the first cluster keeps its clock */
     end(f);
     event_base_once(base, -1, EV_TIMEOUT, NULL, NULL, &(struct timeval){.tv_sec = 9});
-    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "a timer already");
+    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
     event_base_free(base);
     base = event_base_new();
     expect_error((struct mockd_serve_options){.set_clock = keep_real_time, .base = base}, "-lmockd-clock");

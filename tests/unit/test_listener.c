@@ -159,20 +159,20 @@ TEST(an_address_that_cannot_be_used_is_named, struct world *world)
     } rows[] = {
         {"198.51.100.1", "198.51.100.1 port 0: Cannot assign requested address"},
         {"127.0.0.1,198.51.100.1", "198.51.100.1 port 0: Cannot assign requested address"},
-        {"-198.51.100.1", "198.51.100.1 port 0: there is no such address"},
-        {"-198.51.100.1,-198.51.100.2", "198.51.100.2 port 0: there is no such address"},
+        {"-198.51.100.1", "198.51.100.1 port 0: address not available"},
+        {"-198.51.100.1,-198.51.100.2", "198.51.100.2 port 0: address not available"},
         {ADDRESSES_16 " 127.0.0.17", "127.0.0.17 port 0: too many addresses"},
     };
     struct listener *listener;
     char expected[256], error[256];
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        snprintf(expected, sizeof(expected), "cannot listen at %s", rows[i].error);
+        snprintf(expected, sizeof(expected), "cannot listen on %s", rows[i].error);
         assert_null(listener_at_port(world->loop, rows[i].hosts, 0, note_client, error, sizeof(error)));
         assert_string_equal(error, expected);
     }
     listener = listen_at(world, ADDRESSES_16, 0);
-    snprintf(expected, sizeof(expected), "cannot listen at 127.0.0.16 port %d: Address already in use",
+    snprintf(expected, sizeof(expected), "cannot listen on 127.0.0.16 port %d: Address already in use",
              listener->port);
     assert_null(listener_at_port(world->loop, "127.0.0.17,-127.0.0.16", listener->port, note_client, error,
                                  sizeof(error)));

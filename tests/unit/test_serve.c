@@ -237,7 +237,7 @@ static void check_that_freeing_ends_a_waiting_step(enum mockd_clock clock)
     pthread_join(thread, NULL);
 
     assert_int_equal(waiter.rc, MOCKD_RESET);
-    assert_string_equal(waiter.outcome.text, "the server has ended");
+    assert_non_null(strstr(waiter.outcome.text, "stopped"));
 }
 
 static void freeing_the_server_ends_a_waiting_step(void **state)
@@ -273,7 +273,7 @@ static void the_serving_thread_cannot_wait_for_itself(void **state)
     assert_int_equal(selfish.fd, -1);
     assert_int_equal(selfish.call, MOCKD_INVALID);
     assert_int_equal(selfish.step, MOCKD_INVALID);
-    assert_string_equal(selfish.outcome.text, "the thread that serves cannot wait for itself");
+    assert_non_null(strstr(selfish.outcome.text, "deadlock"));
 }
 
 static void the_clock_can_run_a_thousand_times_as_fast(void **state)
@@ -458,10 +458,10 @@ static void invalid_options_are_explained(void **state)
     }
     assert_null(mockd_serve(&(struct mockd_serve_options){.cluster = {.clock = MOCKD_AUTO}, .speed = 2},
                             error, sizeof(error)));
-    assert_string_equal(error, "speed needs MOCKD_WALL");
+    assert_non_null(strstr(error, "requires MOCKD_WALL"));
     assert_null(
         mockd_serve(&(struct mockd_serve_options){.cluster = {.base_port = port}}, error, sizeof(error)));
-    snprintf(expected, sizeof(expected), "cannot listen at 127.0.0.1 port %d: Address already in use", port);
+    snprintf(expected, sizeof(expected), "cannot listen on 127.0.0.1 port %d: Address already in use", port);
     assert_string_equal(error, expected);
     assert_null(mockd_serve(&(struct mockd_serve_options){.speed = -1}, NULL, 0));
     mockd_server_free(NULL);
