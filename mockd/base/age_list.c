@@ -44,7 +44,7 @@ struct age_node *age_list_from(const struct age_list *list, uint64_t number)
 {
     struct age_node *entry = list->mark;
 
-    /* Start at the mark only if it is the first entry that qualifies. */
+    /* Use the cached position if it is the entry we want. Otherwise, search from the head. */
     if (entry == NULL || entry->number < number || node_of(list, entry->in_list.prev) == NULL ||
         node_of(list, entry->in_list.prev)->number >= number)
         entry = age_list_first(list);

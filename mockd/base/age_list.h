@@ -6,22 +6,21 @@
 
 #include <stdint.h>
 
-/* A list of the jobs, queues or clients of a node, oldest first. Each entry has a number that is never
- * reused. SCAN uses it as a cursor: the next call continues there, even if entries were added or removed
- * since. */
+/* A list of a node's jobs, queues or clients in insertion order. Each entry has a unique sequence number,
+ * which scan commands use as a cursor that stays valid across insertions and removals. */
 struct age_list {
     struct list_node entries;
-    uint64_t last;         /* the last number that was given to an entry */
-    struct age_node *mark; /* where the last scan stopped, or NULL; SCAN sets it */
+    uint64_t last;         /* most recently assigned sequence number */
+    struct age_node *mark; /* cached position of the last scan, or NULL; set by the caller */
 };
 
-/* Embed it in the entry. */
+/* A list link that is embedded in each entry. */
 struct age_node {
     struct list_node in_list;
-    uint64_t number; /* the number of this entry, from 1 on; 0: it is in no list */
+    uint64_t number; /* 1-based sequence number, or 0 if the entry is not in a list */
 };
 
-/* Iterates over the items, oldest first. `member` is their struct age_node. */
+/* Iterates over the items, oldest first. `member` names the item's struct age_node field. */
 #define AGE_LIST_FOR_EACH(type, item, list, member)                                                          \
     LIST_FOR_EACH (type, item, &(list)->entries, member.in_list)
 
@@ -29,13 +28,14 @@ void age_list_init(struct age_list *list);
 void age_list_add(struct age_list *list, struct age_node *entry);
 void age_list_remove(struct age_list *list, struct age_node *entry);
 
-/* The oldest entry, or NULL. */
+/* Returns the oldest entry, or NULL if the list is empty. */
 struct age_node *age_list_first(const struct age_list *list);
 
-/* The next younger entry, or NULL. */
+/* Returns the entry after `entry`, or NULL at the end of the list. */
 struct age_node *age_list_next(const struct age_list *list, const struct age_node *entry);
 
-/* The first entry whose number is at least this one, or NULL. Searches the list, unless it is the mark. */
+/* Returns the first entry whose sequence number is at least `number`, or NULL. Takes constant time if that
+ * entry is list->mark, and linear time otherwise. */
 struct age_node *age_list_from(const struct age_list *list, uint64_t number);
 
 #endif

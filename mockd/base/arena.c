@@ -5,7 +5,7 @@
 #include <stdalign.h>
 #include <stdlib.h>
 
-#define BLOCK_SIZE 4000 /* how many bytes an arena allocates at a time */
+#define BLOCK_SIZE 4000 /* minimum block size, in bytes */
 
 struct arena_block {
     struct arena_block *next;
@@ -24,7 +24,7 @@ void arena_fini(struct arena *arena)
     }
 }
 
-/* Texts are packed; anything else is aligned for all types. */
+/* Byte arrays are stored without padding. All other allocations are aligned to max_align_t. */
 void *arena_new(struct arena *arena, size_t count, size_t size)
 {
     size_t align = size == 1 ? 1 : alignof(max_align_t);
@@ -33,10 +33,10 @@ void *arena_new(struct arena *arena, size_t count, size_t size)
 
     assert(size > 0 && count < SIZE_MAX / 2 / size);
     if (block == NULL || at + count * size > block->size) {
-        size_t room = count * size > BLOCK_SIZE ? count * size : BLOCK_SIZE;
+        size_t capacity = count * size > BLOCK_SIZE ? count * size : BLOCK_SIZE;
 
-        block = xcalloc(1, sizeof(*block) + room);
-        block->size = room;
+        block = xcalloc(1, sizeof(*block) + capacity);
+        block->size = capacity;
         block->next = arena->blocks;
         arena->blocks = block;
         at = 0;

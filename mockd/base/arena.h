@@ -4,25 +4,25 @@
 
 #include "mockd/base/bytes.h"
 
-/* Memory for many small objects that are freed together. All zero is an empty arena. */
+/* An allocator for small objects that are freed together. A zero-initialized arena is empty. */
 struct arena {
-    struct arena_block *blocks; /* the newest first */
+    struct arena_block *blocks; /* allocated blocks, newest first */
 };
 
-/* Frees everything in the arena, which can be used again. */
+/* Frees all allocations and leaves the arena ready for reuse. */
 void arena_fini(struct arena *arena);
 
-/* Returns zeroed memory for an array. */
+/* Allocates a zero-filled array of `count` elements of `size` bytes each. */
 void *arena_new(struct arena *arena, size_t count, size_t size);
 
-/* Returns a copy with a NUL after its last byte. */
+/* Returns a NUL-terminated copy of `bytes`, allocated in the arena. */
 struct bytes arena_copy(struct arena *arena, struct bytes bytes);
 
-/* Likewise, of the buffer's bytes; frees the buffer. */
+/* Returns a NUL-terminated copy of the buffer's contents and frees the buffer. */
 struct bytes arena_take(struct arena *arena, struct buffer *buffer);
 
-/* Returns the array, perhaps moved, with room for one more element. Grow an array only by this function: its
- * capacity is the next power of two of its count. */
+/* Makes room for one more element and returns the array, which may have moved. The array must have been
+ * allocated by this function, because its capacity is assumed to be `count` rounded up to a power of two. */
 void *arena_grow(struct arena *arena, void *array, size_t count, size_t size);
 
 #endif

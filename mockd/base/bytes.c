@@ -35,20 +35,20 @@ bool bytes_have_word(struct bytes list, char separator, const char *word)
 
 bool bytes_are_similar(struct bytes a, struct bytes b)
 {
-    size_t same = 0; /* letters that both begin with */
+    size_t matched = 0; /* length of the common prefix */
 
     if (a.size > b.size)
         return bytes_are_similar(b, a);
-    while (same < a.size && a.data[same] == b.data[same])
-        same++;
-    a = bytes_after(a, same);
-    b = bytes_after(b, same);
+    while (matched < a.size && a.data[matched] == b.data[matched])
+        matched++;
+    a = bytes_after(a, matched);
+    b = bytes_after(b, matched);
     if (a.size == 0 || is_digit(a.data[0]) || is_digit(b.data[0]))
         return false;
     if (a.size == b.size)
         return a.size >= 2 && ((a.data[0] == b.data[1] && a.data[1] == b.data[0] &&
                                 memcmp(a.data + 2, b.data + 2, a.size - 2) == 0) ||
-                               (same > 0 && memcmp(a.data + 1, b.data + 1, a.size - 1) == 0));
+                               (matched > 0 && memcmp(a.data + 1, b.data + 1, a.size - 1) == 0));
     return b.size == a.size + 1 && memcmp(a.data, b.data + 1, a.size) == 0;
 }
 
@@ -62,7 +62,7 @@ bool bytes_split(struct bytes *bytes, char separator, struct bytes *part)
 
 bool bytes_match(struct bytes bytes, const char *regex, char error[REGEX_ERROR_SIZE])
 {
-    struct buffer text = {0}; /* has a NUL after the bytes */
+    struct buffer text = {0}; /* NUL-terminated copy for regexec */
     regex_t compiled;
     int rc = regcomp(&compiled, regex, REG_EXTENDED | REG_NOSUB);
     bool is_match;
@@ -85,7 +85,7 @@ bool bytes_to_integer(struct bytes text, int64_t *value)
     uint64_t limit = (uint64_t)INT64_MAX + is_negative;
     size_t i = text.size > 0 && (is_negative || text.data[0] == '+');
     uint64_t sum = 0;
-    enum { SAFE_DIGITS = 18 }; /* as many never overflow */
+    enum { SAFE_DIGITS = 18 }; /* an 18-digit number cannot overflow int64_t */
 
     if (i == text.size && i > 0)
         return false;
@@ -145,12 +145,12 @@ void buffer_add_char(struct buffer *buffer, char c)
 
 void buffer_vprintf(struct buffer *buffer, const char *format, va_list args)
 {
-    va_list again;
+    va_list args_copy;
     int size;
 
-    va_copy(again, args);
-    size = vsnprintf(NULL, 0, format, again);
-    va_end(again);
+    va_copy(args_copy, args);
+    size = vsnprintf(NULL, 0, format, args_copy);
+    va_end(args_copy);
     if (size < 0)
         abort();
     vsnprintf(buffer_reserve(buffer, (size_t)size), (size_t)size + 1, format, args);
@@ -206,7 +206,7 @@ void buffer_add_json(struct buffer *buffer, struct bytes text)
     buffer_add_char(buffer, '"');
 }
 
-static size_t column_of(const struct buffer *buffer)
+static size_t current_column(const struct buffer *buffer)
 {
     size_t column = 0;
 
@@ -219,13 +219,13 @@ void buffer_add_wrapped(struct buffer *buffer, const char *text, size_t indent, 
 {
     while (*text != '\0') {
         bool is_break = *text == '\n';
-        size_t blanks = strspn(text + is_break, " "), size = strcspn(text + is_break + blanks, " \n");
+        size_t spaces = strspn(text + is_break, " "), size = strcspn(text + is_break + spaces, " \n");
 
-        text += is_break + blanks;
-        if (is_break || column_of(buffer) + blanks + size > width)
+        text += is_break + spaces;
+        if (is_break || current_column(buffer) + spaces + size > width)
             buffer_printf(buffer, "\n%*s", (int)indent, "");
         else
-            buffer_printf(buffer, "%*s", (int)blanks, "");
+            buffer_printf(buffer, "%*s", (int)spaces, "");
         buffer_add(buffer, text, size);
         text += size;
     }
@@ -242,10 +242,10 @@ void buffer_consume(struct buffer *buffer, size_t size)
     buffer->data[buffer->size] = '\0';
 }
 
-/* ---- Words of a line ---- */
+/* ---- Line tokenizer ---- */
 
-/* Vertical tabs and form feeds are skipped between words, but do not end one. */
-static bool ends_word(char c)
+/* Returns true if `c` terminates a word. Vertical tabs and form feeds are skipped only between words. */
+static bool is_word_terminator(char c)
 {
     return is_space(c) && c != '\v' && c != '\f';
 }
@@ -258,9 +258,9 @@ int hex_value(char c)
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-size_t bytes_read_escape(struct bytes bytes, char *c)
+size_t bytes_decode_escape(struct bytes bytes, char *c)
 {
-    static const char names[] = "nrtab\\\"", meanings[] = "\n\r\t\a\b\\\"";
+    static const char names[] = "nrtab\\\"", decoded[] = "\n\r\t\a\b\\\"";
     const char *text = bytes.data, *name;
 
     if (bytes.size >= 3 && text[0] == 'x' && hex_value(text[1]) >= 0 && hex_value(text[2]) >= 0) {
@@ -270,13 +270,13 @@ size_t bytes_read_escape(struct bytes bytes, char *c)
     name = bytes.size > 0 ? memchr(names, text[0], strlen(names)) : NULL;
     if (name == NULL)
         return 0;
-    *c = meanings[name - names];
+    *c = decoded[name - names];
     return 1;
 }
 
-/* Reads one byte of a word in quotes. In single quotes only a single quote can be escaped. In double quotes
- * an unknown escape stands for the byte after the backslash. */
-static char read_quoted_byte(struct line_words *line, char quote)
+/* Decodes one byte of a quoted word. Inside single quotes, the only escape sequence is \'. Inside double
+ * quotes, an unknown escape sequence yields the byte after the backslash. */
+static char decode_quoted_byte(struct line_words *line, char quote)
 {
     char c = *line->at++;
     size_t size;
@@ -284,18 +284,18 @@ static char read_quoted_byte(struct line_words *line, char quote)
     if (c != '\\' || line->at == line->end || (quote == '\'' && *line->at != '\''))
         return c;
     c = *line->at;
-    size = bytes_read_escape((struct bytes){line->at, (size_t)(line->end - line->at)}, &c);
+    size = bytes_decode_escape((struct bytes){line->at, (size_t)(line->end - line->at)}, &c);
     line->at += size > 0 ? size : 1;
     return c;
 }
 
-/* Reads up to the closing quote. The line must end there, or a blank must follow. */
-static bool read_quoted(struct line_words *line, char **out)
+/* Decodes a quoted string. The closing quote must be followed by whitespace or the end of the line. */
+static bool decode_quoted(struct line_words *line, char **out)
 {
     char quote = *line->at++;
 
     while (line->at < line->end && *line->at != quote)
-        *(*out)++ = read_quoted_byte(line, quote);
+        *(*out)++ = decode_quoted_byte(line, quote);
     if (line->at == line->end)
         return false;
     line->at++;
@@ -312,17 +312,17 @@ enum line_result line_next_word(struct line_words *line, struct bytes *word)
     if (line->at == line->end)
         return LINE_END;
     start = out = line->at;
-    while (line->at < line->end && !ends_word(*line->at) && *line->at != '"' && *line->at != '\'')
+    while (line->at < line->end && !is_word_terminator(*line->at) && *line->at != '"' && *line->at != '\'')
         *out++ = *line->at++;
-    if (line->at < line->end && !ends_word(*line->at) && !read_quoted(line, &out))
+    if (line->at < line->end && !is_word_terminator(*line->at) && !decode_quoted(line, &out))
         return LINE_BAD;
     *word = (struct bytes){start, (size_t)(out - start)};
     return LINE_WORD;
 }
 
-/* ---- Memory ---- */
+/* ---- Memory allocation ---- */
 
-static void *or_stop(void *memory)
+static void *abort_if_null(void *memory)
 {
     if (memory == NULL)
         abort();
@@ -331,17 +331,17 @@ static void *or_stop(void *memory)
 
 void *xmalloc(size_t size)
 {
-    return or_stop(malloc(size > 0 ? size : 1));
+    return abort_if_null(malloc(size > 0 ? size : 1));
 }
 
 void *xcalloc(size_t count, size_t size)
 {
-    return or_stop(calloc(count > 0 ? count : 1, size > 0 ? size : 1));
+    return abort_if_null(calloc(count > 0 ? count : 1, size > 0 ? size : 1));
 }
 
 void *xrealloc(void *old, size_t size)
 {
-    return or_stop(realloc(old, size > 0 ? size : 1));
+    return abort_if_null(realloc(old, size > 0 ? size : 1));
 }
 
 void *xmemdup(const void *bytes, size_t size)

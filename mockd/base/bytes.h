@@ -20,10 +20,10 @@ static inline bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* The value of a hexadecimal digit, or -1 if it is none. */
+/* Returns the value of a hexadecimal digit, or -1 if `c` is not a hexadecimal digit. */
 int hex_value(char c);
 
-/* Borrowed bytes. They may contain NULs and need not end with one. */
+/* A non-owning view of a byte string, which may contain NULs and need not be NUL-terminated. */
 struct bytes {
     const char *data;
     size_t size;
@@ -44,69 +44,69 @@ static inline bool bytes_is(struct bytes bytes, const char *text)
     return bytes_equal(bytes, bytes_of(text));
 }
 
-static inline bool bytes_has_prefix(struct bytes bytes, const char *with)
+static inline bool bytes_has_prefix(struct bytes bytes, const char *prefix)
 {
-    size_t size = strlen(with);
+    size_t size = strlen(prefix);
 
-    return bytes.size >= size && memcmp(bytes.data, with, size) == 0;
+    return bytes.size >= size && memcmp(bytes.data, prefix, size) == 0;
 }
 
-/* All but the first `size` bytes. */
+/* Returns the slice that follows the first `size` bytes. */
 static inline struct bytes bytes_after(struct bytes bytes, size_t size)
 {
     return (struct bytes){bytes.data + size, bytes.size - size};
 }
 
-/* The bytes without the blanks at both ends. */
+/* Returns `bytes` without leading and trailing whitespace. */
 struct bytes bytes_trim(struct bytes bytes);
 
-/* Returns the bytes before the first separator, and removes them and the separator from *bytes. Without a
- * separator it returns all bytes. */
+/* Returns the part of *bytes before the first separator and advances *bytes past that separator. If there is
+ * no separator, consumes and returns the whole string. */
 struct bytes bytes_cut(struct bytes *bytes, char separator);
 
 /* Like bytes_cut, but stores the result in *part. Returns false if there was no separator. */
 bool bytes_split(struct bytes *bytes, char separator, struct bytes *part);
 
-/* True if the word, in any case, is in a list with this separator. */
+/* Returns true if `list`, delimited by `separator`, contains `word`. The comparison ignores case. */
 bool bytes_have_word(struct bytes list, char separator, const char *word);
 
-/* True if one word may be a misspelling of the other: two neighbouring letters are swapped, one is missing
- * that is not the last, or one between the first and the last is another. A digit is never a mistake: job12
- * is another one than job2. */
+/* Returns true if one word is a likely typo of the other: two adjacent letters are transposed, a letter other
+ * than the last is missing, or an interior letter differs. Words that differ in a digit, such as job2 and
+ * job12, are not considered typos. */
 bool bytes_are_similar(struct bytes a, struct bytes b);
 
-/* True if the bytes are this word in any case. How long strncasecmp takes for that depends on where the words
- * are in memory. */
+/* Returns true if `bytes` equals `word`, ignoring case. This avoids strncasecmp, whose cost varies with the
+ * addresses of its arguments. */
 static inline bool bytes_is_word(struct bytes bytes, const char *word)
 {
-    size_t same = 0;
+    size_t matched = 0;
 
-    while (same < bytes.size && word[same] != '\0' &&
-           tolower((unsigned char)bytes.data[same]) == tolower((unsigned char)word[same]))
-        same++;
-    return same == bytes.size && word[same] == '\0';
+    while (matched < bytes.size && word[matched] != '\0' &&
+           tolower((unsigned char)bytes.data[matched]) == tolower((unsigned char)word[matched]))
+        matched++;
+    return matched == bytes.size && word[matched] == '\0';
 }
 
 enum { REGEX_ERROR_SIZE = 100 };
 
-/* True if the POSIX extended regular expression matches anywhere in the bytes before the first NUL. If it is
- * invalid, `error` says why; otherwise that is "". */
+/* Returns true if the POSIX extended regular expression matches anywhere before the first NUL in `bytes`.
+ * Sets `error` to a message if the expression is invalid, and to "" otherwise. */
 bool bytes_match(struct bytes bytes, const char *regex, char error[REGEX_ERROR_SIZE]);
 
-/* Reads a decimal integer, as Disque does: blanks are not allowed, and an empty text is 0
- * (§1.4). Returns false if the text is not an integer, or does not fit into 64 bits. */
+/* Parses a decimal integer. As in Disque, whitespace is rejected and an empty string parses as 0 (§1.4).
+ * Returns false if the input is not an integer or does not fit in 64 bits. */
 bool bytes_to_integer(struct bytes bytes, int64_t *value);
 
-static inline int bytes_print_size(struct bytes bytes)
+static inline int bytes_printf_length(struct bytes bytes)
 {
     return bytes.size < INT_MAX ? (int)bytes.size : INT_MAX;
 }
 
-/* The two arguments of printf's "%.*s", which stops at the first NUL. */
-#define BYTES_ARG(bytes) bytes_print_size(bytes), (bytes).data
+/* Expands to the two printf arguments for "%.*s". Output stops at the first NUL. */
+#define BYTES_ARG(bytes) bytes_printf_length(bytes), (bytes).data
 
-/* Bytes that can grow. All zero is an empty buffer. Functions that add or remove bytes write a NUL after the
- * last one, which is not part of the size: then `data` is also a C string. */
+/* A growable byte buffer. A zero-initialized buffer is empty. Functions that add or remove bytes keep `data`
+ * NUL-terminated, so it can be used as a C string. `size` excludes the terminator. */
 struct buffer {
     char *data;
     size_t size;
@@ -115,11 +115,11 @@ struct buffer {
 
 void buffer_fini(struct buffer *buffer);
 
-/* For buffer_reserve only: allocates room for `size` more bytes. */
+/* Grows the buffer to hold `size` more bytes. Callers should use buffer_reserve instead. */
 void buffer_grow(struct buffer *buffer, size_t size);
 
-/* Makes room for `size` more bytes and a NUL, and returns where to write them. The caller adds to
- * buffer->size, and needs to write the NUL only for itself. */
+/* Reserves space for `size` more bytes plus a NUL and returns a pointer to that space. The caller must update
+ * buffer->size, and must write the NUL if it needs a C string. */
 static inline char *buffer_reserve(struct buffer *buffer, size_t size)
 {
     if (buffer->capacity - buffer->size <= size)
@@ -135,37 +135,35 @@ void buffer_printf(struct buffer *buffer, const char *format, ...) __attribute__
 void buffer_vprintf(struct buffer *buffer, const char *format, va_list args)
     __attribute__((format(printf, 2, 0)));
 
-/* All bytes of the buffer, until it changes. The data is never NULL. */
+/* Returns a view of the contents that is valid until the buffer is modified. Its `data` is never NULL. */
 static inline struct bytes buffer_bytes(const struct buffer *buffer)
 {
     return (struct bytes){buffer->data != NULL ? buffer->data : "", buffer->size};
 }
 
-/* Appends the bytes as they are written between the quotes of a C string. */
+/* Appends `bytes` using C escape sequences, without surrounding quotes. */
 void buffer_add_escaped(struct buffer *buffer, struct bytes bytes);
 
-/* Appends the bytes as a quoted C string. Only the first `limit` bytes are written; "..." follows if there
- * are more. */
+/* Appends `bytes` as a quoted C string literal. Input longer than `limit` bytes is truncated, and "..." is
+ * added after the closing quote. */
 void buffer_add_quoted(struct buffer *buffer, struct bytes bytes, size_t limit);
 
-/* Appends text as a JSON string. `<` is escaped too, so that the string cannot end a script in a web page. */
+/* Appends `text` as a JSON string. Also escapes `<`, so that the result is safe inside an HTML script tag. */
 void buffer_add_json(struct buffer *buffer, struct bytes text);
 
-enum { TEXT_WIDTH = 80 }; /* columns */
+enum { TEXT_WIDTH = 80 }; /* line width for wrapped text, in columns */
 
-/* Appends a text for people, which is broken at blanks where a line would get longer than this. Further lines
- * begin with `indent` blanks. */
+/* Appends `text`, word-wrapped to `width` columns. Continuation lines are indented by `indent` spaces. */
 void buffer_add_wrapped(struct buffer *buffer, const char *text, size_t indent, size_t width);
 
 /* Removes the first `size` bytes. */
 void buffer_consume(struct buffer *buffer, size_t size);
 
-/* Reads what follows a backslash in a string: \xHH, \n, \r, \t, \a, \b, \\ or \". Returns its size without
- * the backslash, or 0 if it is anything else. */
-size_t bytes_read_escape(struct bytes bytes, char *c);
+/* Decodes an escape sequence (\xHH, \n, \r, \t, \a, \b, \\ or \") into *c. `bytes` starts after the
+ * backslash. Returns the number of bytes consumed, or 0 if the sequence is not recognized. */
+size_t bytes_decode_escape(struct bytes bytes, char *c);
 
-/* The part of a line that is still to be read: of an inline request, or of a configuration file. It must not
- * contain a NUL. */
+/* The unparsed remainder of an inline request or configuration file line. The line must not contain NULs. */
 struct line_words {
     char *at;
     char *end;
@@ -174,14 +172,14 @@ struct line_words {
 enum line_result {
     LINE_WORD,
     LINE_END,
-    LINE_BAD, /* a quote is not closed, or is followed by something else than a blank */
+    LINE_BAD, /* a closing quote is missing or is not followed by whitespace */
 };
 
-/* Reads the next word as Disque's sdssplitargs does (§1.1). Quotes and escapes are removed in place: the line
- * is overwritten, and `word` points into it. */
+/* Parses the next word using the rules of Disque's sdssplitargs (§1.1). Quotes and escapes are decoded in
+ * place, so the line is modified and `word` points into it. */
 enum line_result line_next_word(struct line_words *line, struct bytes *word);
 
-/* Like malloc, calloc and realloc, but they abort the process when it is out of memory. */
+/* Allocation wrappers that abort the process if it runs out of memory. */
 void *xmalloc(size_t size);
 void *xcalloc(size_t count, size_t size);
 void *xrealloc(void *old, size_t size);

@@ -4,13 +4,12 @@
 
 #include "mockd/base/bytes.h"
 
-/* Durations in scenarios and options: a whole number with the unit us, ms, s, m, h or d, such as "50ms"; at
- * most 36500d. */
+/* A duration is an integer followed by us, ms, s, m, h or d, such as "50ms". The maximum is 36500d. */
 
-/* Returns false if the text is anything else. */
+/* Parses a duration into microseconds. Returns false if `text` is malformed or out of range. */
 bool duration_parse(struct bytes text, int64_t *duration_us);
 
-/* Appends a duration with the largest unit that leaves a whole number. */
+/* Appends a duration, using the largest unit that represents it exactly. */
 void duration_print(int64_t duration_us, struct buffer *out);
 
 #endif

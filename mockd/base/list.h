@@ -5,11 +5,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The struct that contains a member, from a pointer to the member. */
+/* Converts a pointer to a member into a pointer to the enclosing struct. */
 #define container_of(pointer, type, member) ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
 
-/* A doubly linked ring of nodes that are embedded in the items. The head is a node without an item. The head
- * of an empty list, and a node that is in no list, point to themselves. */
+/* An intrusive, circular, doubly linked list with a sentinel head node. An unlinked node points to itself, as
+ * does the head of an empty list. */
 struct list_node {
     struct list_node *next;
     struct list_node *prev;
@@ -19,7 +19,7 @@ struct list_node {
     for (type *item = container_of((head)->next, type, member); &item->member != (head);                     \
          item = container_of(item->member.next, type, member))
 
-/* The body may remove the item. */
+/* Like LIST_FOR_EACH, but the loop body may remove the current item. */
 #define LIST_FOR_EACH_SAFE(type, item, head, member)                                                         \
     for (type *item = container_of((head)->next, type, member),                                              \
               *item##_next = container_of(item->member.next, type, member);                                  \
@@ -49,7 +49,7 @@ static inline void list_prepend(struct list_node *head, struct list_node *node)
     list_append(head->next, node);
 }
 
-/* Does nothing if the node is in no list. */
+/* Unlinks `node` from its list. Does nothing if the node is already unlinked. */
 static inline void list_remove(struct list_node *node)
 {
     node->prev->next = node->next;
@@ -57,7 +57,7 @@ static inline void list_remove(struct list_node *node)
     list_init(node);
 }
 
-/* Moves all items to the uninitialized head `to`. */
+/* Initializes `to` and moves all items into it, leaving `from` empty. */
 static inline void list_take(struct list_node *to, struct list_node *from)
 {
     list_init(to);

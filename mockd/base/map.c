@@ -4,20 +4,21 @@
 #include <assert.h>
 #include <stdlib.h>
 
-void map_init(struct map *map, struct bytes (*key_of)(const void *entry), size_t link_at)
+void map_init(struct map *map, struct bytes (*key_of)(const void *entry), size_t link_offset)
 {
-    *map = (struct map){.key_of = key_of, .link_at = link_at};
+    *map = (struct map){.key_of = key_of, .link_offset = link_offset};
 }
 
 void map_fini(struct map *map)
 {
-    free(map->heads);
-    map->heads = NULL;
+    free(map->buckets);
+    map->buckets = NULL;
     map->count = map->size = 0;
 }
 
-/* The hash is FNV-1a, but over eight bytes at a time: most keys are job IDs of 40 bytes. */
-static struct map_link **head_of(const struct map *map, struct bytes key)
+/* Returns the bucket for `key`. The hash is a variant of FNV-1a that processes eight bytes at a time, because
+ * most keys are 40-byte job IDs. */
+static struct map_link **find_bucket(const struct map *map, struct bytes key)
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325) ^ key.size;
     uint64_t word;
@@ -31,32 +32,32 @@ static struct map_link **head_of(const struct map *map, struct bytes key)
         hash = (hash ^ (unsigned char)*key.data) * UINT64_C(0x100000001b3);
     hash = (hash ^ (hash >> 29)) * UINT64_C(0xbf58476d1ce4e5b9);
     hash ^= hash >> 32;
-    return &map->heads[hash & (map->size - 1)];
+    return &map->buckets[hash & (map->size - 1)];
 }
 
 static struct map_link *link_of(const struct map *map, void *entry)
 {
-    return (struct map_link *)(void *)((char *)entry + map->link_at);
+    return (struct map_link *)(void *)((char *)entry + map->link_offset);
 }
 
 static void *entry_of(const struct map *map, struct map_link *link)
 {
-    return (char *)link - map->link_at;
+    return (char *)link - map->link_offset;
 }
 
 void *map_get(const struct map *map, struct bytes key)
 {
     if (map->count == 0)
         return NULL;
-    for (struct map_link *link = *head_of(map, key); link != NULL; link = link->next)
+    for (struct map_link *link = *find_bucket(map, key); link != NULL; link = link->next)
         if (bytes_equal(map->key_of(entry_of(map, link)), key))
             return entry_of(map, link);
     return NULL;
 }
 
-static void push(struct map *map, struct map_link *link)
+static void insert_link(struct map *map, struct map_link *link)
 {
-    struct map_link **head = head_of(map, map->key_of(entry_of(map, link)));
+    struct map_link **head = find_bucket(map, map->key_of(entry_of(map, link)));
 
     link->next = *head;
     *head = link;
@@ -64,15 +65,15 @@ static void push(struct map *map, struct map_link *link)
 
 static void grow_map(struct map *map)
 {
-    struct map_link **old = map->heads;
+    struct map_link **old = map->buckets;
     size_t old_size = map->size;
 
     map->size = old_size == 0 ? 8 : old_size * 2;
-    map->heads = xcalloc(map->size, sizeof(struct map_link *));
+    map->buckets = xcalloc(map->size, sizeof(struct map_link *));
     for (size_t i = 0; i < old_size; i++) {
         for (struct map_link *link = old[i], *next; link != NULL; link = next) {
             next = link->next;
-            push(map, link);
+            insert_link(map, link);
         }
     }
     free(old);
@@ -83,13 +84,13 @@ void map_add(struct map *map, void *entry)
     assert(map_get(map, map->key_of(entry)) == NULL);
     if (map->count == map->size)
         grow_map(map);
-    push(map, link_of(map, entry));
+    insert_link(map, link_of(map, entry));
     map->count++;
 }
 
 void map_remove(struct map *map, void *entry)
 {
-    struct map_link **at = head_of(map, map->key_of(entry));
+    struct map_link **at = find_bucket(map, map->key_of(entry));
 
     assert(map->count > 0);
     while (*at != link_of(map, entry)) {

@@ -4,14 +4,14 @@
 
 #include "mockd/base/bytes.h"
 
-/* The nodes of a cluster have the names A to Z, AA, AB and so on. */
+/* Cluster nodes are named like spreadsheet columns: A to Z, then AA, AB and so on. */
 
-enum { NODE_NAME_SIZE = 8 }; /* with the NUL */
+enum { NODE_NAME_SIZE = 8 }; /* includes the terminating NUL */
 
-/* Writes the name of the node with this index, from 0. */
+/* Writes the name of the node with the given 0-based index. */
 void node_name_format(int index, char name[NODE_NAME_SIZE]);
 
-/* Returns the index of a name, in upper or lower case; -1 if it is no name; INT_MAX if it is too long. */
+/* Returns the index for a case-insensitive name, -1 if the name is invalid, or INT_MAX if it is too long. */
 int node_name_parse(struct bytes name);
 
 #endif

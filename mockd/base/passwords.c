@@ -22,20 +22,20 @@ static bool has_auth(const struct bytes *words, size_t count)
     return false;
 }
 
-bool is_password(const struct bytes *argv, size_t at)
+bool is_password(const struct bytes *argv, size_t index)
 {
     struct bytes command = argv[0];
 
     if (bytes_is_word(command, "auth"))
-        return at > 0;
+        return index > 0;
     if (bytes_is_word(command, "hello") || bytes_is_word(command, "migrate"))
-        return has_auth(argv, at);
-    if (at < 3)
+        return has_auth(argv, index);
+    if (index < 3)
         return false;
     if (bytes_is_word(command, "config") && bytes_is_word(argv[1], "set"))
-        return at % 2 == 1 && is_password_setting(argv[at - 1]);
-    return bytes_is_word(command, "acl") && bytes_is_word(argv[1], "setuser") && argv[at].size > 0 &&
-           strchr("<>#!", argv[at].data[0]) != NULL;
+        return index % 2 == 1 && is_password_setting(argv[index - 1]);
+    return bytes_is_word(command, "acl") && bytes_is_word(argv[1], "setuser") && argv[index].size > 0 &&
+           strchr("<>#!", argv[index].data[0]) != NULL;
 }
 
 void name_password(struct vars *names, struct bytes password, struct buffer *out)

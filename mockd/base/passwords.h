@@ -2,19 +2,19 @@
 #ifndef MOCKD_BASE_PASSWORDS_H
 #define MOCKD_BASE_PASSWORDS_H
 
-/* Recordings and reports are sent to others, so they have no passwords, but names such as password1. The same
- * password gets the same name, so that a replay accepts and refuses the same ones. */
+/* Password redaction. Recordings and reports may be shared, so passwords are replaced with placeholders such
+ * as password1. Equal passwords share a placeholder, so that AUTH gives the same results on replay. */
 
 #include "mockd/base/vars.h"
 
-/* True if the word `at` of a request is a password, or may be one, as all words after AUTH in HELLO 3 AUTH
- * USER PASSWORD and in MIGRATE. */
-bool is_password(const struct bytes *argv, size_t at);
+/* Returns true if argv[index] may be a password, such as any argument after AUTH in HELLO or MIGRATE. */
+bool is_password(const struct bytes *argv, size_t index);
 
-/* The settings of CONFIG whose values are passwords. NULL ends them. */
+/* NULL-terminated list of the CONFIG parameters whose values are passwords. */
 extern const char *const password_settings[];
 
-/* Appends the name of a password. `names` has those so far; all zero at first. */
+/* Appends the placeholder for `password`. `names` records the placeholders assigned so far and must be
+ * zero-initialized before the first call. */
 void name_password(struct vars *names, struct bytes password, struct buffer *out);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Parses replies as scenarios have them. The first character determines the kind. */
+/* Recursive descent parser for reply patterns. The first character of a pattern determines its kind. */
 #include "mockd/base/pattern.h"
 
 #include "mockd/base/reply.h"
@@ -7,35 +7,35 @@
 #include <assert.h>
 #include <ctype.h>
 
-#define DEPTH_MAX 32 /* how deep brackets may be nested, as in value_parse */
+#define DEPTH_MAX 32 /* maximum bracket nesting depth; same limit as in value_parse */
 
-/* ---- Regular expressions of POSIX, in which ${name} stands for the text of a variable ---- */
+/* ---- POSIX regular expressions with ${name} substitution ---- */
 
-#define OPERATORS "\\^$.[]|()*+?{}" /* what has a meaning in extended regular expressions */
+#define METACHARACTERS "\\^$.[]|()*+?{}" /* extended regex metacharacters */
 
-/* Adds text that matches itself. */
+/* Appends `bytes` with all regex metacharacters escaped. */
 static void add_literal(struct buffer *expression, struct bytes bytes)
 {
     for (size_t i = 0; i < bytes.size; i++) {
-        if (bytes.data[i] != '\0' && strchr(OPERATORS, bytes.data[i]) != NULL)
+        if (bytes.data[i] != '\0' && strchr(METACHARACTERS, bytes.data[i]) != NULL)
             buffer_add_char(expression, '\\');
         buffer_add_char(expression, bytes.data[i]);
     }
 }
 
-/* Takes a backslash and the character after it, which then stands for itself. */
-static bool take_escape(struct word *regex, struct cursor *cursor)
+/* Parses a backslash escape, which makes the next character literal. */
+static bool parse_escape(struct word *regex, struct cursor *cursor)
 {
     const char *at = cursor->at;
     char escaped = cursor->end - at > 1 ? at[1] : '\n';
 
     if (escaped == '\n')
-        return cursor_fail(cursor, at, "no closing /");
-    if (isalpha((unsigned char)escaped)) /* POSIX does not define it, and C libraries differ */
-        return cursor_fail(cursor, at, "\\%c is not a POSIX regular expression: use [[:digit:]] and the like",
+        return cursor_fail(cursor, at, "missing closing /");
+    if (isalpha((unsigned char)escaped)) /* undefined in POSIX, and behavior varies between C libraries */
+        return cursor_fail(cursor, at, "\\%c is not valid in a POSIX regex; use a class such as [[:digit:]]",
                            escaped);
     word_add(regex, cursor,
-             strchr(OPERATORS, escaped) != NULL ? (struct bytes){at, 2} : (struct bytes){at + 1, 1});
+             strchr(METACHARACTERS, escaped) != NULL ? (struct bytes){at, 2} : (struct bytes){at + 1, 1});
     cursor->at += 2;
     return true;
 }
@@ -61,17 +61,17 @@ bool regex_matches(const struct word *regex, const struct vars *vars, struct byt
     return is_match;
 }
 
-/* Takes a regex from its first slash to its last. It must end on the same line. */
-static bool regex_take(struct word *regex, struct cursor *cursor)
+/* Parses a /regex/, including both slashes. A regex cannot span multiple lines. */
+static bool parse_regex(struct word *regex, struct cursor *cursor)
 {
     const char *begin = cursor->at++;
     char error[REGEX_ERROR_SIZE];
 
     while (cursor->at < cursor->end && *cursor->at != '/' && *cursor->at != '\n')
-        if (!(*cursor->at == '\\' ? take_escape(regex, cursor) : word_take_char(regex, cursor, NAME_PLAIN)))
+        if (!(*cursor->at == '\\' ? parse_escape(regex, cursor) : word_parse_char(regex, cursor, NAME_PLAIN)))
             return false;
     if (cursor_peek(cursor) != '/')
-        return cursor_fail(cursor, begin, "no closing /");
+        return cursor_fail(cursor, begin, "missing closing /");
     cursor->at++;
     regex_matches(regex, NULL, bytes_of(""), error);
     return error[0] == '\0' || cursor_fail(cursor, begin, "invalid regex: %s", error);
@@ -79,8 +79,8 @@ static bool regex_take(struct word *regex, struct cursor *cursor)
 
 /* ---- Patterns ---- */
 
-/* Takes the text of a status or an error, behind its sign. In an array it ends with the element. */
-static struct bytes take_line(struct cursor *cursor, bool is_in_array)
+/* Parses the text of a status or error. Inside an array, the text ends at a comma or closing bracket. */
+static struct bytes parse_line_text(struct cursor *cursor, bool is_in_array)
 {
     const char *begin = ++cursor->at, *end;
 
@@ -92,16 +92,16 @@ static struct bytes take_line(struct cursor *cursor, bool is_in_array)
     return (struct bytes){begin, (size_t)(end - begin)};
 }
 
-/* True if no character of a value comes next. */
-static bool is_over(const struct cursor *cursor)
+/* Returns true if the cursor is at a delimiter or at the end of the input. */
+static bool at_value_end(const struct cursor *cursor)
 {
     char c = cursor_peek(cursor);
 
     return cursor_is_at_end(cursor) || is_space(c) || c == ',' || c == ']' || c == '}' || c == ':';
 }
 
-/* What an error shows of the text at `at`. */
-static struct bytes word_at(const struct cursor *cursor, const char *at)
+/* Returns up to 40 bytes of the word starting at `at`, for use in an error message. */
+static struct bytes error_excerpt(const struct cursor *cursor, const char *at)
 {
     const char *end = at;
 
@@ -110,20 +110,21 @@ static struct bytes word_at(const struct cursor *cursor, const char *at)
     return (struct bytes){at, (size_t)(end - at)};
 }
 
-/* Stores the error that there is no value at `at`. Returns false. */
-static bool fail(struct cursor *cursor, const char *at)
+/* Records an "expected a value" error at `at` and returns false. */
+static bool fail_expected_value(struct cursor *cursor, const char *at)
 {
-    struct bytes word = word_at(cursor, at);
+    struct bytes word = error_excerpt(cursor, at);
 
     return cursor_fail(cursor, at, "expected a value such as \"OK\", +OK, 42, nil or [...], got %.*s",
                        BYTES_ARG(word));
 }
 
-static bool take_value(struct pattern *pattern, struct cursor *cursor, int depth);
+static bool parse_value(struct pattern *pattern, struct cursor *cursor, int depth);
 
-/* The next functions return false without an error if there is no value. */
+/* On malformed input, the parsers below may return false without recording an error. In that case,
+ * parse_value records a generic one. */
 
-static bool take_constant(struct pattern *pattern, struct cursor *cursor)
+static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
 {
     static const struct {
         const char *text;
@@ -133,12 +134,13 @@ static bool take_constant(struct pattern *pattern, struct cursor *cursor)
     for (size_t i = 0; i < ARRAY_LEN(constants); i++) {
         pattern->kind = constants[i].kind;
         if (cursor_take(cursor, constants[i].text))
-            return is_over(cursor);
+            return at_value_end(cursor);
     }
     return false;
 }
 
-/* Binds a new name. The reply gives its value. Names such as $A.id are bound from the start. */
+/* Declares a variable that will capture its value from the reply. Dotted names such as $A.id are predefined,
+ * so they must already be bound. */
 static bool bind_name(struct pattern *pattern, struct cursor *cursor, const char *at)
 {
     if (memchr(pattern->text.data, '.', pattern->text.size) != NULL)
@@ -148,20 +150,20 @@ static bool bind_name(struct pattern *pattern, struct cursor *cursor, const char
     return true;
 }
 
-static bool take_name(struct pattern *pattern, struct cursor *cursor)
+static bool parse_variable(struct pattern *pattern, struct cursor *cursor)
 {
     const char *at = cursor->at++;
 
     pattern->kind = PATTERN_NAME;
     pattern->text = name_at(cursor->at, cursor->end);
     cursor->at += pattern->text.size;
-    return pattern->text.size > 0 && is_over(cursor) && bind_name(pattern, cursor, at);
+    return pattern->text.size > 0 && at_value_end(cursor) && bind_name(pattern, cursor, at);
 }
 
-static bool take_status(struct pattern *pattern, struct cursor *cursor, int depth)
+static bool parse_status(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     const char *at = cursor->at;
-    struct bytes text = take_line(cursor, depth > 0), name = {0};
+    struct bytes text = parse_line_text(cursor, depth > 0), name = {0};
 
     if (cursor->names != NULL && text.size > 1 && text.data[0] == '$')
         name = name_at(text.data + 1, text.data + text.size);
@@ -175,7 +177,7 @@ static bool take_status(struct pattern *pattern, struct cursor *cursor, int dept
     return bind_name(pattern, cursor, at);
 }
 
-static bool take_failure(struct pattern *pattern, struct cursor *cursor, int depth)
+static bool parse_failure(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     const char *at = cursor->at++;
 
@@ -184,12 +186,12 @@ static bool take_failure(struct pattern *pattern, struct cursor *cursor, int dep
         cursor->at++;
     pattern->kind = PATTERN_FAILURE;
     pattern->text = (struct bytes){at + 1, (size_t)(cursor->at - at) - 1};
-    return pattern->text.size > 0 && is_over(cursor) &&
+    return pattern->text.size > 0 && at_value_end(cursor) &&
            (depth == 0 ||
-            cursor_fail(cursor, at, "!%.*s cannot be part of an array", BYTES_ARG(pattern->text)));
+            cursor_fail(cursor, at, "!%.*s is not allowed inside an array", BYTES_ARG(pattern->text)));
 }
 
-static bool take_range(struct pattern *pattern, struct cursor *cursor)
+static bool parse_range(struct pattern *pattern, struct cursor *cursor)
 {
     const char *at = cursor->at;
 
@@ -197,10 +199,10 @@ static bool take_range(struct pattern *pattern, struct cursor *cursor)
     if (!cursor_take_integer(cursor, &pattern->low))
         return false;
     pattern->high = pattern->low;
-    if ((cursor_take(cursor, "..") && !cursor_take_integer(cursor, &pattern->high)) || !is_over(cursor))
+    if ((cursor_take(cursor, "..") && !cursor_take_integer(cursor, &pattern->high)) || !at_value_end(cursor))
         return false;
     return pattern->low <= pattern->high ||
-           cursor_fail(cursor, at, "a range goes from the smaller to the larger number");
+           cursor_fail(cursor, at, "invalid range: lower bound is greater than upper bound");
 }
 
 static struct pattern *add_item(struct pattern *pattern, struct cursor *cursor)
@@ -213,16 +215,16 @@ static struct pattern *add_item(struct pattern *pattern, struct cursor *cursor)
     return item;
 }
 
-/* Takes one item of an array or a set, or a key and its value. The first item of {…} determines if it is a
- * map. */
-static bool take_item(struct pattern *pattern, struct cursor *cursor, int depth)
+/* Parses one array or set element, or one key-value pair. A pattern in braces is a map if its first element
+ * is followed by a colon. */
+static bool parse_item(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     bool is_first = pattern->count == 0;
     struct pattern *key = add_item(pattern, cursor);
     size_t mark = cursor->names != NULL ? vars_mark(cursor->names) : 0;
     const char *at = cursor->at, *end;
 
-    if (!take_value(key, cursor, depth))
+    if (!parse_value(key, cursor, depth))
         return false;
     end = cursor->at;
     cursor_skip_spaces(cursor);
@@ -230,25 +232,25 @@ static bool take_item(struct pattern *pattern, struct cursor *cursor, int depth)
         pattern->kind = PATTERN_MAP;
     if (pattern->kind != PATTERN_MAP)
         return true;
-    if (key->kind == PATTERN_NAME && vars_mark(cursor->names) > mark) { /* a key cannot bind a new name */
+    if (key->kind == PATTERN_NAME && vars_mark(cursor->names) > mark) { /* keys cannot bind variables */
         vars_rollback(cursor->names, mark);
         return cursor_check_name(cursor, at, key->text);
     }
     if (!cursor_take(cursor, ":"))
-        return cursor_fail(cursor, end, "expected : and a value after this key");
+        return cursor_fail(cursor, end, "expected \":\" and a value after the map key");
     if (key->kind != PATTERN_BULK && key->kind != PATTERN_NAME && cursor->names != NULL)
-        return cursor_fail(cursor, at, "a key must be \"text\" or $name");
-    return take_value(add_item(pattern, cursor), cursor, depth);
+        return cursor_fail(cursor, at, "a map key must be \"text\" or $name");
+    return parse_value(add_item(pattern, cursor), cursor, depth);
 }
 
-static bool take_items(struct pattern *pattern, struct cursor *cursor, int depth)
+static bool parse_collection(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     const char *begin = cursor->at++;
     char close = *begin == '[' ? ']' : '}';
 
     pattern->kind = *begin == '[' ? PATTERN_ARRAY : PATTERN_SET;
     if (depth == DEPTH_MAX)
-        return cursor_fail(cursor, begin, "more than %d brackets inside each other", DEPTH_MAX);
+        return cursor_fail(cursor, begin, "brackets are nested more than %d levels deep", DEPTH_MAX);
     for (;;) {
         cursor_skip_spaces(cursor);
         if (cursor_peek(cursor) == close) {
@@ -256,7 +258,7 @@ static bool take_items(struct pattern *pattern, struct cursor *cursor, int depth
             return true;
         }
         if (!cursor_is_at_end(cursor) && (pattern->has_more || (pattern->count > 0 && *cursor->at != ','))) {
-            struct bytes next = word_at(cursor, cursor->at);
+            struct bytes next = error_excerpt(cursor, cursor->at);
 
             return cursor_fail(cursor, cursor->at, "expected %s%c before %.*s",
                                pattern->has_more ? "" : ", or ", close, BYTES_ARG(next));
@@ -265,15 +267,15 @@ static bool take_items(struct pattern *pattern, struct cursor *cursor, int depth
             cursor->at++;
         cursor_skip_spaces(cursor);
         if (cursor_is_at_end(cursor))
-            return cursor_fail(cursor, begin, "no closing %c", close);
+            return cursor_fail(cursor, begin, "missing closing %c", close);
         if (cursor->names != NULL && cursor_take(cursor, "..."))
             pattern->has_more = true;
-        else if (!take_item(pattern, cursor, depth + 1))
+        else if (!parse_item(pattern, cursor, depth + 1))
             return false;
     }
 }
 
-static bool take_by_first_character(struct pattern *pattern, struct cursor *cursor, int depth)
+static bool dispatch_value(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     bool is_error = cursor->end - cursor->at > 1 && isupper((unsigned char)cursor->at[1]);
 
@@ -285,36 +287,36 @@ static bool take_by_first_character(struct pattern *pattern, struct cursor *curs
         return word_take_quoted(&pattern->string, cursor);
     case '/':
         pattern->kind = PATTERN_REGEX;
-        return regex_take(&pattern->string, cursor);
+        return parse_regex(&pattern->string, cursor);
     case '$':
-        return take_name(pattern, cursor);
+        return parse_variable(pattern, cursor);
     case '+':
-        return take_status(pattern, cursor, depth);
+        return parse_status(pattern, cursor, depth);
     case '-':
         if (!is_error)
-            return take_range(pattern, cursor);
-        pattern->text = take_line(cursor, depth > 0);
+            return parse_range(pattern, cursor);
+        pattern->text = parse_line_text(cursor, depth > 0);
         pattern->kind =
             memchr(pattern->text.data, ' ', pattern->text.size) != NULL ? PATTERN_ERROR : PATTERN_ERROR_CODE;
         return true;
     case '!':
-        return take_failure(pattern, cursor, depth);
+        return parse_failure(pattern, cursor, depth);
     case '[':
     case '{':
-        return take_items(pattern, cursor, depth);
+        return parse_collection(pattern, cursor, depth);
     default:
-        return is_digit(*cursor->at) ? take_range(pattern, cursor) : take_constant(pattern, cursor);
+        return is_digit(*cursor->at) ? parse_range(pattern, cursor) : parse_constant(pattern, cursor);
     }
 }
 
-static bool take_value(struct pattern *pattern, struct cursor *cursor, int depth)
+static bool parse_value(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     cursor_skip_spaces(cursor);
     if (cursor_is_at_end(cursor))
         return cursor_fail(cursor, cursor->at, "expected a value");
     pattern->source.data = cursor->at;
-    if (!take_by_first_character(pattern, cursor, depth))
-        return fail(cursor, pattern->source.data); /* unless there is an error already */
+    if (!dispatch_value(pattern, cursor, depth))
+        return fail_expected_value(cursor, pattern->source.data); /* preserves any earlier error */
     pattern->source.size = (size_t)(cursor->at - pattern->source.data);
     return true;
 }
@@ -322,7 +324,7 @@ static bool take_value(struct pattern *pattern, struct cursor *cursor, int depth
 bool pattern_take(struct pattern *pattern, struct cursor *cursor)
 {
     *pattern = (struct pattern){0};
-    if (!take_value(pattern, cursor, 0))
+    if (!parse_value(pattern, cursor, 0))
         return false;
     cursor_skip_spaces(cursor);
     return cursor_is_at_end(cursor) || cursor_fail(cursor, cursor->at, "unexpected text after the value");
@@ -330,7 +332,7 @@ bool pattern_take(struct pattern *pattern, struct cursor *cursor)
 
 bool pattern_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out)
 {
-    bool matches_one = pattern->low == pattern->high;
+    bool is_literal = pattern->low == pattern->high;
 
     switch (pattern->kind) {
     case PATTERN_NIL:
@@ -361,7 +363,7 @@ bool pattern_reply(const struct pattern *pattern, struct cursor *cursor, struct 
                 return false;
         break;
     default:
-        matches_one = false;
+        is_literal = false;
     }
-    return matches_one || fail(cursor, pattern->source.data);
+    return is_literal || fail_expected_value(cursor, pattern->source.data);
 }

@@ -2,8 +2,8 @@
 #ifndef MOCKD_BASE_PATTERN_H
 #define MOCKD_BASE_PATTERN_H
 
-/* A reply in a scenario: one that is expected, such as [["mail", $job, _], ...], or one that a fault gives.
- */
+/* Reply patterns. A scenario uses a pattern to describe an expected reply, such as [["mail", $job, _], ...],
+ * or a reply that a fault injects. */
 
 #include "mockd/base/value.h"
 
@@ -17,33 +17,33 @@ enum pattern_kind {
     PATTERN_NAME,        /* $name */
     PATTERN_STATUS,      /* +text */
     PATTERN_STATUS_NAME, /* +$name */
-    PATTERN_ERROR,       /* -CODE text: the whole line */
-    PATTERN_ERROR_CODE,  /* -CODE: the first word of the line */
-    PATTERN_FAILURE,     /* !name: an error of the client library */
+    PATTERN_ERROR,       /* -CODE text: matches the whole error line */
+    PATTERN_ERROR_CODE,  /* -CODE: matches only the error code */
+    PATTERN_FAILURE,     /* !name: a client library error */
     PATTERN_ARRAY,       /* [a, b] */
-    PATTERN_SET,         /* {a, b}: an array in any order */
-    PATTERN_MAP,         /* {"key": a}: items are keys and values in turn */
+    PATTERN_SET,         /* {a, b}: an array whose elements may be in any order */
+    PATTERN_MAP,         /* {"key": a}: an array of alternating keys and values */
 };
 
 struct pattern {
     enum pattern_kind kind;
-    int64_t low, high;     /* the least and the greatest integer that matches */
-    struct word string;    /* the text of a bulk string or a regex */
-    struct bytes text;     /* the name, status, error or failure, without its first character */
-    struct pattern *items; /* the items of an array, set or map */
-    size_t count;          /* how many items there are */
-    bool has_more;         /* it ends in `...`: more items may follow */
-    struct bytes source;   /* as it is written in the scenario */
+    int64_t low, high;     /* inclusive range of matching integers */
+    struct word string;    /* contents of a bulk string or regex */
+    struct bytes text;     /* variable name, status, error or failure, without its prefix character */
+    struct pattern *items; /* elements of an array, set or map */
+    size_t count;          /* number of elements in `items` */
+    bool has_more;         /* true if a trailing `...` allows additional elements */
+    struct bytes source;   /* original text of the pattern in the scenario */
 };
 
-/* Takes one pattern, which must be all that is left of the cursor's text. Names that it binds are bound in
- * cursor->names. If that is NULL, there are neither names nor regular expressions nor `...`. */
+/* Parses the cursor's remaining text as a single pattern and adds any new variables to cursor->names. If
+ * cursor->names is NULL, variables, regular expressions and `...` are not supported. */
 bool pattern_take(struct pattern *pattern, struct cursor *cursor);
 
-/* Appends the only reply that matches. An error if there are more. */
+/* Appends the RESP encoding of a pattern. Fails if the pattern is not a literal value. */
 bool pattern_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out);
 
-/* Like bytes_match. Without `vars`, the variables in the regex have any value. */
+/* Like bytes_match, but first expands variables in the regex. If `vars` is NULL, a dummy value is used. */
 bool regex_matches(const struct word *regex, const struct vars *vars, struct bytes subject,
                    char error[REGEX_ERROR_SIZE]);
 

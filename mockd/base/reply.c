@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { HEAD_MAX = 24 };
+enum { HEADER_MAX = 24 };
 
 void reply_status_bytes(struct buffer *out, struct bytes text)
 {
@@ -46,40 +46,41 @@ void reply_error(struct buffer *out, const char *format, ...)
     buffer_fini(&line);
 }
 
-/* Writes a line of type and number, and returns its size. snprintf would take longer than most commands. */
-static size_t format_head(char head[HEAD_MAX], char type, int64_t value)
+/* Formats a RESP header such as "*3\r\n" and returns its length. This avoids snprintf, which takes longer
+ * than executing most commands. */
+static size_t format_header(char header[HEADER_MAX], char type, int64_t value)
 {
-    char digits[HEAD_MAX];
+    char digits[HEADER_MAX];
     uint64_t rest = value < 0 ? -(uint64_t)value : (uint64_t)value;
     size_t count = 0, size = 0;
 
-    if (value >= 0 && value < 10) { /* the most frequent case */
-        memcpy(head, (char[]){type, (char)('0' + value), '\r', '\n'}, 4);
+    if (value >= 0 && value < 10) { /* fast path for a single digit */
+        memcpy(header, (char[]){type, (char)('0' + value), '\r', '\n'}, 4);
         return 4;
     }
     do
         digits[count++] = (char)('0' + rest % 10);
     while ((rest /= 10) > 0);
-    head[size++] = type;
+    header[size++] = type;
     if (value < 0)
-        head[size++] = '-';
+        header[size++] = '-';
     while (count > 0)
-        head[size++] = digits[--count];
-    head[size++] = '\r';
-    head[size++] = '\n';
+        header[size++] = digits[--count];
+    header[size++] = '\r';
+    header[size++] = '\n';
     return size;
 }
 
 void reply_integer(struct buffer *out, int64_t value)
 {
-    out->size += format_head(buffer_reserve(out, HEAD_MAX), ':', value);
+    out->size += format_header(buffer_reserve(out, HEADER_MAX), ':', value);
 }
 
 void reply_bulk(struct buffer *out, struct bytes bytes)
 {
     char *end;
 
-    out->size += format_head(buffer_reserve(out, HEAD_MAX), '$', (int64_t)bytes.size);
+    out->size += format_header(buffer_reserve(out, HEADER_MAX), '$', (int64_t)bytes.size);
     end = buffer_reserve(out, bytes.size + 2);
     if (bytes.size > 0)
         memcpy(end, bytes.data, bytes.size);
@@ -112,18 +113,18 @@ void reply_nil_array(struct buffer *out)
 
 void reply_array(struct buffer *out, size_t count)
 {
-    out->size += format_head(buffer_reserve(out, HEAD_MAX), '*', (int64_t)count);
+    out->size += format_header(buffer_reserve(out, HEADER_MAX), '*', (int64_t)count);
 }
 
 void reply_array_at(struct buffer *out, size_t at, size_t count)
 {
-    char head[HEAD_MAX];
-    size_t size = format_head(head, '*', (int64_t)count);
+    char header[HEADER_MAX];
+    size_t size = format_header(header, '*', (int64_t)count);
 
     assert(at <= out->size);
     buffer_reserve(out, size);
     memmove(out->data + at + size, out->data + at, out->size - at);
-    memcpy(out->data + at, head, size);
+    memcpy(out->data + at, header, size);
     out->size += size;
 }
 
@@ -191,9 +192,9 @@ void reply_named_integer(struct buffer *out, const char *name, int64_t value)
     reply_integer(out, value);
 }
 
-/* ---- Reading, for background clients and transcripts ---- */
+/* ---- Reply parsing for background clients and transcripts ---- */
 
-enum { END_SIZE = 2 }; /* CR and LF */
+enum { CRLF_SIZE = 2 }; /* length of the CRLF terminator */
 
 int token_take(struct bytes *bytes, struct token *token)
 {
@@ -204,19 +205,19 @@ int token_take(struct bytes *bytes, struct token *token)
         return 0;
     if (memchr("+-:$*", bytes->data[0], 5) == NULL)
         return -1;
-    if ((end = memmem(bytes->data, bytes->size, "\r\n", END_SIZE)) == NULL)
+    if ((end = memmem(bytes->data, bytes->size, "\r\n", CRLF_SIZE)) == NULL)
         return 0;
     token->type = bytes->data[0];
     token->text = (struct bytes){bytes->data + 1, (size_t)(end - bytes->data) - 1};
-    rest = bytes_after(*bytes, token->text.size + 1 + END_SIZE);
+    rest = bytes_after(*bytes, token->text.size + 1 + CRLF_SIZE);
     if (strchr(":$*", token->type) != NULL &&
         (token->text.size == 0 || !bytes_to_integer(token->text, &token->number)))
         return -1;
     if (token->type == '$' && token->number >= 0) {
         token->text = (struct bytes){rest.data, (size_t)token->number};
-        if (rest.size < token->text.size + END_SIZE)
+        if (rest.size < token->text.size + CRLF_SIZE)
             return 0;
-        rest = bytes_after(rest, token->text.size + END_SIZE);
+        rest = bytes_after(rest, token->text.size + CRLF_SIZE);
     }
     *bytes = rest;
     return 1;
@@ -227,15 +228,15 @@ ssize_t reply_size(struct bytes bytes)
     struct bytes rest = bytes;
     struct token token;
 
-    for (int64_t missing = 1; missing > 0; missing--) {
+    for (int64_t remaining = 1; remaining > 0; remaining--) {
         int rc = token_take(&rest, &token);
 
         if (rc <= 0)
             return rc;
         if (token.type == '*' && token.number > (int64_t)rest.size)
-            return 0; /* an element has at least one byte */
+            return 0; /* incomplete, because each element needs at least one byte */
         if (token.type == '*' && token.number > 0)
-            missing += token.number;
+            remaining += token.number;
     }
     return (ssize_t)(bytes.size - rest.size);
 }

@@ -6,63 +6,63 @@
 
 #include <sys/types.h>
 
-/* Append replies in the Redis protocol to a client's output. */
+/* RESP reply encoding. These functions append a reply to a client's output buffer. */
 
 void reply_status(struct buffer *out, const char *text);
 void reply_status_bytes(struct buffer *out, struct bytes text);
 
-/* The text starts with the code: "ERR syntax error". A CR or LF in it becomes a space. */
+/* Appends an error reply such as "ERR syntax error" (code first), replacing CR and LF with spaces. */
 void reply_error(struct buffer *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Likewise, for text from a client, which may contain NULs. */
+/* Like reply_error, but accepts client-supplied text that may contain NULs. */
 void reply_error_bytes(struct buffer *out, struct bytes line);
 
 void reply_integer(struct buffer *out, int64_t value);
 void reply_bulk(struct buffer *out, struct bytes bytes);
-void reply_text(struct buffer *out, const char *text);      /* a bulk string */
-void reply_number_text(struct buffer *out, int64_t number); /* a bulk string */
+void reply_text(struct buffer *out, const char *text);      /* encoded as a bulk string */
+void reply_number_text(struct buffer *out, int64_t number); /* encoded as a bulk string */
 void reply_nil(struct buffer *out);
 void reply_nil_array(struct buffer *out);
 
-/* Starts an array. The caller appends its elements. */
+/* Appends an array header. The caller must then append `count` elements. */
 void reply_array(struct buffer *out, size_t count);
 
-/* Make an array of the elements that were appended since out->size was `at`. The second one counts them. */
+/* These functions insert an array header at offset `at`, before elements that were already appended.
+ * reply_array_since counts the elements itself. */
 void reply_array_at(struct buffer *out, size_t at, size_t count);
 void reply_array_since(struct buffer *out, size_t at);
 
-/* Append an array of bulk strings: a request, or the lines of a text. */
+/* These functions append an array of bulk strings, one per list element or line of text. */
 void reply_bulks(struct buffer *out, const struct bytes *list, size_t count);
 void reply_lines(struct buffer *out, struct bytes text);
 
-/* As reply_lines, but with at most `count` lines from each end, and `gap` between them. */
+/* Like reply_lines, but keeps only the first and last `count` lines and replaces the rest with `gap`. */
 void reply_line_ends(struct buffer *out, struct bytes text, uint64_t count, const char *gap);
 
-/* Append a name and its value: two elements of an array. */
+/* These functions append a name and a value as two consecutive array elements. */
 void reply_named_bytes(struct buffer *out, const char *name, struct bytes value);
 void reply_named_text(struct buffer *out, const char *name, const char *value);
 void reply_named_integer(struct buffer *out, const char *name, int64_t value);
 
-/* Errors of several commands (§1.4). */
+/* Error replies shared by multiple commands (§1.4). */
 #define ERROR_SYNTAX         "ERR syntax error"
 #define ERROR_NOT_AN_INTEGER "ERR value is not an integer or out of range"
 #define ERROR_BAD_ID         "BADID Invalid Job ID format."
 #define ERROR_LEAVING        "LEAVING This node is leaving the cluster, please connect to a different one"
 
-/* ---- Reading ---- */
+/* ---- Reply parsing ---- */
 
-/* One element of a reply in the Redis protocol. An array is a token for its size, followed by its elements.
- */
+/* A single RESP token. An array consists of a header token followed by the tokens of its elements. */
 struct token {
-    char type;         /* + - : $ or * */
-    int64_t number;    /* the value after `:`; the size after `$` and `*`, or -1 for a null */
-    struct bytes text; /* the string after `$`; otherwise the rest of the line */
+    char type;         /* RESP type byte: '+', '-', ':', '$' or '*' */
+    int64_t number;    /* integer value for ':'; length for '$' and '*' (-1 if null) */
+    struct bytes text; /* payload for '$'; the rest of the line for other types */
 };
 
-/* Reads a token and removes it from the bytes. Returns 1; 0 if it is incomplete; or -1 if it is invalid. */
+/* Consumes one token from *bytes. Returns 1 on success, 0 if it is incomplete, or -1 if it is invalid. */
 int token_take(struct bytes *bytes, struct token *token);
 
-/* Returns the size of the first reply; 0 if it is incomplete; or -1 if it is invalid. */
+/* Returns the length in bytes of the first reply, 0 if it is incomplete, or -1 if it is invalid. */
 ssize_t reply_size(struct bytes bytes);
 
 #endif

@@ -4,50 +4,50 @@
 
 #include "mockd/base/bytes.h"
 
-/* Parses requests of the Redis protocol (§1.1). It does no I/O: the caller feeds it bytes in pieces of any
- * size. All zero is a new parser. */
+/* An incremental parser for RESP requests (§1.1). The parser performs no I/O, and the caller can feed it
+ * input in chunks of any size. A zero-initialized parser is ready to use. */
 struct resp {
     struct buffer in;
-    size_t start;        /* where the current request begins in `in` */
-    size_t at;           /* where the next argument begins, counted from `start`; 0: no array was begun */
-    int64_t missing;     /* how many arguments are still to be read */
-    const char *request; /* where the request was when `argv` was last correct */
+    size_t start;        /* offset of the current request in `in` */
+    size_t at;           /* offset of the next argument from `start`, or 0 if not inside an array */
+    int64_t args_left;   /* number of arguments left to parse */
+    const char *request; /* request address that `argv` is based on; used to detect buffer moves */
 
-    struct bytes *argv; /* the arguments of a whole request */
+    struct bytes *argv; /* arguments of the current request */
     size_t argc;
-    size_t capacity; /* how many arguments have room in argv */
+    size_t capacity; /* allocated length of argv */
 
-    const char *error; /* after RESP_ERROR: the error reply, "ERR Protocol error: …" */
+    const char *error; /* error reply, such as "ERR Protocol error: ..."; set on RESP_ERROR */
     char error_text[48];
 };
 
 enum {
-    RESP_LINE_MAX = 65536,     /* bytes in a line */
-    RESP_ARGS_MAX = 1048576,   /* how many words a request can have */
-    RESP_BULK_MAX = 536870912, /* bytes in one argument */
-    RESP_READ_SIZE = 16384,    /* bytes that Disque reads of a client before others have their turn */
+    RESP_LINE_MAX = 65536,     /* maximum length of an inline request, in bytes */
+    RESP_ARGS_MAX = 1048576,   /* maximum number of arguments in a request */
+    RESP_BULK_MAX = 536870912, /* maximum length of an argument, in bytes */
+    RESP_READ_SIZE = 16384,    /* bytes that Disque reads from one client before serving the next */
 };
 
 enum resp_result {
-    RESP_REQUEST, /* a whole request; between the functions of resp.c, a whole part of one */
-    RESP_MORE,    /* more bytes are needed */
-    RESP_ERROR,   /* a protocol error; every later call returns it too */
+    RESP_REQUEST, /* a complete request was parsed (internally, a complete header) */
+    RESP_MORE,    /* more input is needed */
+    RESP_ERROR,   /* protocol error; all subsequent calls also return RESP_ERROR */
 };
 
 void resp_fini(struct resp *resp);
 
-/* Appends a copy of the next bytes of the stream. */
+/* Copies `size` bytes of input into the parser's buffer. */
 void resp_feed(struct resp *resp, const void *bytes, size_t size);
 
-/* Parses the next request. Skips empty ones, so argc is at least 1. The arguments are valid until the next
- * call of a resp function. */
+/* Parses the next request. Empty requests are skipped, so *argc is at least 1. The arguments remain valid
+ * until the next call on this parser. */
 enum resp_result resp_next(struct resp *resp, const struct bytes **argv, size_t *argc);
 
-/* After RESP_ERROR: bytes that cause this error at the start of a stream. They are those of the client,
- * except after an error in quotes, as words are unquoted in place. */
+/* Returns input that reproduces the error on a new connection. Call only after RESP_ERROR. The result is the
+ * client's own input, except for quoting errors, where in-place unescaping has overwritten the original. */
 struct bytes resp_bad_input(const struct resp *resp);
 
-/* Bytes that were fed but not parsed yet. */
+/* Returns the number of buffered bytes that have not been consumed yet. */
 static inline size_t resp_unread(const struct resp *resp)
 {
     return resp->in.size - resp->start;

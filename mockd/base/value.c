@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#define DEPTH_MAX 32 /* how deep arrays may be nested */
+#define DEPTH_MAX 32 /* maximum array nesting depth */
 
 struct value value_integer(int64_t integer)
 {
@@ -24,8 +24,8 @@ struct value value_array(struct arena *arena, size_t count)
         .kind = VALUE_ARRAY, .items = arena_new(arena, count, sizeof(struct value)), .count = count};
 }
 
-/* Returns what token_take does. */
-static int take_reply(struct bytes *bytes, struct arena *arena, struct value *value, int depth)
+/* Parses one reply. Returns 1 on success, 0 on incomplete input or -1 on invalid input. */
+static int parse_reply(struct bytes *bytes, struct arena *arena, struct value *value, int depth)
 {
     static const enum value_kind kinds[] = {['+'] = VALUE_STATUS, ['-'] = VALUE_ERROR, ['$'] = VALUE_BULK};
     struct token token;
@@ -42,10 +42,10 @@ static int take_reply(struct bytes *bytes, struct arena *arena, struct value *va
     } else {
         *value = (struct value){.kind = VALUE_ARRAY};
         rc = depth < DEPTH_MAX ? 1 : -1;
-        /* The array grows as its items arrive: a large count alone costs no memory. */
+        /* Grow the array as elements are parsed, so that a huge declared length cannot exhaust memory. */
         while (rc == 1 && (int64_t)value->count < token.number) {
             value->items = arena_grow(arena, value->items, value->count, sizeof(*value->items));
-            rc = take_reply(bytes, arena, &value->items[value->count++], depth + 1);
+            rc = parse_reply(bytes, arena, &value->items[value->count++], depth + 1);
         }
     }
     return rc;
@@ -54,7 +54,7 @@ static int take_reply(struct bytes *bytes, struct arena *arena, struct value *va
 ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value)
 {
     struct bytes rest = bytes;
-    int rc = take_reply(&rest, arena, value, 0);
+    int rc = parse_reply(&rest, arena, value, 0);
 
     return rc == 1 ? (ssize_t)(bytes.size - rest.size) : rc;
 }
@@ -72,7 +72,7 @@ const struct value *value_field(const struct value *map, const char *key)
 
 /* ---- Printing ---- */
 
-/* True if a scenario can have this text after + or -. */
+/* Returns true if `line` can be written verbatim as a status or error in a scenario. */
 static bool is_plain_line(struct bytes line, bool is_in_array)
 {
     bool is_plain = line.size > 0 && line.data[line.size - 1] != ' ' && line.data[0] != '$';
@@ -83,17 +83,17 @@ static bool is_plain_line(struct bytes line, bool is_in_array)
     return is_plain;
 }
 
-/* How a value is printed. */
+/* Options for printing a value. */
 struct style {
-    bool is_expected;
+    bool as_pattern;
     bool is_in_array;
-    const char *const *changing; /* keys, see reply_print */
+    const char *const *wildcard_keys; /* keys whose values are printed as wildcards; see reply_print */
 };
 
-/* Control characters are escaped so that they can be seen. */
+/* Prints a status, error or failure, escaping control characters to make them visible. */
 static void print_line(char type, struct bytes line, struct style style, struct buffer *out)
 {
-    if (style.is_expected && !is_plain_line(line, style.is_in_array)) {
+    if (style.as_pattern && !is_plain_line(line, style.is_in_array)) {
         if (type != '-') {
             buffer_add_char(out, '_');
             return;
@@ -111,10 +111,10 @@ static void print_line(char type, struct bytes line, struct style style, struct 
     }
 }
 
-static bool is_changing(const struct value *key, const char *const *changing)
+static bool is_wildcard_key(const struct value *key, const char *const *wildcard_keys)
 {
-    for (; changing != NULL && *changing != NULL; changing++)
-        if (key->kind == VALUE_BULK && bytes_is(key->text, *changing))
+    for (; wildcard_keys != NULL && *wildcard_keys != NULL; wildcard_keys++)
+        if (key->kind == VALUE_BULK && bytes_is(key->text, *wildcard_keys))
             return true;
     return false;
 }
@@ -144,7 +144,7 @@ static void print_styled(const struct value *value, struct style style, struct b
         buffer_add_char(out, '[');
         for (size_t i = 0; i < value->count; i++) {
             buffer_add_text(out, i > 0 ? ", " : "");
-            if (i > 0 && is_changing(&value->items[i - 1], style.changing))
+            if (i > 0 && is_wildcard_key(&value->items[i - 1], style.wildcard_keys))
                 buffer_add_char(out, '_');
             else
                 print_styled(&value->items[i], style, out);
@@ -159,13 +159,13 @@ void value_print(const struct value *value, struct buffer *out)
     print_styled(value, (struct style){0}, out);
 }
 
-void reply_print(struct bytes bytes, const char *const *changing, struct buffer *out)
+void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct buffer *out)
 {
     struct arena arena = {0};
     struct value value;
 
     if (value_parse(bytes, &arena, &value) > 0)
-        print_styled(&value, (struct style){.is_expected = true, .changing = changing}, out);
+        print_styled(&value, (struct style){.as_pattern = true, .wildcard_keys = wildcard_keys}, out);
     else
         string_print(bytes, out);
     arena_fini(&arena);

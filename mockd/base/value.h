@@ -2,57 +2,56 @@
 #ifndef MOCKD_BASE_VALUE_H
 #define MOCKD_BASE_VALUE_H
 
-/* The reply of a node, or the result of a client's call. The strings and items of a value are in the arena
- * that it was made with. */
+/* A parsed reply from a node, or the result of a client library call. A value's strings and array elements
+ * are owned by the arena that was used to create it. */
 
 #include "mockd/base/words.h"
 
 #include <sys/types.h>
 
 enum value_kind {
-    VALUE_NIL,       /* $-1 */
-    VALUE_NIL_ARRAY, /* *-1 */
+    VALUE_NIL,       /* null bulk string ($-1) */
+    VALUE_NIL_ARRAY, /* null array (*-1) */
     VALUE_STATUS,
     VALUE_ERROR,
     VALUE_INTEGER,
     VALUE_BULK,
     VALUE_ARRAY,
-    VALUE_FAILURE, /* an error of the client library: text is its name, such as "timeout" */
+    VALUE_FAILURE, /* client library error; `text` holds its name, such as "timeout" */
 };
 
 struct value {
     enum value_kind kind;
-    struct bytes text;   /* the text of a status, error, bulk string or failure */
-    int64_t integer;     /* the value of an integer */
-    struct value *items; /* the items of an array */
-    size_t count;        /* how many items there are */
+    struct bytes text;   /* contents of a status, error, bulk string or failure */
+    int64_t integer;     /* valid only for VALUE_INTEGER */
+    struct value *items; /* array elements */
+    size_t count;        /* number of array elements */
 };
 
 struct value value_integer(int64_t integer);
 
-/* Copies the text of a status, error, bulk string or failure. */
+/* Creates a status, error, bulk string or failure value. `text` is copied into the arena. */
 struct value value_string(struct arena *arena, enum value_kind kind, struct bytes text);
 
-/* An array of `count` nils, for the caller to set. */
+/* Creates an array of `count` elements, each initialized to nil. */
 struct value value_array(struct arena *arena, size_t count);
 
-/* Reads the reply at the beginning of the bytes. Returns its size, 0 if it is not complete yet, or -1 if the
- * bytes are not a reply. */
+/* Parses the first reply in `bytes`. Returns its length, 0 if it is incomplete, or -1 if it is invalid. */
 ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value);
 
-/* Returns the value behind this key in an array of keys and values; or a nil if there is none. */
+/* Looks up `key` in an array of alternating keys and values. Returns a nil value if the key is not found. */
 const struct value *value_field(const struct value *map, const char *key);
 
-/* Appends the value as a scenario has it. */
+/* Appends the value in scenario syntax. */
 void value_print(const struct value *value, struct buffer *out);
 
-/* Appends the reply at the beginning of the bytes as an expected one, which it matches. Where a scenario
- * cannot have the text of a status or an error, any status is expected, or any error with the same code. Any
- * value is expected after a key in the list `changing`, which ends with a NULL; without a list it is NULL.
- * Appends all bytes as a string if they do not begin with a whole reply. */
-void reply_print(struct bytes bytes, const char *const *changing, struct buffer *out);
+/* Appends a pattern that matches the first reply in `bytes`. If scenario syntax cannot express the text, a
+ * status is printed as a wildcard and an error as its code alone. Values of the keys in `wildcard_keys`, an
+ * optional NULL-terminated list, are also printed as wildcards. If `bytes` does not start with a complete
+ * reply, the entire input is printed as a quoted string. */
+void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct buffer *out);
 
-/* Starts the transcript comment that precedes a faulted request; the fault's step follows. */
+/* Prefix of the transcript comment that names the fault injected into the next request. */
 #define HIT_BY "# Hit by "
 
 #endif

@@ -11,7 +11,7 @@ void vars_fini(struct vars *vars)
     *vars = (struct vars){0};
 }
 
-/* Scenarios have a dozen names, so a linear search is fast enough. */
+/* A linear search is fast enough because a scenario typically has only about a dozen variables. */
 bool vars_get(const struct vars *vars, struct bytes name, struct bytes *value)
 {
     for (size_t i = vars->count; i > 0; i--) {

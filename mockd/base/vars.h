@@ -4,27 +4,27 @@
 
 #include "mockd/base/bytes.h"
 
-/* The variables of a scenario. A name is bound to a text once. The parser keeps one of these too, to know
- * which names are bound at each line. All zero is empty. */
+/* A table of scenario variables, each of which is bound to a string only once. The parser also uses a table
+ * to track which variables are in scope on each line. A zero-initialized table is empty. */
 struct vars {
     struct var {
         struct buffer name;
         struct buffer value;
-    } * entries; /* in the order in which they were bound */
+    } * entries; /* bindings, oldest first */
     size_t count;
     size_t capacity;
 };
 
 void vars_fini(struct vars *vars);
 
-/* True if the name is bound. *value, unless value is NULL, is its text until the next vars_bind or
- * vars_rollback. */
+/* Returns true if `name` is bound, and stores its value in *value unless `value` is NULL. The value remains
+ * valid until the next call to vars_bind or vars_rollback. */
 bool vars_get(const struct vars *vars, struct bytes name, struct bytes *value);
 
-/* Copies both. The name must not be bound yet. */
+/* Binds `name` to `value`, copying both. The name must not already be bound. */
 void vars_bind(struct vars *vars, struct bytes name, struct bytes value);
 
-/* vars_rollback unbinds every name that was bound after vars_mark returned `mark`. */
+/* vars_mark returns a checkpoint, and vars_rollback removes all bindings added since that checkpoint. */
 size_t vars_mark(const struct vars *vars);
 void vars_rollback(struct vars *vars, size_t mark);
 

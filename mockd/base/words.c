@@ -30,7 +30,7 @@ void error_add_similar(char *error, size_t size, struct bytes word, const char *
         struct bytes name = {line, strcspn(line, " =")};
 
         if (bytes_are_similar(word, name))
-            snprintf(error + used, size - used, "; is it %.*s?", BYTES_ARG(name));
+            snprintf(error + used, size - used, "; did you mean %.*s?", BYTES_ARG(name));
     }
 }
 
@@ -68,7 +68,7 @@ static bool is_name_start(char c)
     return isalpha((unsigned char)c) || c == '_';
 }
 
-/* A name may end in a point and small letters, as in $A.port. */
+/* A name may have a suffix consisting of a dot and lowercase letters, as in $A.port. */
 struct bytes name_at(const char *at, const char *end)
 {
     const char *dot, *p = at;
@@ -95,7 +95,7 @@ bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name)
 {
     assert(cursor->names != NULL);
     return vars_get(cursor->names, name, NULL) ||
-           cursor_fail(cursor, at, "$%.*s has no value yet", BYTES_ARG(name));
+           cursor_fail(cursor, at, "undefined variable $%.*s", BYTES_ARG(name));
 }
 
 bool cursor_take_integer(struct cursor *cursor, int64_t *integer)
@@ -124,7 +124,7 @@ bool cursor_duration(struct cursor *cursor, struct bytes word, int64_t *duration
 {
     return duration_parse(word, duration_us) ||
            cursor_fail(cursor, word.data,
-                       "expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d, got \"%.*s\"",
+                       "expected a duration with a unit, such as 50ms, 10s, 5m, 2h or 1d, got \"%.*s\"",
                        BYTES_ARG(word));
 }
 
@@ -138,14 +138,14 @@ void word_add(struct word *word, struct cursor *cursor, struct bytes bytes)
 {
     struct word_part *last = word->count > 0 ? &word->parts[word->count - 1] : NULL;
 
-    /* Bytes that follow each other in the scenario become one part. */
+    /* Merge literal text into the previous part if the two are contiguous in the source. */
     if (last != NULL && !last->is_name && last->text.data + last->text.size == bytes.data)
         last->text.size += bytes.size;
     else
         add_word_part(word, cursor, (struct word_part){.text = bytes});
 }
 
-/* Adds a variable. It is an error at `at` if its name is not bound. */
+/* Appends a variable reference to the word. Records an error at `at` if the variable is not bound. */
 static bool add_name(struct word *word, struct cursor *cursor, const char *at, struct bytes name,
                      enum name_form form)
 {
@@ -153,7 +153,7 @@ static bool add_name(struct word *word, struct cursor *cursor, const char *at, s
     return cursor_check_name(cursor, at, name);
 }
 
-/* The name of a ${name} that comes next; empty if there is none. */
+/* Returns the name in a ${name} reference at the cursor, or an empty string if there is no reference. */
 static struct bytes peek_braced_name(const struct cursor *cursor)
 {
     struct bytes name = {0};
@@ -166,7 +166,7 @@ static struct bytes peek_braced_name(const struct cursor *cursor)
     return name;
 }
 
-bool word_take_char(struct word *word, struct cursor *cursor, enum name_form form)
+bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form form)
 {
     struct bytes name = peek_braced_name(cursor);
     const char *at = cursor->at;
@@ -182,11 +182,11 @@ bool word_take_char(struct word *word, struct cursor *cursor, enum name_form for
     return true;
 }
 
-/* Takes what follows a backslash in double quotes. An unknown escape stands for the character itself. */
-static void take_escape(struct word *word, struct cursor *cursor)
+/* Parses a backslash escape in double quotes. An unknown escape yields the character itself. */
+static void parse_escape(struct word *word, struct cursor *cursor)
 {
     char byte = *cursor->at;
-    size_t size = bytes_read_escape((struct bytes){cursor->at, (size_t)(cursor->end - cursor->at)}, &byte);
+    size_t size = bytes_decode_escape((struct bytes){cursor->at, (size_t)(cursor->end - cursor->at)}, &byte);
 
     cursor->at += size > 0 ? size : 1;
     word_add(word, cursor, arena_copy(cursor->arena, (struct bytes){&byte, 1}));
@@ -197,7 +197,7 @@ bool word_take_quoted(struct word *word, struct cursor *cursor)
     const char *begin = cursor->at++;
 
     assert(*begin == '"' || *begin == '\'');
-    /* "" is a word with one empty part. */
+    /* Start with an empty part, so that even "" produces a word with one part. */
     add_word_part(word, cursor, (struct word_part){.text = {cursor->at, 0}});
     while (cursor->at < cursor->end && *cursor->at != '\n') {
         const char *at = cursor->at;
@@ -209,15 +209,15 @@ bool word_take_quoted(struct word *word, struct cursor *cursor)
         }
         if (is_escape && *begin == '"') {
             cursor->at++;
-            take_escape(word, cursor);
+            parse_escape(word, cursor);
         } else if (is_escape && at[1] == '\'') {
             word_add(word, cursor, (struct bytes){at + 1, 1});
             cursor->at += 2;
-        } else if (!word_take_char(word, cursor, NAME_PLAIN)) {
+        } else if (!word_parse_char(word, cursor, NAME_PLAIN)) {
             return false;
         }
     }
-    return cursor_fail(cursor, begin, "no closing quote");
+    return cursor_fail(cursor, begin, "missing closing quote");
 }
 
 bool string_parse(const char *quoted, struct arena *arena, struct bytes *text)
@@ -231,12 +231,12 @@ bool string_parse(const char *quoted, struct arena *arena, struct bytes *text)
     return true;
 }
 
-/* Appends bytes as they are between the quotes of a string. */
+/* Appends `string` with scenario escape sequences, without surrounding quotes. */
 static void print_escaped(struct bytes string, struct buffer *out)
 {
     for (size_t i = 0; i < string.size; i++) {
         if (string.data[i] == '$' && i + 1 < string.size && string.data[i + 1] == '{')
-            buffer_add_char(out, '\\'); /* it is no variable */
+            buffer_add_char(out, '\\'); /* prevent variable expansion */
         buffer_add_escaped(out, (struct bytes){string.data + i, 1});
     }
 }
@@ -314,8 +314,8 @@ struct word *words_add(struct words *words, struct cursor *cursor)
     return word;
 }
 
-/* The name of a $name that is the whole word; empty if the word is anything else. */
-static struct bytes peek_whole_name(const struct cursor *cursor)
+/* Returns the variable name if the word at the cursor is exactly $name, or an empty string otherwise. */
+static struct bytes peek_bare_name(const struct cursor *cursor)
 {
     struct bytes name = {0};
 
@@ -326,7 +326,7 @@ static struct bytes peek_whole_name(const struct cursor *cursor)
     return name;
 }
 
-/* The key of a KEY=VALUE that comes next; empty if there is none. */
+/* Returns the key if the cursor is at a KEY=VALUE option, or an empty string otherwise. */
 static struct bytes peek_key(const struct cursor *cursor)
 {
     const char *p = cursor->at;
@@ -337,18 +337,18 @@ static struct bytes peek_key(const struct cursor *cursor)
     return (struct bytes){cursor->at, p < cursor->end && *p == '=' ? (size_t)(p - cursor->at) : 0};
 }
 
-/* Takes one word, and the blanks after it. The cursor must be at its first character. */
-static bool take_word(struct words *words, struct cursor *cursor, bool may_have_key)
+/* Parses one word and skips any trailing whitespace. The cursor must be at the start of the word. */
+static bool parse_word(struct words *words, struct cursor *cursor, bool allow_key)
 {
     struct word *word = words_add(words, cursor);
     struct bytes name;
 
     assert(!cursor_is_at_end(cursor) && !is_space(*cursor->at));
     word->is_quoted = *cursor->at == '"' || *cursor->at == '\'';
-    word->key = may_have_key ? peek_key(cursor) : bytes_of("");
+    word->key = allow_key ? peek_key(cursor) : bytes_of("");
     if (word->key.size > 0)
         cursor->at += word->key.size + 1;
-    name = peek_whole_name(cursor);
+    name = peek_bare_name(cursor);
     if (name.size > 0) {
         cursor->at = name.data + name.size;
         if (!add_name(word, cursor, name.data - 1, name, NAME_PLAIN))
@@ -357,33 +357,33 @@ static bool take_word(struct words *words, struct cursor *cursor, bool may_have_
     while (cursor->at < cursor->end && !is_space(*cursor->at)) {
         bool is_quoted = *cursor->at == '"' || *cursor->at == '\'';
 
-        if (!(is_quoted ? word_take_quoted(word, cursor) : word_take_char(word, cursor, NAME_PLAIN)))
+        if (!(is_quoted ? word_take_quoted(word, cursor) : word_parse_char(word, cursor, NAME_PLAIN)))
             return false;
         if (is_quoted && cursor->at < cursor->end && !is_space(*cursor->at))
-            return cursor_fail(cursor, cursor->at, "expected a blank after the closing quote");
+            return cursor_fail(cursor, cursor->at, "expected a space after the closing quote");
     }
     cursor_skip_spaces(cursor);
     return true;
 }
 
-bool words_take(struct words *words, struct cursor *cursor, bool may_have_keys)
+bool words_take(struct words *words, struct cursor *cursor, bool allow_keys)
 {
     cursor_skip_spaces(cursor);
     while (!cursor_is_at_end(cursor))
-        if (!take_word(words, cursor, may_have_keys))
+        if (!parse_word(words, cursor, allow_keys))
             return false;
     return true;
 }
 
-/* ---- Steps that mockd runs ---- */
+/* ---- Tokenizing mockd steps ---- */
 
-/* Where a value has come to. */
-enum place {
-    AT_VALUE, /* a value begins here */
+/* Lexer state while scanning a reply pattern. */
+enum lex_state {
+    AT_VALUE, /* at the start of a value */
     IN_STRING,
-    IN_LINE, /* a status or an error */
+    IN_LINE, /* inside a status or error */
     IN_REGEX,
-    BEHIND, /* in or after any other value */
+    IN_OTHER, /* after a string, or inside or after any other value */
 };
 
 static bool is_one_of(char c, const char *characters)
@@ -391,24 +391,24 @@ static bool is_one_of(char c, const char *characters)
     return c != '\0' && strchr(characters, c) != NULL;
 }
 
-static enum place next_place(enum place place, char c, int *depth)
+static enum lex_state next_state(enum lex_state state, char c, int *depth)
 {
     bool ends_line = *depth > 0 && is_one_of(c, ",]}");
 
-    if (place == IN_REGEX || is_space(c) || (place == IN_LINE && !ends_line))
-        return place;
-    if (place == IN_STRING)
-        return c == '"' ? BEHIND : IN_STRING;
+    if (state == IN_REGEX || is_space(c) || (state == IN_LINE && !ends_line))
+        return state;
+    if (state == IN_STRING)
+        return c == '"' ? IN_OTHER : IN_STRING;
     *depth += (c == '[' || c == '{') - (c == ']' || c == '}');
     if (is_one_of(c, "[{,:"))
         return AT_VALUE;
-    if (place == AT_VALUE && is_one_of(c, "\"+-/"))
+    if (state == AT_VALUE && is_one_of(c, "\"+-/"))
         return c == '"' ? IN_STRING : c == '/' ? IN_REGEX : IN_LINE;
-    return BEHIND;
+    return IN_OTHER;
 }
 
-/* The end of a status or an error: that of the line, or where `for DURATION` begins. */
-static const char *end_of_line(const struct cursor *cursor)
+/* Returns the end of a status or error, which extends to a trailing `for DURATION` or the end of the line. */
+static const char *find_status_end(const struct cursor *cursor)
 {
     struct cursor at = *cursor;
     int64_t duration_us;
@@ -423,60 +423,60 @@ static const char *end_of_line(const struct cursor *cursor)
     return at.at;
 }
 
-/* Takes a variable of a value. $name is a whole string or status; ${name} is a part of a text. */
-static bool take_value_name(struct word *word, struct cursor *cursor, enum place place)
+/* Parses a variable in a pattern. $name expands to a whole string or status, and ${name} to a substring. */
+static bool parse_pattern_variable(struct word *word, struct cursor *cursor, enum lex_state state)
 {
     const char *at = cursor->at;
     struct bytes name = {0};
 
-    if (cursor->names != NULL && (place == AT_VALUE || (place == IN_LINE && at[-1] == '+')))
+    if (cursor->names != NULL && (state == AT_VALUE || (state == IN_LINE && at[-1] == '+')))
         name = name_at(at + 1, cursor->end);
     if (name.size == 0)
-        return word_take_char(word, cursor, place == IN_STRING ? NAME_ESCAPED : NAME_PLAIN);
+        return word_parse_char(word, cursor, state == IN_STRING ? NAME_ESCAPED : NAME_PLAIN);
     cursor->at = name.data + name.size;
-    return add_name(word, cursor, at, name, place == AT_VALUE ? NAME_QUOTED : NAME_PLAIN);
+    return add_name(word, cursor, at, name, state == AT_VALUE ? NAME_QUOTED : NAME_PLAIN);
 }
 
-static bool take_value_word(struct words *words, struct cursor *cursor)
+static bool parse_pattern_word(struct words *words, struct cursor *cursor)
 {
     struct word *word = words_add(words, cursor);
     bool is_line = is_one_of(*cursor->at, "+-");
-    const char *end = is_line ? end_of_line(cursor) : cursor->end;
-    enum place place = AT_VALUE;
+    const char *end = is_line ? find_status_end(cursor) : cursor->end;
+    enum lex_state state = AT_VALUE;
     int depth = 0;
 
-    while (cursor->at < end && (is_line || place == IN_STRING || depth > 0 || !is_space(*cursor->at))) {
+    while (cursor->at < end && (is_line || state == IN_STRING || depth > 0 || !is_space(*cursor->at))) {
         const char *at = cursor->at;
-        size_t size = place != IN_LINE && *at == '\\' && end - at > 1 ? 2 : 1;
+        size_t size = state != IN_LINE && *at == '\\' && end - at > 1 ? 2 : 1;
 
         if (*at != '$') {
             word_add(word, cursor, (struct bytes){at, size});
             cursor->at += size;
-        } else if (!take_value_name(word, cursor, place)) {
+        } else if (!parse_pattern_variable(word, cursor, state)) {
             return false;
         }
         if (size == 1)
-            place = next_place(place, *at, &depth);
+            state = next_state(state, *at, &depth);
     }
     cursor_skip_spaces(cursor);
     return true;
 }
 
-static bool is_word_in_any_case(const struct word *word, const char *text)
+static bool word_is_nocase(const struct word *word, const char *text)
 {
     return !word->is_quoted && word->count == 1 && bytes_is_word(word_literal(word), text);
 }
 
-/* True if a value comes next, as in `fault A : reply VALUE` or `expect A ADDJOB "queue"`. */
-static bool is_before_value(const struct words *words, char next)
+/* Returns true if the next word is a pattern, as in `fault A : reply VALUE` or `expect A ADDJOB "queue"`. */
+static bool is_pattern_next(const struct words *words, char next)
 {
-    if (next == '\'') /* a value may also be quoted as a whole */
+    if (next == '\'') /* a single-quoted pattern is parsed as an ordinary word */
         return false;
-    if (words->count > 0 && is_word_in_any_case(&words->list[0], "expect"))
+    if (words->count > 0 && word_is_nocase(&words->list[0], "expect"))
         return is_one_of(next, "\"/$");
     for (size_t i = 0; i + 1 < words->count; i++)
-        if (is_word_in_any_case(&words->list[i], ":"))
-            return is_word_in_any_case(&words->list[words->count - 1], "reply");
+        if (word_is_nocase(&words->list[i], ":"))
+            return word_is_nocase(&words->list[words->count - 1], "reply");
     return false;
 }
 
@@ -486,8 +486,8 @@ bool words_take_step(struct words *words, struct cursor *cursor)
 
     cursor_skip_spaces(cursor);
     while (ok && !cursor_is_at_end(cursor))
-        ok = is_before_value(words, *cursor->at) ? take_value_word(words, cursor)
-                                                 : take_word(words, cursor, false);
+        ok = is_pattern_next(words, *cursor->at) ? parse_pattern_word(words, cursor)
+                                                 : parse_word(words, cursor, false);
     return ok;
 }
 

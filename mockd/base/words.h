@@ -5,22 +5,22 @@
 #include "mockd/base/arena.h"
 #include "mockd/base/vars.h"
 
-/* What the lines of a scenario are made of: words, split and quoted as in redis-cli, in which $name and
- * ${name} stand for variables. */
+/* Tokenizer for scenario lines. Words are split and quoted as in redis-cli, and may refer to variables as
+ * $name or ${name}. */
 
-/* A position in the text of a scenario. Functions that take text move it forward. If they find an error, they
- * store it here and return false. */
+/* A parsing position in a scenario. Parsing functions advance the cursor past the text they consume. On
+ * failure, they record an error in the cursor and return false. */
 struct cursor {
     const char *at;
-    const char *end;      /* the end of the line, or of the expected reply */
-    struct arena *arena;  /* keeps everything that is parsed */
-    struct vars *names;   /* the variables that are bound here; NULL: $ is a character like others */
-    bool has_comment;     /* a word that begins with # begins a comment */
-    const char *error_at; /* NULL: no error so far */
+    const char *end;      /* end of the line or of the expected reply */
+    struct arena *arena;  /* owns all parsed data */
+    struct vars *names;   /* variables in scope, or NULL to treat $ as a literal character */
+    bool has_comment;     /* true if a word starting with # begins a comment */
+    const char *error_at; /* position of the first error, or NULL */
     char error[300];
 };
 
-/* Stores the error, unless there is one already. Returns false. */
+/* Records an error at `at` unless an error was already recorded. Always returns false. */
 bool cursor_fail(struct cursor *cursor, const char *at, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -29,84 +29,84 @@ static inline bool cursor_is_at_end(const struct cursor *cursor)
     return cursor->at == cursor->end;
 }
 
-/* The next character, or NUL at the end. */
+/* Returns the next character without consuming it, or NUL at the end of the input. */
 static inline char cursor_peek(const struct cursor *cursor)
 {
     return cursor->at < cursor->end ? *cursor->at : '\0';
 }
 
-/* Adds `; is it NAME?` to an error if `word` may be a misspelling of a name with which a line of help begins.
- * `usage` returns line 0, 1 ...; NULL after the last. */
+/* Appends "; did you mean NAME?" to `error` if `word` looks like a typo of the first word of a usage line.
+ * `usage` must return the line with the given 0-based index, or NULL past the last line. */
 void error_add_similar(char *error, size_t size, struct bytes word, const char *(*usage)(int index));
 
-/* Skips blanks, and then a comment if the line can have one. */
+/* Skips whitespace, and also skips a trailing comment if comments are allowed. */
 void cursor_skip_spaces(struct cursor *cursor);
 
-/* Takes `text` if it comes next; returns whether it does. */
+/* Consumes `text` and returns true if the input at the cursor starts with `text`. */
 bool cursor_take(struct cursor *cursor, const char *text);
 
-/* Skips blanks, then takes everything up to the next blank. It is empty at the end of the line. */
+/* Consumes and returns the next whitespace-delimited word, or an empty string at the end of the line. */
 struct bytes cursor_take_word(struct cursor *cursor);
 
-/* The variable's name that begins at `at`, without its $. It is empty if there is none. */
+/* Returns the variable name starting at `at` (just after the $), or an empty string if there is none. */
 struct bytes name_at(const char *at, const char *end);
 
-/* The length of the name of a client or a fault that the text begins with: a small letter, and then a-z, 0-9,
- * _ or -. 0 if there is none. */
+/* Returns the length of the client or fault name at the start of `text`, or 0 if there is none. Such names
+ * match [a-z][a-z0-9_-]*. */
 size_t lowercase_name_size(const char *text);
 
-/* An error at `at` if the name is not bound. */
+/* Returns true if `name` is bound. Otherwise, records an error at `at` and returns false. */
 bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name);
 
-/* Takes a decimal integer, perhaps negative. False if there is none, or it does not fit. */
+/* Parses a decimal integer with an optional minus sign. Returns false if it is missing or overflows. */
 bool cursor_take_integer(struct cursor *cursor, int64_t *integer);
 
-/* Reads a whole word as a number from low to high. `what` names it in the error. */
+/* Parses `word` as an integer from `low` to `high` inclusive. `what` names the value in error messages. */
 bool cursor_number(struct cursor *cursor, struct bytes word, const char *what, int64_t low, int64_t high,
                    int64_t *number);
 
-/* Reads a word such as "50ms" as a duration. */
+/* Parses `word` as a duration, such as "50ms". Records an error if the duration is invalid. */
 bool cursor_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us);
 
-/* An argument, a string or a regex, in which variables may occur. */
+/* An argument, string or regex, stored as a sequence of literal text and variable references. */
 struct word {
     struct word_part {
-        struct bytes text; /* literal bytes, or a variable's name */
+        struct bytes text; /* literal text or a variable name */
         bool is_name;
         enum name_form {
             NAME_PLAIN,
-            NAME_ESCAPED, /* the value is in a string that is read later */
-            NAME_QUOTED,  /* the value is such a string */
+            NAME_ESCAPED, /* escape the value for use inside a quoted string */
+            NAME_QUOTED,  /* escape the value and enclose it in double quotes */
         } form;
     } * parts;
-    size_t count;     /* how many parts there are */
-    const char *at;   /* where it begins in the scenario */
-    struct bytes key; /* the KEY of an option KEY=VALUE, whose parts are only the value; otherwise empty */
-    bool is_quoted;   /* it begins with a quote */
+    size_t count;     /* number of parts */
+    const char *at;   /* start of the word in the scenario source */
+    struct bytes key; /* key of a KEY=VALUE option, or empty; `parts` holds only the value */
+    bool is_quoted;   /* true if the word starts with a quote */
 };
 
-/* Adds literal bytes, which must last as long as the word. */
+/* Appends literal text to the word. The bytes are not copied, so they must outlive the word. */
 void word_add(struct word *word, struct cursor *cursor, struct bytes bytes);
 
-/* Takes one character, a ${name} in this form or a \$. The cursor must not be at its end. */
-bool word_take_char(struct word *word, struct cursor *cursor, enum name_form form);
+/* Parses one character, a \$ escape, or a ${name} to be expanded as `form`. The input must not be empty. */
+bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form form);
 
-/* Takes a string from its opening to its closing quote: "…" with all escapes, or '…' with \' alone. */
+/* Parses a quoted string. Double quotes support all escape sequences, while single quotes support only \'. */
 bool word_take_quoted(struct word *word, struct cursor *cursor);
 
-/* Adds the word's text to `out`, with the values of its variables. */
+/* Appends the word to `out`, replacing each variable with its value. */
 void word_expand(const struct word *word, const struct vars *vars, struct buffer *out);
 
-/* The same as a copy in the arena, with a NUL after its last byte. */
+/* Like word_expand, but returns a NUL-terminated string allocated in `arena`. */
 struct bytes word_text(const struct word *word, const struct vars *vars, struct arena *arena);
 
-/* True if the word contains no variable. */
+/* Returns true if the word contains no variable references. */
 bool word_is_literal(const struct word *word);
 
-/* The literal text at the beginning of the word, up to the first variable or escape. */
+/* Returns the word's literal prefix, which ends at the first variable or escape sequence. */
 struct bytes word_literal(const struct word *word);
 
-/* True if the word is this text, without quotes. */
+/* Returns true if the word is unquoted and equal to `text`. */
 bool word_is(const struct word *word, const char *text);
 
 struct words {
@@ -114,26 +114,26 @@ struct words {
     size_t count;
 };
 
-/* Adds an empty word that begins at the cursor. */
+/* Appends and returns an empty word that starts at the cursor. */
 struct word *words_add(struct words *words, struct cursor *cursor);
 
-/* Takes all words up to the end of the line. If they may have keys, key=value is split into both. */
-bool words_take(struct words *words, struct cursor *cursor, bool may_have_keys);
+/* Splits the rest of the line into words. If `allow_keys` is true, also recognizes KEY=VALUE options. */
+bool words_take(struct words *words, struct cursor *cursor, bool allow_keys);
 
-/* Takes all words of a step that mockd runs. A value after `reply`, and a string or a regex after `expect`,
- * is one word, which keeps its quotes and blanks for pattern_take. */
+/* Splits a mockd step into words. A pattern after `reply`, or a string or regex after `expect`, becomes a
+ * single word with its quotes and whitespace preserved for pattern_parse. */
 bool words_take_step(struct words *words, struct cursor *cursor);
 
-/* Returns the texts of all words, in the arena. */
+/* Expands all words and returns a NULL-terminated array of strings allocated in `arena`. */
 const char *const *words_text(const struct words *words, const struct vars *vars, struct arena *arena);
 
-/* Reads a string in double quotes, into the arena. Returns false if the text is anything else. */
+/* Parses a quoted string into `arena`. Returns false if the input is not exactly one quoted string. */
 bool string_parse(const char *quoted, struct arena *arena, struct bytes *string);
 
-/* Appends bytes as a string in double quotes. */
+/* Appends `string` in double quotes, with special characters escaped. */
 void string_print(struct bytes string, struct buffer *out);
 
-/* Appends a word, in quotes if it needs them. */
+/* Appends a word, quoting it only if necessary. */
 void word_print(struct bytes word, struct buffer *out);
 
 #endif

@@ -134,7 +134,7 @@ static void a_step_runs_without_a_control_port(void **state)
     assert_step(world, "crash A", "\r\n+OK\r\n");
     assert_refused(world->ports[0]);
     assert_step(world, "craash A", "\r\n-ERR ");
-    assert_step(world, "craash A", "is it crash?\r\n");
+    assert_step(world, "craash A", "mean crash?\r\n");
     assert_step(world, "", "\r\n-ERR ");
     assert_step(world, "post", "closed");
     assert_clean_shutdown(world, SIGTERM);

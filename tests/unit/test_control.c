@@ -161,7 +161,7 @@ TEST(steps_have_an_answer)
         {"wait", "-ERR expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d"},
         {"wait 1", "-ERR expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d, got \"1\""},
         {"fly", "-ERR expected a step, such as crash A, got \"fly\""},
-        {"crosh A", "-ERR expected a step, such as crash A, got \"crosh\"; is it crash?"},
+        {"crosh A", "-ERR expected a step, such as crash A, got \"crosh\"; did you mean crash?"},
         {"'heal # a comment'", "+OK"},
         {"heal then", "-ERR expected a step, such as crash A"},
         {"'hits late'", "0"},

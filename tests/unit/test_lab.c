@@ -352,8 +352,8 @@ static void the_reason_for_an_invalid_step_is_reported(void **state)
     char text[1000];
 
     capture(mistype_steps, *state, text, sizeof(text));
-    assert_non_null(strstr(text, "is it crash?"));
-    assert_non_null(strstr(text, "is it thaw?"));
+    assert_non_null(strstr(text, "mean crash?"));
+    assert_non_null(strstr(text, "mean thaw?"));
 }
 
 #define LISTED(name)     cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -327,8 +327,8 @@ TEST(an_error_has_its_column)
     assert_error(*state, "[1 2]", 4, "expected , or ]");
     assert_error(*state, "[1, ..., 2]", 8, "expected ]");
     assert_error(*state, "[1, ]", 5, "expected a value");
-    assert_error(*state, "{\"a\": 1, \"b\"}", 13, "expected :");
-    assert_error(*state, "{\"a\": 1, \"b\"  , 2}", 13, "expected :");
+    assert_error(*state, "{\"a\": 1, \"b\"}", 13, "map key");
+    assert_error(*state, "{\"a\": 1, \"b\"  , 2}", 13, "map key");
     assert_error(*state, "[\"a\\\n\"]", 2, "closing quote");
     assert_error(*state, "{1, \"a\": 1}", 8, "expected , or }");
     assert_error(*state, "{1: 1}", 2, "key");

@@ -91,10 +91,10 @@ TEST_NO_FIXTURE(a_file_may_be_no_scenario)
 
 TEST_NO_FIXTURE(unknown_steps_are_found)
 {
-    ASSERT_ERRORS({"cluster 3\npartiton A | B\n", "2:1", "is it partition?"},
-                  {"cluster 1\nwiat 1s\n", "2:1", "is it wait?"}, {"claster 1\n", "1:1", "is it cluster?"},
-                  {"cluster 3 sede=7\n", "1:11", "is it seed?"}, {"cluster 1\nhaal\n", "2:1", "is it heal?"},
-                  {"cluster 1\nafter 1s crosh A\n", "2:10", "is it crash?"},
+    ASSERT_ERRORS({"cluster 3\npartiton A | B\n", "2:1", "mean partition?"},
+                  {"cluster 1\nwiat 1s\n", "2:1", "mean wait?"}, {"claster 1\n", "1:1", "mean cluster?"},
+                  {"cluster 3 sede=7\n", "1:11", "mean seed?"}, {"cluster 1\nhaal\n", "2:1", "mean heal?"},
+                  {"cluster 1\nafter 1s crosh A\n", "2:10", "mean crash?"},
                   {"cluster 1\nexplode A\n", "2:1", "explode"}, {"cluster 1\nA\n", "2:1", "A"},
                   {"cluster 1\na> PING\n", "2:1", "capital"}, {"cluster 1\na.x> PING\n", "2:1", "capital"},
                   {"cluster 1\nA = PING\n", "2:1", "A"}, {"cluster 1\nA closed\n", "2:1", "A"},
@@ -160,7 +160,7 @@ TEST_NO_FIXTURE(within_needs_a_command_whose_reply_can_match)
 TEST_NO_FIXTURE(a_misspelt_name_is_found_if_nothing_else_uses_it)
 {
     ASSERT_ERRORS({"cluster 1\nA> PING\n  [x, $job]\nA> PING $job\n", "3:4", "x"});
-    ASSERT_ERRORS({"cluster 1\nA> PING\n  $job\nA> PING\n  [1, $jbo]\nA> PING $job\n", "5:7", "is it $job?"});
+    ASSERT_ERRORS({"cluster 1\nA> PING\n  $job\nA> PING\n  [1, $jbo]\nA> PING $job\n", "5:7", "mean $job?"});
     scenario_free(parse("cluster 1\nA> PING\n  $id\nA> PING\n  [$di, $di]\n"));
     scenario_free(parse("cluster 1\nA> PING\n  $id\nrepeat 2\nA> PING\n  $di\nend\n"
                         "repeat 2\nA> PING\n  $di\nend\n"));

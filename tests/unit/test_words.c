@@ -128,7 +128,7 @@ TEST(an_error_has_its_column)
 {
     assert_error(*state, "PING \"abc", 6, "closing quote");
     assert_error(*state, "PING 'abc\\'", 6, "closing quote");
-    assert_error(*state, "PING \"a\"b", 9, "blank");
+    assert_error(*state, "PING \"a\"b", 9, "space");
     assert_error(*state, "PING $nobody", 6, "$nobody");
     assert_error(*state, "PING \"a ${nobody}\"", 9, "$nobody");
 }

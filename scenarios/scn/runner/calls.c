@@ -292,7 +292,7 @@ static const struct call calls[] = {
 static void suggest(struct buffer *error, struct bytes word, const char *name)
 {
     if (bytes_are_similar(word, bytes_of(name)))
-        buffer_printf(error, "; is it %s?", name);
+        buffer_printf(error, "; did you mean %s?", name);
 }
 
 /* Returns NULL and an error if there is no such call. */

@@ -208,7 +208,7 @@ static bool check_new_names(struct parser *parser, size_t known)
             at = variable_find(source, name);
             if (variable_find(bytes_after(source, (size_t)(at + 1 - source.data)), name) == NULL)
                 return cursor_fail(&parser->cursor, at,
-                                   "$%s is used only here: is it $%s? _ accepts anything", name.data,
+                                   "$%s is used only here: did you mean $%s? _ accepts anything", name.data,
                                    names[j].name.data);
         }
     return true;
