@@ -45,7 +45,7 @@ static const struct {
     {"settle", "no job left", "job-left", "After its faults a job is never delivered."},
     {"settle", "know every other", "nodes-apart", "After its faults the nodes do not find each other."},
     {"settle", "", "not-settled", "After its faults the cluster does not come to rest."},
-    {"", "the call does not end", "call-endless", "A call of the client library does not end."},
+    {"", "the call timed out", "call-endless", "A call of the client library does not end."},
     {"", "does not come to rest", "cluster-stuck", "The nodes never stop working at one instant of time."},
     {"", "of real time", "too-slow", "A scenario of a few steps takes very long."},
 };

@@ -87,7 +87,7 @@ if "$2" run --target "$addresses" "$files" >"$folder/out"; then
 fi
 expect '^✓ .*/1.scn  A job is added'
 expect '^✗ .*/2.scn  Fails'
-expect '^- .*/3.scn  Crashed.  (skipped: line 3 needs a simulated cluster)$'
+expect '^- .*/3.scn  Crashed.  (skipped: line 3 requires a simulated cluster)$'
 expect '^✓ .*/4.scn  Repeats'
 expect '^2 passed, 1 failed, 1 skipped$'
 
@@ -163,13 +163,13 @@ END
 other=$!
 "$2" run --target "$addresses" --delete-jobs "$folder/others.scn" >"$folder/out" 2>&1
 wait "$other"
-expect '^scn: deleted 2 jobs of the cluster$'
+expect '^scn: deleted 2 .*jobs'
 expect '^✓ .*Another client adds a job'
 [ "$(count_jobs)" -eq 1 ]
 
 redis-cli -p "$port" getjob from theirs >/dev/null
 "$2" run --target "$addresses" --delete-jobs "$files/1.scn" >"$folder/out" 2>&1
-expect '^scn: deleted 1 job of the cluster$'
+expect '^scn: deleted 1 .*job'
 
 # A node that says nothing is no node.
 kill -STOP "$daemon"

@@ -263,14 +263,14 @@ TEST(garbage_closes_the_connection, struct script *script)
     assert_true(conn_is_done(&script->conn));
     assert_false(conn_read(&script->conn, &script->arena, &value));
 
-    assert_lost(script, CONN_GARBAGE, "the node sent bytes that are not a reply");
+    assert_lost(script, CONN_GARBAGE, "the node sent a malformed reply");
     conn_close(&script->conn);
 
     script->gives = "HTTP/1.1 400\r\n";
     script->gives_then = 0;
     open_and_send(script);
     assert_false(conn_read(&script->conn, &script->arena, &value));
-    assert_lost(script, CONN_GARBAGE, "the node sent bytes that are not a reply");
+    assert_lost(script, CONN_GARBAGE, "the node sent a malformed reply");
 }
 
 RUN_TESTS

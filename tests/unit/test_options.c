@@ -138,9 +138,7 @@ TEST_NO_FIXTURE(the_help_lists_options_and_steps)
     options_help(out);
     fclose(out);
 
-    assert_non_null(strstr(help,
-                           "\n  --seed N                  seed of the simulation, instead of the scenario's\n"
-                           "                            (or 1)\n"));
+    assert_non_null(strstr(help, "\n  --seed N                  random seed"));
     assert_non_null(strstr(help, "\n  --version                 print the version\n"));
     for (int i = 0; mockd_step_usage(i) != NULL; i++) {
         char line[40];

@@ -112,9 +112,9 @@ TEST(the_place_of_a_difference_is_printed, struct fixture *f)
     assert_differs(f, HELLO "[1, [2, 3]]\nA> HELLO", "[1, [2]]", "at [1]: expected 1 element, got 2");
     assert_differs(f, HELLO "[\"k\", [1, 2], \"l\", 3]\nA> HELLO", "{\"l\": 3, \"k\": [1, 3]}",
                    "at [\"k\"][1]: expected 3, got 2");
-    assert_differs(f, HELLO "[\"k\", 1]\nA> HELLO", "{\"m\": 1}", "there is no \"m\"");
-    assert_differs(f, HELLO "[1, 2, 3]\nA> HELLO", "{3, 4, 1}", "there is no 4");
-    assert_differs(f, HELLO "[\"k\", \"n\"]\nA> HELLO", "{\"n\": _}", "there is no \"n\""); /* it is no key */
+    assert_differs(f, HELLO "[\"k\", 1]\nA> HELLO", "{\"m\": 1}", "missing \"m\"");
+    assert_differs(f, HELLO "[1, 2, 3]\nA> HELLO", "{3, 4, 1}", "missing 4");
+    assert_differs(f, HELLO "[\"k\", \"n\"]\nA> HELLO", "{\"n\": _}", "missing \"n\""); /* it is no key */
     assert_differs(f, HELLO "[1, 2]\nA> HELLO", "[1, 2, 3, ...]", "expected 3 elements or more, got 2");
 }
 

@@ -214,7 +214,7 @@ TEST(a_clock_that_stands_still_is_blamed)
 
     snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
     assert_got(address, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
-               "no reply in 0.010 s: the time of this node stands still");
+               "no reply in 0.010 s: the node's clock is not advancing");
     mockd_server_free(server);
     assert_got(((struct fixture *)*state)->second, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
                "no reply in 0.010 s");

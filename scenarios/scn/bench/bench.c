@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* `scn bench`: prints a scenario with the cost of each line in the client library. */
+/* Implements `scn bench`, which annotates each line of a scenario with its client library instruction
+ * count. */
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/bench/measure.h"
 #include "scenarios/scn/runner/files.h"
@@ -8,17 +9,17 @@
 #include <stdlib.h>
 
 struct bench_options {
-    const char *compare; /* NAME=VALUE, or NULL */
+    const char *compare; /* NAME=VALUE argument of --compare, or NULL */
     struct measure_options measure;
     bool shows_help;
 };
 
-static bool read_client_option(const char *value, void *field)
+static bool parse_client_option(const char *value, void *field)
 {
     return cli_read_text(value, field) && run_set_client_option(&(struct disq_options){0}, value);
 }
 
-static bool read_profile(const char *value, void *field)
+static bool parse_profile_path(const char *value, void *field)
 {
     static const struct output_kind profile = {"^# callgrind format\n", "file exists and is not a profile"};
 
@@ -27,8 +28,8 @@ static bool read_profile(const char *value, void *field)
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--compare",  "OPTION=VALUE", "an option of the `client` step, such as count_origins=yes", "measure again with this option set on every client, and show the difference", read_client_option, offsetof(struct bench_options, compare)},
-    {"--profile",  "FILE",         "a new file or an existing callgrind profile", "save the profile of the last run, for callgrind_annotate or KCachegrind", read_profile, offsetof(struct bench_options, measure.profile)},
+    {"--compare",  "OPTION=VALUE", "an option of the `client` step, such as count_origins=yes", "measure again with this option set on every client, and show the difference", parse_client_option, offsetof(struct bench_options, compare)},
+    {"--profile",  "FILE",         "a new file or an existing callgrind profile", "save the profile of the last run, for callgrind_annotate or KCachegrind", parse_profile_path, offsetof(struct bench_options, measure.profile)},
     {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_read_transport, offsetof(struct bench_options, measure.uses_libevent)},
     {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, shows_help)},
     {0},
@@ -57,7 +58,7 @@ static double ratio(int64_t a, int64_t b)
     return (double)a / (double)b;
 }
 
-/* Prints the counts of one row. `after` is the count with the compared option, or NULL. */
+/* Prints the numeric columns of one row. `after` points to the count with --compare applied, or is NULL. */
 static void print_counts(int64_t hits, int64_t count, const int64_t *after, int64_t total)
 {
     printf(" %6" PRId64, hits);
@@ -70,7 +71,7 @@ static void print_counts(int64_t hits, int64_t count, const int64_t *after, int6
                ratio(*after - count, hits));
 }
 
-/* `compared` is the measurement with the compared option, or NULL. */
+/* Prints the annotated scenario. `compared` is the measurement with --compare applied, or NULL. */
 static void print_table(const struct scenario *scenario, const struct measurement *base,
                         const struct measurement *compared)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The cost of strlen, memcpy and malloc depends on addresses, so counts only repeat if the memory layout
- * does. The child therefore gets a fixed environment, aligns its stack, and reads the scenario from standard
- * input, which keeps the path off the heap. */
+/* The cost of strlen, memcpy and malloc depends on memory addresses, so instruction counts are reproducible
+ * only with a fixed memory layout. The child process therefore runs with a fixed environment, aligns its
+ * stack, and reads the scenario from standard input to keep the file's path off the heap. */
 #include "scenarios/scn/bench/measure.h"
 
 #include "scenarios/scn/runner/client_steps.h"
@@ -19,9 +19,9 @@
 #include <unistd.h>
 
 struct bench_run {
-    struct run run; /* must be first: on_step casts the pointer */
+    struct run run; /* must be first, because on_step casts from struct run * */
     struct line_cost *lines;
-    int line; /* line of the current step */
+    int line; /* line number of the current step */
 };
 
 static void on_step(struct run *run, const struct step *step)
@@ -33,8 +33,7 @@ static void on_step(struct run *run, const struct step *step)
     bench->lines[step->line].hits++;
 }
 
-/* Runs the scenario and fills in everything but the instruction counts. Reports a failure as `scn run` does.
- */
+/* Runs the scenario and fills in `result`, except for the instruction counts. Prints a report on failure. */
 static bool run_once(struct measurement *result, const struct scenario *scenario,
                      const struct measure_options *options)
 {
@@ -72,29 +71,29 @@ static bool run_once(struct measurement *result, const struct scenario *scenario
 
 int measure_child(const char *transport, const char *option)
 {
-    alignas(4096) char aligned_option[4096]; /* also aligns every frame below this one */
+    alignas(4096) char aligned_option[4096]; /* also aligns the stack frames of all callees */
     struct measure_options options = {.client_option = aligned_option,
                                       .uses_libevent = strcmp(transport, "libevent") == 0};
     struct measurement unused;
 
-    COUNTED((void)0); /* reported as line 0: the cost of one probe */
+    COUNTED((void)0); /* calibration: line 0 reports the cost of one empty probe */
     meter_report(0);
     snprintf(aligned_option, sizeof(aligned_option), "%s", option);
     return run_once(&unused, load_scenario("/dev/stdin"), &options) ? EXIT_PASSED : EXIT_FAILED;
 }
 
-/* Starts this program under callgrind, with all output going to `log_fd`. Returns 0 or an errno. */
+/* Spawns this program under callgrind, redirecting its output to `log_fd`. Returns 0 or an errno value. */
 static int spawn_child(pid_t *pid, const struct measure_options *options, char *self, int source_fd,
                        int log_fd)
 {
-    /* Bind symbols at startup, and make glibc choose the same string functions on every x86-64. */
+    /* Disable lazy symbol binding, and make glibc select the same string functions on every x86-64 CPU. */
     char *environment[5] = {"LD_BIND_NOW=1",
                             "GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load"};
     posix_spawn_file_actions_t actions;
     struct buffer out_file = {0};
     int count = 2, rc;
 
-    /* Inherit only what scn and valgrind may need in order to start. */
+    /* Inherit only the variables that scn and valgrind may need in order to start. */
     for (char **variable = environ; *variable != NULL; variable++)
         if (count < 4 && (bytes_has_prefix(bytes_of(*variable), "LD_LIBRARY_PATH=") ||
                           bytes_has_prefix(bytes_of(*variable), "VALGRIND_LIB=")))
@@ -117,7 +116,7 @@ static int spawn_child(pid_t *pid, const struct measure_options *options, char *
 
 /* Parses the output of meter_report and subtracts the cost of the probes. Collects all output since the last
  * report in `tail`, for the error message if the child fails. */
-static void read_log(FILE *log, struct measurement *result, int last_line, struct buffer *tail)
+static void parse_valgrind_log(FILE *log, struct measurement *result, int last_line, struct buffer *tail)
 {
     char text[1000];
     int line = 0;
@@ -160,7 +159,7 @@ static void count_instructions(struct measurement *result, const struct scenario
                       strerror(rc));
         goto done;
     }
-    read_log(log, result, scenario->steps[scenario->step_count - 1].line, &tail);
+    parse_valgrind_log(log, result, scenario->steps[scenario->step_count - 1].line, &tail);
     waitpid(pid, &status, 0);
     if (status != 0 || result->instructions <= 0) {
         buffer_add_text(error,
@@ -204,7 +203,7 @@ int measure(struct measurement *result, const struct scenario *scenario,
     }
     if (error.size == 0)
         return EXIT_PASSED;
-    fflush(stdout); /* the failure report comes first */
+    fflush(stdout); /* print the failure report before the error message */
     fprintf(stderr, "scn: cannot measure %s: %s\n", scenario->path, error.data);
     buffer_fini(&error);
     return code;

@@ -14,7 +14,7 @@ struct line_cost {
 struct measurement {
     struct line_cost *lines; /* indexed by line number, up to the line of the last step */
     int64_t instructions;
-    int64_t jobs;       /* received or added through the library, whichever is greater */
+    int64_t jobs;       /* jobs received or added through the library, whichever count is greater */
     int64_t cluster_us; /* elapsed cluster time */
 };
 
@@ -29,8 +29,8 @@ struct measure_options {
 int measure(struct measurement *result, const struct scenario *scenario,
             const struct measure_options *options);
 
-/* Entry point of the process that measure() starts under callgrind, as
- * `scn bench MEASURE_CHILD TRANSPORT OPTION`. Reads the scenario from standard input. */
+/* Entry point of the child process that measure() runs under callgrind. The child is invoked as `scn bench
+ * MEASURE_CHILD TRANSPORT OPTION` and reads the scenario from standard input. */
 #define MEASURE_CHILD "--under-callgrind"
 int measure_child(const char *transport, const char *option);
 

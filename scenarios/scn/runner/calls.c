@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of the client library's calls, and how their results become values. */
+/* Maps scenario calls to client library functions and converts their results to values. */
 #include "scenarios/scn/runner/calls.h"
 
 #include "scenarios/scn/runner/meter.h"
@@ -9,12 +9,12 @@
 
 enum { ARGS_MAX = 63 };
 
-/* What the text of an option or an argument may be. */
+/* Accepted syntax of an argument or option value. */
 enum text_type { TEXT_ANY, TEXT_NUMBER, TEXT_US, TEXT_MS, TEXT_S, TEXT_YES, TEXT_PAUSE };
 
 static const struct {
     const char *form;
-    int64_t unit_us; /* the unit of a duration, in microseconds; 0: it is none */
+    int64_t unit_us; /* microseconds per duration unit, or 0 if the type is not a duration */
 } text_types[] = {
     [TEXT_NUMBER] = {"a number", 0},
     [TEXT_US] = {"a duration such as 500ms", 1},
@@ -26,25 +26,25 @@ static const struct {
 
 struct call_option {
     const char *name;
-    size_t offset; /* where its field is in the options' struct: a bool for TEXT_YES, otherwise an int64_t */
+    size_t offset; /* offset in the options struct; the field is bool for TEXT_YES, otherwise int64_t */
     enum text_type type;
 };
 
 struct call_args {
-    struct bytes list[ARGS_MAX]; /* each has a NUL after its last byte */
+    struct bytes list[ARGS_MAX]; /* NUL-terminated positional arguments */
     size_t count;
-    int64_t number; /* the argument that has a type; DISQ_PAUSE_ASK if there is none */
+    int64_t number; /* parsed value of the typed argument (default DISQ_PAUSE_ASK) */
     union {
         struct disq_addjob_options addjob;
         struct disq_getjob_options getjob;
-        int64_t takes_us; /* how long each job of `work` takes */
+        int64_t duration_us; /* simulated processing time for the `work` call */
     } options;
 };
 
-/* Reads a text into a bool for TEXT_YES, otherwise into an int64_t. False if it is not of this type. */
-static bool read_text(enum text_type type, struct bytes text, void *field)
+/* Parses `text` into `field` (bool for TEXT_YES, otherwise int64_t). Returns false if `text` is invalid. */
+static bool parse_text(enum text_type type, struct bytes text, void *field)
 {
-    static const char *const pauses[] = {"none", "in", "out", "all"}; /* as disq_pause numbers them */
+    static const char *const pauses[] = {"none", "in", "out", "all"}; /* indexed by disq_pause mode */
     int64_t unit_us = text_types[type].unit_us, *number = field;
     struct cursor cursor = {0};
 
@@ -70,26 +70,25 @@ static bool read_text(enum text_type type, struct bytes text, void *field)
 
 struct call {
     const char *name;
-    size_t min, max; /* number of arguments; options do not count */
+    size_t min, max; /* bounds on the argument count, excluding options */
 
-    /* The function that begins the call. One of these is set. */
+    /* Functions that start the call, one per signature. At most one is set. */
     int (*start)(struct disq *client);
     int (*start_text)(struct disq *client, const char *text);
     int (*start_queue)(struct disq *client, const char *queue, size_t queue_size);
     int (*start_ids)(struct disq *client, const char *const *ids, size_t count);
     int (*start_args)(struct disq *client, struct call_args *args);
 
-    /* Takes the result of the client's oldest call, and converts it to a value. Returns 0 or the call's
-     * error. */
+    /* Retrieves the result of the client's oldest call as a value. Returns 0 or the call's error code. */
     int (*finish)(struct disq *client, struct arena *arena, struct value *result);
 
     const struct call_option *options;
     size_t option_count;
-    size_t typed; /* the index of an argument that must be of this type */
+    size_t typed_index; /* index of the argument that is parsed as `type` */
     enum text_type type;
 };
 
-/* ---- Beginning a call ---- */
+/* ---- Starting a call ---- */
 
 static const struct call_option addjob_options[] = {
     {"timeout", offsetof(struct disq_addjob_options, timeout_ms), TEXT_MS},
@@ -152,7 +151,7 @@ static int command_start(struct disq *client, struct call_args *args)
     return disq_command_start(client, copy_args(args, words), args->count);
 }
 
-/* ---- Results, as a node would reply them ---- */
+/* ---- Converting results to Disque's reply format ---- */
 
 static int finish_id(struct disq *client, struct arena *arena, struct value *result)
 {
@@ -206,7 +205,7 @@ static int finish_pong(struct disq *client, struct arena *arena, struct value *r
     return COUNTED(disq_finish(client));
 }
 
-/* [version, "id", ["id", "address", priority] …] */
+/* Converts a HELLO result to [version, "id", ["id", "address", priority], ...]. */
 static int finish_hello(struct disq *client, struct arena *arena, struct value *result)
 {
     struct disq_hello hello = {0};
@@ -257,10 +256,10 @@ static int finish_reply(struct disq *client, struct arena *arena, struct value *
     return rc;
 }
 
-/* ---- The table ---- */
+/* ---- Call table and argument parsing ---- */
 
 #define OPTIONS(list)            .options = (list), .option_count = ARRAY_LEN(list)
-#define ARGUMENT(index, of_type) .typed = (index), .type = (of_type)
+#define ARGUMENT(index, of_type) .typed_index = (index), .type = (of_type)
 
 /* clang-format off */
 static const struct call calls[] = {
@@ -288,14 +287,14 @@ static const struct call calls[] = {
 };
 /* clang-format on */
 
-/* Adds the name to the error if the word may be a misspelling of it. */
-static void suggest(struct buffer *error, struct bytes word, const char *name)
+/* Appends a "did you mean" hint to `error` if `word` looks like a misspelling of `name`. */
+static void suggest_name(struct buffer *error, struct bytes word, const char *name)
 {
     if (bytes_are_similar(word, bytes_of(name)))
         buffer_printf(error, "; did you mean %s?", name);
 }
 
-/* Returns NULL and an error if there is no such call. */
+/* Looks up a call by name. Sets `error` and returns NULL if the name is unknown. */
 static const struct call *find_call(struct bytes name, struct buffer *error)
 {
     for (size_t i = 0; i < ARRAY_LEN(calls); i++)
@@ -303,28 +302,28 @@ static const struct call *find_call(struct bytes name, struct buffer *error)
             return &calls[i];
     buffer_printf(error, "unknown call: %.*s", BYTES_ARG(name));
     for (size_t i = 0; i < ARRAY_LEN(calls); i++)
-        suggest(error, name, calls[i].name);
+        suggest_name(error, name, calls[i].name);
     return NULL;
 }
 
-/* Returns NULL and an error if the call has no such option. */
+/* Looks up one of the call's options by name. Sets `error` and returns NULL if the name is unknown. */
 static const struct call_option *find_option(const struct call *call, struct bytes name, struct buffer *error)
 {
     for (size_t i = 0; i < call->option_count; i++)
         if (bytes_is(name, call->options[i].name))
             return &call->options[i];
-    buffer_printf(error, "%s has no option %.*s", call->name, BYTES_ARG(name));
+    buffer_printf(error, "unknown option for %s: %.*s", call->name, BYTES_ARG(name));
     for (size_t i = 0; i < call->option_count; i++)
-        suggest(error, name, call->options[i].name);
+        suggest_name(error, name, call->options[i].name);
     return NULL;
 }
 
-/* Adds an argument or an option to args. Returns false and an error if the word is wrong. */
-static bool add_word(const struct call *call, struct call_args *args, const struct word *word,
-                     struct bytes text, struct buffer *error)
+/* Parses one argument or option into `args`. Sets `error` and returns false if the word is invalid. */
+static bool parse_argument(const struct call *call, struct call_args *args, const struct word *word,
+                           struct bytes text, struct buffer *error)
 {
     const struct call_option *option = word->key.size > 0 ? find_option(call, word->key, error) : NULL;
-    enum text_type type = args->count == call->typed ? call->type : TEXT_ANY;
+    enum text_type type = args->count == call->typed_index ? call->type : TEXT_ANY;
     void *field = &args->number;
 
     if (option != NULL) {
@@ -334,8 +333,8 @@ static bool add_word(const struct call *call, struct call_args *args, const stru
     if (error->size > 0)
         return false;
     if (option == NULL && args->count == call->max)
-        buffer_printf(error, "too many arguments: %s takes %zu", call->name, call->max);
-    else if (!read_text(type, text, field))
+        buffer_printf(error, "too many arguments: %s takes at most %zu", call->name, call->max);
+    else if (!parse_text(type, text, field))
         buffer_printf(error, "%.*s%sexpected %s, got \"%.*s\"", BYTES_ARG(word->key),
                       option != NULL ? ": " : "", text_types[type].form, BYTES_ARG(text));
     else if (option == NULL)
@@ -343,7 +342,7 @@ static bool add_word(const struct call *call, struct call_args *args, const stru
     return error->size == 0;
 }
 
-static int start(const struct call *call, struct disq *client, struct call_args *args)
+static int dispatch_call(const struct call *call, struct disq *client, struct call_args *args)
 {
     const char *ids[ARGS_MAX];
 
@@ -360,9 +359,9 @@ static int start(const struct call *call, struct disq *client, struct call_args 
     return call->start_ids(client, ids, args->count);
 }
 
-/* ---- The call `work` ---- */
+/* ---- The `work` call ---- */
 
-static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct work *work = ctx;
     bool was_on = meter_switch(false);
@@ -370,19 +369,19 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
     work->job = job;
     work->result = value_array(&work->arena, 1);
     work->result.items[0] = job_value(&work->arena, job);
-    work->done_at_us = run_now_us(work->run) + work->takes_us;
+    work->done_at_us = run_now_us(work->run) + work->duration_us;
     meter_switch(was_on);
     disq_worker_stop(worker);
     return DISQ_JOB_PENDING;
 }
 
-static struct work *work_new(struct run *run, struct disq *client, struct bytes queue, int64_t takes_us)
+static struct work *work_new(struct run *run, struct disq *client, struct bytes queue, int64_t duration_us)
 {
     struct work *work = xcalloc(1, sizeof(*work));
     struct disq_worker_options options = {
-        .queue = queue.data, .queue_size = queue.size, .batch = 1, .handle = handle, .ctx = work};
+        .queue = queue.data, .queue_size = queue.size, .batch = 1, .handle = handle_job, .ctx = work};
 
-    *work = (struct work){.run = run, .takes_us = takes_us, .done_at_us = DISQ_NEVER, .rc = DISQ_AGAIN};
+    *work = (struct work){.run = run, .duration_us = duration_us, .done_at_us = DISQ_NEVER, .rc = DISQ_AGAIN};
     work->worker = COUNTED(disq_worker_new(client, &options));
     if (work->worker == NULL)
         work->rc = DISQ_NO_MEMORY;
@@ -410,17 +409,17 @@ int call_start(struct run *run, const struct step *step, struct run_client *clie
     for (size_t i = 1; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
 
-        if (!add_word(call, &args, word, run_word(run, word), &error))
+        if (!parse_argument(call, &args, word, run_word(run, word), &error))
             return run_error(run, step, "%s", arena_take(&run->arena, &error).data);
     }
     if (args.count < call->min)
-        return run_error(run, step, "too few arguments: %s takes %zu", call->name, call->min);
+        return run_error(run, step, "too few arguments: %s takes at least %zu", call->name, call->min);
     work_free(client->work);
     client->work = NULL;
     if (call->finish != NULL)
-        rc = COUNTED(start(call, client->handle, &args));
+        rc = COUNTED(dispatch_call(call, client->handle, &args));
     else
-        client->work = work_new(run, client->handle, args.list[0], args.options.takes_us);
+        client->work = work_new(run, client->handle, args.list[0], args.options.duration_us);
     client->call = rc == 0 ? call : NULL;
     return rc;
 }

@@ -2,38 +2,38 @@
 #ifndef SCN_RUNNER_CALLS_H
 #define SCN_RUNNER_CALLS_H
 
-/* The calls of the C library, such as `getjob` in `w: getjob mail`. A call begins with its step, and goes on
- * while time passes, until its result is collected. */
+/* Client library calls made from a scenario, such as `getjob` in `w: getjob mail`. A step starts the call,
+ * which then runs asynchronously until its result is collected. */
 
 #include "scenarios/scn/runner/run.h"
 
-/* The call `work`: a worker of the library that handles one job. */
+/* State of a `work` call, which runs a disq_worker until the worker has processed one job. */
 struct work {
     struct run *run;
     struct disq_worker *worker;
     struct arena arena;
-    struct value result; /* what GETJOB would reply; nil until there is a job */
+    struct value result; /* the job in GETJOB reply format, or nil until a job arrives */
     const struct disq_job *job;
-    int64_t takes_us;
-    int64_t done_at_us; /* DISQ_NEVER: there is no job, or it is done */
-    bool is_done;       /* the work on the job; perhaps it is not acknowledged yet */
-    int rc;             /* DISQ_AGAIN: the call goes on */
+    int64_t duration_us;
+    int64_t done_at_us; /* time at which processing finishes, or DISQ_NEVER if no job is being processed */
+    bool is_done;       /* true once the job is processed; the acknowledgment may still be pending */
+    int rc;             /* result code, or DISQ_AGAIN while the call is in progress */
 };
 
-/* Begins the step's call. Returns 0 or the error of the library. If the call is not valid, the run has
- * failed. */
+/* Starts the call named by `step`. Returns 0 or a client library error code. If the call's name or arguments
+ * are invalid, marks the run as failed and returns 0. */
 int call_start(struct run *run, const struct step *step, struct run_client *client);
 
-/* Sends and receives what is possible for the call in progress. */
+/* Performs nonblocking I/O for the client's current call. */
 void call_process(struct run_client *client);
 
-/* The time at which call_process must be called at the latest. */
+/* Returns the deadline for the next call to call_process, in microseconds. */
 int64_t call_next_deadline(const struct run_client *client);
 
-/* `work` may be NULL. */
+/* Frees `work` and its worker. Does nothing if `work` is NULL. */
 void work_free(struct work *work);
 
-/* Ends the client's call, and returns its result or its error, which is valid until the next step. */
+/* Completes the client's call and returns its result or error. The value is valid until the next step. */
 struct value call_finish(struct run *run, struct run_client *client);
 
 #endif

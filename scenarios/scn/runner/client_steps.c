@@ -8,25 +8,25 @@
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
 
-static bool take_name(struct parser *parser)
+static bool parse_client_name(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
     struct bytes name = cursor_take_word(cursor);
 
     if (name.size == 0 || lowercase_name_size(name.data) != name.size)
         return cursor_fail(cursor, name.data,
-                           "expected a client's name: a small letter, then a-z, 0-9, _ or -");
+                           "expected a client name: a lowercase letter followed by a-z, 0-9, _ or -");
     if (line_kind_find(STEP_BARE, name) != NULL)
-        return cursor_fail(cursor, name.data, "a client cannot have the name of a step");
+        return cursor_fail(cursor, name.data, "%.*s is reserved as a step name", BYTES_ARG(name));
     if (scenario_find_client(parser->scenario, name) >= 0)
-        return cursor_fail(cursor, name.data, "there already is a client %.*s", BYTES_ARG(name));
+        return cursor_fail(cursor, name.data, "client %.*s is already defined", BYTES_ARG(name));
     parser->step->client = scenario_add_client(parser->scenario, name, -1);
     return true;
 }
 
 bool client_parse(struct parser *parser)
 {
-    return take_name(parser) && words_take(&parser->step->words, &parser->cursor, true);
+    return parse_client_name(parser) && words_take(&parser->step->words, &parser->cursor, true);
 }
 
 bool call_parse(struct parser *parser)
@@ -36,9 +36,8 @@ bool call_parse(struct parser *parser)
             cursor_fail(&parser->cursor, parser->cursor.end, "expected a call, such as ping"));
 }
 
-/* Replaces the names in nodes=A,B by the addresses of a real cluster. What is no name is an address already.
- */
-static struct bytes addresses_of(struct run *run, struct bytes names)
+/* Translates a node list such as "A,B" to real cluster addresses. Other entries are copied unchanged. */
+static struct bytes resolve_node_names(struct run *run, struct bytes names)
 {
     struct buffer addresses = {0};
 
@@ -62,21 +61,21 @@ bool client_run(struct run *run, const struct step *step)
     struct disq_options options = {.env = target_env_of(run->target, name)};
     struct disq_env metered = meter_env(options.env);
 
-    if (!client_check_read(run, step->client)) /* in a `repeat`, the client may exist already */
+    if (!client_check_not_blocked(run,
+                                  step->client)) /* a `repeat` loop may be replacing an existing client */
         return false;
     for (size_t i = 0; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
         struct bytes text = run_word(run, word);
 
         if (run->target->mock == NULL && bytes_is(word->key, "nodes"))
-            text = addresses_of(run, text);
+            text = resolve_node_names(run, text);
         if (disq_options_set(&options, arena_copy(&run->arena, word->key).data, text.data) != 0)
-            return run_error(run, step, "a client cannot have the option %.*s=%s", BYTES_ARG(word->key),
-                             text.data);
+            return run_error(run, step, "invalid client option: %.*s=%s", BYTES_ARG(word->key), text.data);
     }
     if (run->client_option != NULL) {
         run_set_client_option(&options, run->client_option);
-        options.env = &metered; /* disq_new copies it */
+        options.env = &metered; /* safe because disq_new copies the environment */
     }
     client_close(client);
     client->handle = COUNTED(disq_new(&options));
@@ -84,7 +83,7 @@ bool client_run(struct run *run, const struct step *step)
            run_error(run, step, "%s", disq_error_text(client->handle));
 }
 
-static bool collect(struct run *run, const struct step *step)
+static bool collect_result(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];
     struct value result;
@@ -92,7 +91,7 @@ static bool collect(struct run *run, const struct step *step)
     if (!run_wait(run, run->reply_timeout_us, client_is_done, client)) {
         COUNTED(disq_cancel(client->handle));
         call_finish(run, client);
-        return step->expect.kind == EXPECT_NOTHING || run_error(run, step, "the call does not end");
+        return step->expect.kind == EXPECT_NOTHING || run_error(run, step, "the call timed out");
     }
     result = call_finish(run, client);
     return run_expect(run, step, &result);
@@ -104,10 +103,10 @@ bool call_run(struct run *run, const struct step *step)
     struct value result;
     int rc;
 
-    if (client->handle == NULL) /* its own step failed, but the run went on (tests/torture) */
+    if (client->handle == NULL) /* tests/torture continues after a failed `client` step */
         return run_error(run, step, "this client was not created");
     if (client->call != NULL)
-        return run_error(run, step, "this client is blocked by the call in line %d", client->blocked->line);
+        return run_error(run, step, "this client is blocked by the call on line %d", client->blocked->line);
     rc = call_start(run, step, client);
     if (run->has_failed)
         return false;
@@ -115,7 +114,7 @@ bool call_run(struct run *run, const struct step *step)
         result = value_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
         return run_expect(run, step, &result);
     }
-    return step->expect.kind == EXPECT_BLOCKED ? client_expect_blocked(run, step) : collect(run, step);
+    return step->expect.kind == EXPECT_BLOCKED ? client_expect_blocked(run, step) : collect_result(run, step);
 }
 
 bool collect_run(struct run *run, const struct step *step)
@@ -125,10 +124,10 @@ bool collect_run(struct run *run, const struct step *step)
     if (client->call == NULL)
         return run_error(run, step, "this client has no blocked call");
     client->blocked = NULL;
-    return collect(run, step);
+    return collect_result(run, step);
 }
 
-/* The name of the node with this ID, or nil. */
+/* Returns the name of the node with the given ID, or nil if the ID is unknown. */
 static struct value node_value(struct run *run, const char *id)
 {
     char name[NODE_NAME_SIZE];
@@ -142,7 +141,7 @@ static struct value node_value(struct run *run, const char *id)
     return (struct value){.kind = VALUE_NIL};
 }
 
-/* ["prefix", jobs, "prefix", jobs …] */
+/* Returns the client's job count for each origin node as ["prefix", count, "prefix", count, ...]. */
 static struct value origins_value(struct run *run, struct disq *handle)
 {
     size_t count = disq_origins(handle, NULL, 0);
@@ -159,7 +158,7 @@ static struct value origins_value(struct run *run, struct disq *handle)
 
 bool ask_parse(struct parser *parser)
 {
-    static const char *const questions[] = {"node", "home", "error", "origins"};
+    static const char *const queries[] = {"node", "home", "error", "origins"};
     struct words *words = &parser->step->words;
     const char *at;
 
@@ -167,8 +166,8 @@ bool ask_parse(struct parser *parser)
     at = parser->cursor.at;
     if (!words_take(words, &parser->cursor, false))
         return false;
-    for (size_t i = 0; i < ARRAY_LEN(questions); i++)
-        if (words->count == 1 && word_is(&words->list[0], questions[i]))
+    for (size_t i = 0; i < ARRAY_LEN(queries); i++)
+        if (words->count == 1 && word_is(&words->list[0], queries[i]))
             return true;
     return cursor_fail(&parser->cursor, at, "expected node, home, error or origins");
 }
@@ -176,16 +175,16 @@ bool ask_parse(struct parser *parser)
 bool ask_run(struct run *run, const struct step *step)
 {
     struct disq *handle = run->clients[step->client].handle;
-    const struct word *question = &step->words.list[0];
+    const struct word *query = &step->words.list[0];
     struct value value;
 
     if (handle == NULL)
         return run_error(run, step, "this client was not created");
-    if (word_is(question, "origins"))
+    if (word_is(query, "origins"))
         value = origins_value(run, handle);
-    else if (word_is(question, "error"))
+    else if (word_is(query, "error"))
         value = value_string(&run->arena, VALUE_BULK, bytes_of(disq_error_text(handle)));
     else
-        value = node_value(run, word_is(question, "home") ? disq_home(handle) : disq_node(handle));
+        value = node_value(run, word_is(query, "home") ? disq_home(handle) : disq_node(handle));
     return run_expect(run, step, &value);
 }

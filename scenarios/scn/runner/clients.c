@@ -34,7 +34,7 @@ int64_t client_reply_timeout_us(const struct run *run, const struct step *step)
     return step->duration_us > 0 ? earlier(step->duration_us, run->reply_timeout_us) : run->reply_timeout_us;
 }
 
-/* True if the node says twice that it is the same microsecond, as `mockd --clock manual` does. */
+/* Returns true if two TIME requests yield the same timestamp, as they do with `mockd --clock manual`. */
 static bool has_stopped_clock(struct run *run, int node)
 {
     const struct target *target = run->target;
@@ -48,8 +48,9 @@ static bool has_stopped_clock(struct run *run, int node)
     return ok && bytes_equal(times[0].items[1].text, times[1].items[1].text);
 }
 
-/* Describes a connection on which no whole reply has arrived. */
-static const char *describe(struct run *run, const struct run_client *client, const struct step *step)
+/* Returns a message that explains why the connection has no complete reply. */
+static const char *describe_missing_reply(struct run *run, const struct run_client *client,
+                                          const struct step *step)
 {
     const struct conn *conn = &client->conn;
     struct buffer text = {0};
@@ -59,10 +60,10 @@ static const char *describe(struct run *run, const struct run_client *client, co
         buffer_add_text(&text, " in ");
         text_add_duration(&text, client_reply_timeout_us(run, step));
         if (has_stopped_clock(run, run->scenario->clients[client - run->clients].node))
-            buffer_add_text(&text, ": the time of this node stands still");
+            buffer_add_text(&text, ": the node's clock is not advancing");
     }
     if (conn->in.size > 0) {
-        buffer_add_text(&text, conn->state == CONN_GARBAGE ? ": " : ", only a part of one: ");
+        buffer_add_text(&text, conn->state == CONN_GARBAGE ? ": " : ", partial reply: ");
         buffer_add_quoted(&text, buffer_bytes(&conn->in), 200);
     }
     return arena_take(&run->arena, &text).data;
@@ -76,7 +77,7 @@ bool client_fail(struct run *run, struct run_client *client, const struct step *
     if (client->handle != NULL)
         value = call_finish(run, client);
     else if (!conn_read(&client->conn, &run->arena, &value))
-        return run_fail(run, step, expected, describe(run, client, step));
+        return run_fail(run, step, expected, describe_missing_reply(run, client, step));
     if (run->take_value != NULL)
         run->take_value(run, step, &value);
     value_print(&value, &text);
@@ -104,7 +105,7 @@ bool clients_check_blocked(struct run *run, const char *expected)
     return true;
 }
 
-bool client_check_read(struct run *run, int index)
+bool client_check_not_blocked(struct run *run, int index)
 {
     const struct step *blocked = run->clients[index].blocked;
 
@@ -113,7 +114,7 @@ bool client_check_read(struct run *run, int index)
                                         run->scenario->clients[index].name.data);
 }
 
-/* If there is something to read on a connection, the last step fails. */
+/* Unread replies are reported as a failure of the scenario's last step. */
 bool clients_check_end(struct run *run)
 {
     const struct step *last = &run->scenario->steps[run->scenario->step_count - 1];
@@ -123,7 +124,7 @@ bool clients_check_end(struct run *run)
         struct conn *conn = &client->conn;
         struct buffer expected = {0};
 
-        if (!client_check_read(run, i))
+        if (!client_check_not_blocked(run, i))
             return false;
         if (client->is_raw)
             run_wait(run, run->target->probe_us, client_is_readable, client);

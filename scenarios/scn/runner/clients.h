@@ -2,39 +2,37 @@
 #ifndef SCN_RUNNER_CLIENTS_H
 #define SCN_RUNNER_CLIENTS_H
 
-/* What connections to nodes and clients of the library have in common: one command at a time can be blocked,
- * and a later step must read its reply. */
+/* Logic shared by direct node connections and client library instances. Each can have at most one blocked
+ * command, and a later step must read that command's reply. */
 
 #include "scenarios/scn/runner/run.h"
 
-/* Closes the connection and forgets what it has received, or ends the client as a process that is killed. */
+/* Closes the client's connection and discards unread data. A library client is aborted as if killed. */
 void client_close(struct run_client *client);
 
-/* True if there is nothing to wait for: a reply has arrived, the connection was lost, or the call has ended.
- * The argument is a struct run_client, as run_wait passes it. */
+/* Returns true if a reply has arrived, the connection was lost or the library call has finished. `client` is
+ * a struct run_client, passed as void * so that this function can be a run_wait callback. */
 bool client_is_done(void *client);
 
-/* Likewise: true if bytes have arrived on the connection, or it was lost. */
+/* Returns true if the struct run_client has unread data or lost its connection. A callback for run_wait. */
 bool client_is_readable(void *client);
 
-/* How long the step waits for a reply. */
+/* Returns the reply timeout for `step`, in microseconds. */
 int64_t client_reply_timeout_us(const struct run *run, const struct step *step);
 
-/* Fails the run at this step, and reports what the client has got, or what happened instead. Returns false.
- */
+/* Fails the run at `step`, reporting the client's reply or the reason it has none. Always returns false. */
 bool client_fail(struct run *run, struct run_client *client, const struct step *step, const char *expected);
 
-/* Fails the run if the command that the step has sent is not blocked. */
+/* Checks that the command sent by `step` blocks. Otherwise, fails the run and returns false. */
 bool client_expect_blocked(struct run *run, const struct step *step);
 
-/* Fails the run if a command that should be blocked has got a reply. `expected` says until when. */
+/* Fails the run if any blocked command has completed early. `expected` is used in the failure report. */
 bool clients_check_blocked(struct run *run, const char *expected);
 
-/* Fails the run if the client with this index has a blocked command whose reply nothing will read any more.
- */
-bool client_check_read(struct run *run, int index);
+/* Fails the run if the client at `index` still has a blocked command, whose reply would never be read. */
+bool client_check_not_blocked(struct run *run, int index);
 
-/* At the end of a scenario: fails the run if a reply was not read. */
+/* Fails the run if any client has an unread reply at the end of the scenario. */
 bool clients_check_end(struct run *run);
 
 #endif

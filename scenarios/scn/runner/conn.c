@@ -7,10 +7,10 @@
 
 enum {
     CHUNK = 65536,
-    CHUNKS_MAX = 64, /* received at once, so that other connections get their turn */
+    CHUNKS_MAX = 64, /* limit on reads per call, so that one connection cannot starve the others */
 };
 
-static void drop(struct conn *conn, enum conn_state state)
+static void disconnect(struct conn *conn, enum conn_state state)
 {
     conn->env->close(conn->env->ctx, conn->handle);
     conn->state = state;
@@ -28,7 +28,7 @@ void conn_open(struct conn *conn, const struct disq_env *env, const char *addres
 void conn_close(struct conn *conn)
 {
     if (conn->state == CONN_OPEN)
-        drop(conn, CONN_CLOSED);
+        disconnect(conn, CONN_CLOSED);
     buffer_fini(&conn->in);
     buffer_fini(&conn->out);
     conn->state = CONN_NONE;
@@ -40,7 +40,7 @@ void conn_write(struct conn *conn, struct bytes bytes)
         buffer_add_bytes(&conn->out, bytes);
 }
 
-static enum conn_state state_of(ssize_t error)
+static enum conn_state state_from_error(ssize_t error)
 {
     return error == DISQ_REFUSED ? CONN_REFUSED : CONN_RESET;
 }
@@ -58,13 +58,13 @@ static void receive(struct conn *conn)
         else if (size == 0 && conn->may_end_first)
             conn->has_ended = true;
         else
-            drop(conn, size == 0 ? CONN_CLOSED : state_of(size));
+            disconnect(conn, size == 0 ? CONN_CLOSED : state_from_error(size));
     }
 }
 
-/* If sending fails, receives first: the node may have sent an error before it closed the connection. What was
- * sent is removed when it is half of all: moving the rest after each call would take the square of a long
- * request's size. */
+/* If a send fails, pending input is read first because the node may have sent an error before closing the
+ * connection. The output buffer is compacted only once half of it has been sent, because compacting on every
+ * call would take quadratic time for large requests. */
 void conn_send(struct conn *conn)
 {
     while (conn->state == CONN_OPEN && conn->sent < conn->out.size) {
@@ -80,7 +80,7 @@ void conn_send(struct conn *conn)
         if (size != DISQ_REFUSED)
             receive(conn);
         if (conn->state == CONN_OPEN)
-            drop(conn, state_of(size));
+            disconnect(conn, state_from_error(size));
         return;
     }
     if (conn->sent < conn->out.size / 2)
@@ -126,7 +126,7 @@ bool conn_read(struct conn *conn, struct arena *arena, struct value *value)
     if (size > 0)
         buffer_consume(&conn->in, (size_t)size);
     if (size < 0 && conn->state == CONN_OPEN)
-        drop(conn, CONN_GARBAGE);
+        disconnect(conn, CONN_GARBAGE);
     if (size < 0)
         conn->state = CONN_GARBAGE;
     return size > 0;
@@ -135,14 +135,11 @@ bool conn_read(struct conn *conn, struct arena *arena, struct value *value)
 const char *conn_state_text(const struct conn *conn)
 {
     static const char *const texts[] = {
-        [CONN_NONE] = "the connection is not open",
-        [CONN_OPEN] = "no reply",
-        [CONN_CLOSED] = "the connection was closed",
-        [CONN_RESET] = "the connection was reset",
-        [CONN_REFUSED] = "the connection was refused",
-        [CONN_GARBAGE] = "the node sent bytes that are not a reply",
+        [CONN_NONE] = "the connection is not open",    [CONN_OPEN] = "no reply",
+        [CONN_CLOSED] = "the connection was closed",   [CONN_RESET] = "the connection was reset",
+        [CONN_REFUSED] = "the connection was refused", [CONN_GARBAGE] = "the node sent a malformed reply",
     };
-    static_assert(ARRAY_LEN(texts) == CONN_STATE_COUNT, "a state has no text");
+    static_assert(ARRAY_LEN(texts) == CONN_STATE_COUNT, "every state needs a description");
 
     return texts[conn->state];
 }

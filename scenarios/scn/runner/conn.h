@@ -2,7 +2,7 @@
 #ifndef SCN_RUNNER_CONN_H
 #define SCN_RUNNER_CONN_H
 
-/* A connection to a node through a disq_env. All zero is a connection that was never opened. */
+/* A buffered, nonblocking connection to a node over a disq_env. A zero-initialized conn is unopened. */
 
 #include "client/disq.h"
 #include "mockd/base/value.h"
@@ -10,61 +10,61 @@
 enum conn_state {
     CONN_NONE, /* never opened, or closed by conn_close */
     CONN_OPEN,
-    CONN_CLOSED, /* the node has closed it. In this and the next states, received bytes may be left to read */
-    CONN_RESET,  /* the node has reset it */
-    CONN_REFUSED, /* the node has refused it */
-    CONN_GARBAGE, /* closed by us because the node sent bytes that are not a reply */
+    CONN_CLOSED,  /* closed by the peer; unread input may remain in this and all later states */
+    CONN_RESET,   /* reset by the peer */
+    CONN_REFUSED, /* refused by the peer */
+    CONN_GARBAGE, /* closed locally after a malformed reply */
     CONN_STATE_COUNT,
 };
 
 struct conn {
     const struct disq_env *env;
     enum conn_state state;
-    int handle;         /* the connection's handle in env, while it is open */
-    struct buffer in;   /* received, not read yet */
-    struct buffer out;  /* not sent yet, but for the first bytes */
-    size_t sent;        /* how many of these were: never more than half of them, unless `out` is empty */
-    bool is_paused;     /* set by the caller: nothing more is received */
-    bool may_end_first; /* set by the caller: who has sent everything may still receive */
-    bool has_ended;     /* nothing more will come, but the connection is still open */
+    int handle;         /* handle returned by env->connect; valid in CONN_OPEN */
+    struct buffer in;   /* received data that has not been parsed yet */
+    struct buffer out;  /* output buffer; the first `sent` bytes have already been sent */
+    size_t sent;        /* number of bytes of `out` already sent; at most half of out.size */
+    bool is_paused;     /* set by the caller to suspend reading */
+    bool may_end_first; /* set by the caller to keep the connection open for writing after EOF */
+    bool has_ended;     /* true if the peer sent EOF and the connection is half-closed */
 };
 
-/* Begins to connect. The state must be CONN_NONE, and env must outlive the connection. */
+/* Starts connecting to `address`. The state must be CONN_NONE, and `env` must outlive the connection. */
 void conn_open(struct conn *conn, const struct disq_env *env, const char *address);
 
-/* Closes the connection and drops what it has received. */
+/* Closes the connection and discards any buffered data. */
 void conn_close(struct conn *conn);
 
-/* Adds bytes that conn_send and conn_process will send. */
+/* Appends bytes to the output buffer, to be sent by conn_send or conn_process. */
 void conn_write(struct conn *conn, struct bytes bytes);
 
-/* Sends what is possible without waiting. */
+/* Sends as much buffered output as possible without blocking. */
 void conn_send(struct conn *conn);
 
-/* Sends and receives what is possible without waiting. */
+/* Sends and receives as much data as possible without blocking. */
 void conn_process(struct conn *conn);
 
-/* What env->wait should wait for while the connection is open. */
+/* Returns the handle and events to pass to env->wait. The connection must be open. */
 struct disq_ready conn_wants(const struct conn *conn);
 
-/* True if bytes have arrived, or the connection was lost. */
+/* Returns true if there is unread input or the connection was lost. */
 bool conn_is_readable(const struct conn *conn);
 
-/* True if a whole reply has arrived, or bytes that are not a reply. */
+/* Returns true if the input buffer starts with a complete or malformed reply. */
 bool conn_has_reply(const struct conn *conn);
 
-/* True if there is nothing to wait for: a reply has arrived, or the connection was lost. */
+/* Returns true if a reply has arrived or the connection is no longer open. */
 bool conn_is_done(const struct conn *conn);
 
-/* Takes the next reply. False if no whole reply has arrived. */
+/* Parses and consumes the next reply. Returns false if the reply is incomplete or malformed. */
 bool conn_read(struct conn *conn, struct arena *arena, struct value *value);
 
-/* Sends requests on a new connection, and waits for all replies, of which *reply is the last. False if one
- * does not come in time: *reply is a failure then, which says why. */
+/* Sends `requests` on a temporary connection, waits for `count` replies and stores the last one in `reply`.
+ * On a timeout or connection error, stores a VALUE_FAILURE with the reason and returns false. */
 bool conn_ask(const struct disq_env *env, const char *address, struct bytes requests, size_t count,
               int64_t timeout_us, struct arena *arena, struct value *reply);
 
-/* The state as people read it, such as "the connection was closed". */
+/* Returns a human-readable description of the state, such as "the connection was closed". */
 const char *conn_state_text(const struct conn *conn);
 
 #endif

@@ -6,7 +6,7 @@
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
 
-#define RETRY_US 50000 /* between the repetitions of a command under `within` */
+#define RETRY_US 50000 /* interval between retries of a command under `within` */
 
 bool send_parse(struct parser *parser)
 {
@@ -22,28 +22,28 @@ bool raw_parse(struct parser *parser)
 
     cursor_skip_spaces(cursor);
     if (cursor_peek(cursor) != '"')
-        return cursor_fail(cursor, cursor->at, "expected bytes in double quotes");
+        return cursor_fail(cursor, cursor->at, "expected a string in double quotes");
     return word_take_quoted(words_add(&parser->step->words, cursor), cursor) && parse_end_of_line(parser);
 }
 
-/* Opens the step's connection if it is not open yet. To send, also replaces a connection that was lost, once
- * everything it had received was read. */
-static struct conn *use(struct run *run, const struct step *step)
+/* Returns the step's connection, opening it on first use. If the step sends data and the connection was lost,
+ * reconnects unless unread input remains. */
+static struct conn *get_connection(struct run *run, const struct step *step)
 {
-    const struct scenario_client *named = &run->scenario->clients[step->client];
+    const struct scenario_client *declared = &run->scenario->clients[step->client];
     struct conn *conn = &run->clients[step->client].conn;
-    const char *address = run->target->nodes[named->node].address;
+    const char *address = run->target->nodes[declared->node].address;
 
     if (!(step->kind->flags & STEP_COLLECTS) && conn->state > CONN_OPEN && conn->in.size == 0)
         client_close(&run->clients[step->client]);
     if (run->target->mock != NULL)
-        address = named->name.data; /* "A.worker": `fault` needs the name */
+        address = declared->name.data; /* `fault` steps match connections by name, e.g. "A.worker" */
     if (conn->state == CONN_NONE)
         conn_open(conn, &run->target->env, address);
     return conn;
 }
 
-/* True if the connection was lost in the way that the step expects. */
+/* Returns true if the connection was closed, reset or refused as the step expects. */
 static bool is_lost_as_expected(const struct run *run, const struct step *step, const struct conn *conn)
 {
     static const enum conn_state losses[EXPECT_KIND_COUNT] = {
@@ -59,7 +59,7 @@ static bool is_lost_as_expected(const struct run *run, const struct step *step, 
     return expected != CONN_NONE && got == expected && !conn_has_reply(conn);
 }
 
-/* Checks the reply that has come, or how the connection was lost. */
+/* Checks the reply or connection error against the step's expectation. */
 static bool check_result(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];
@@ -74,13 +74,13 @@ static bool check_result(struct run *run, const struct step *step)
                : client_fail(run, client, step, run_expected(run, step));
 }
 
-static bool expect(struct run *run, const struct step *step)
+static bool check_expectation(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];
     int64_t probe_us = run->target->probe_us;
 
     switch (step->expect.kind) {
-    case EXPECT_LATER: /* the next step begins at the same time */
+    case EXPECT_LATER: /* the next step starts without advancing the clock */
         client->is_raw = true;
         conn_process(&client->conn);
         return true;
@@ -89,7 +89,7 @@ static bool expect(struct run *run, const struct step *step)
     case EXPECT_NOTHING:
         if (!run_wait(run, probe_us, client_is_readable, client))
             return !run->has_failed;
-        /* To report all of a reply that has begun to arrive. */
+        /* Wait for the rest of the unexpected reply so that it can be reported in full. */
         run_wait(run, probe_us, client_is_done, client);
         return client_fail(run, client, step, "nothing");
     default:
@@ -111,27 +111,27 @@ static void write_command(struct run *run, const struct step *step, struct conn 
     conn_write(conn, arena_take(&run->arena, &request));
 }
 
-/* Repeats the command until its reply is expected. The last reply decides. */
+/* Retries the command until the reply matches or the `within` duration elapses. */
 static bool send_within(struct run *run, const struct step *step)
 {
     int64_t end_us = run_now_us(run) + step->duration_us, probe_us = run->target->probe_us;
     struct run_client *client = &run->clients[step->client];
 
     for (;;) {
-        struct conn *conn = use(run, step);
-        int64_t left_us = end_us - run_now_us(run), patience_us = client_reply_timeout_us(run, step);
+        struct conn *conn = get_connection(run, step);
+        int64_t remaining_us = end_us - run_now_us(run), timeout_us = client_reply_timeout_us(run, step);
         struct value value;
 
-        if (left_us < patience_us)
-            patience_us = left_us > probe_us ? left_us : probe_us;
+        if (remaining_us < timeout_us)
+            timeout_us = remaining_us > probe_us ? remaining_us : probe_us;
         write_command(run, step, conn);
-        run_wait(run, patience_us, client_is_done, client);
+        run_wait(run, timeout_us, client_is_done, client);
         if (run->has_failed)
             return false;
         if (run_now_us(run) >= end_us || is_lost_as_expected(run, step, conn))
             return check_result(run, step);
         if (!conn_read(conn, &run->arena, &value))
-            client_close(client); /* else the next try could read this reply as its own */
+            client_close(client); /* reconnect so that the retry does not read a stale reply */
         else if (run_accepts(run, step, &value))
             return true;
         run_wait(run, earlier(end_us - run_now_us(run), RETRY_US), NULL, NULL);
@@ -143,16 +143,16 @@ bool send_run(struct run *run, const struct step *step)
     const struct step *blocked = run->clients[step->client].blocked;
 
     if (blocked != NULL)
-        return run_error(run, step, "this connection is blocked by the command in line %d", blocked->line);
+        return run_error(run, step, "this connection is blocked by the command on line %d", blocked->line);
     if (step->duration_us > 0)
         return send_within(run, step);
-    write_command(run, step, use(run, step));
-    return expect(run, step);
+    write_command(run, step, get_connection(run, step));
+    return check_expectation(run, step);
 }
 
 bool raw_run(struct run *run, const struct step *step)
 {
-    struct conn *conn = use(run, step);
+    struct conn *conn = get_connection(run, step);
 
     conn_write(conn, run_word(run, &step->words.list[0]));
     run->clients[step->client].is_raw = true;
@@ -162,9 +162,9 @@ bool raw_run(struct run *run, const struct step *step)
 
 bool recv_run(struct run *run, const struct step *step)
 {
-    use(run, step);
+    get_connection(run, step);
     run->clients[step->client].blocked = NULL;
-    return expect(run, step);
+    return check_expectation(run, step);
 }
 
 bool close_run(struct run *run, const struct step *step)

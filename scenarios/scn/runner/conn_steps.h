@@ -2,8 +2,8 @@
 #ifndef SCN_RUNNER_CONN_STEPS_H
 #define SCN_RUNNER_CONN_STEPS_H
 
-/* The steps on connections, such as `A.worker> GETJOB FROM mail`. A connection is opened when it is first
- * used. If it was lost, the next command opens it again. */
+/* Steps that use a direct connection to a node, such as `A.worker> GETJOB FROM mail`. Connections are opened
+ * on first use, and a lost connection is reopened by the next command. */
 
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"

@@ -18,8 +18,8 @@ void files_fini(struct files *files)
     *files = (struct files){0};
 }
 
-/* alphasort would depend on the locale. */
-static int by_bytes(const struct dirent **a, const struct dirent **b)
+/* Compares names bytewise, because the order produced by alphasort depends on the locale. */
+static int compare_names(const struct dirent **a, const struct dirent **b)
 {
     return strcmp((*a)->d_name, (*b)->d_name);
 }
@@ -29,25 +29,25 @@ static int is_visible(const struct dirent *entry)
     return entry->d_name[0] != '.';
 }
 
-/* Adds a scenario, or those of a folder. What is in a folder counts only if it is a folder, not a link to
- * one, or its name ends in .scn. */
-static int add(struct files *files, const char *path, bool is_in_folder)
+/* Adds a file, or recursively adds the .scn files in a directory. Symbolic links to directories are followed
+ * only at the top level. */
+static int add_path(struct files *files, const char *path, bool is_nested)
 {
-    const char *ending = strrchr(path, '.');
+    const char *extension = strrchr(path, '.');
     struct dirent **entries;
     struct stat status;
     int count, rc = 0;
 
-    if ((is_in_folder ? lstat : stat)(path, &status) != 0)
+    if ((is_nested ? lstat : stat)(path, &status) != 0)
         return errno;
     if (!S_ISDIR(status.st_mode)) {
-        if (is_in_folder && (ending == NULL || strcmp(ending, ".scn") != 0))
+        if (is_nested && (extension == NULL || strcmp(extension, ".scn") != 0))
             return 0;
         files->paths = xrealloc(files->paths, (files->count + 1) * sizeof(*files->paths));
         files->paths[files->count++] = xmemdup(path, strlen(path) + 1);
         return 0;
     }
-    count = scandir(path, &entries, is_visible, by_bytes);
+    count = scandir(path, &entries, is_visible, compare_names);
     if (count < 0)
         return errno;
     for (int i = 0; i < count; i++) {
@@ -55,7 +55,7 @@ static int add(struct files *files, const char *path, bool is_in_folder)
 
         buffer_printf(&entry, "%s/%s", path, entries[i]->d_name);
         if (rc == 0)
-            rc = add(files, entry.data, true);
+            rc = add_path(files, entry.data, true);
         buffer_fini(&entry);
         free(entries[i]);
     }
@@ -65,7 +65,7 @@ static int add(struct files *files, const char *path, bool is_in_folder)
 
 int files_add(struct files *files, const char *path)
 {
-    return add(files, path, false);
+    return add_path(files, path, false);
 }
 
 int file_read(const char *path, struct buffer *content)
@@ -82,12 +82,12 @@ int file_read(const char *path, struct buffer *content)
     return rc;
 }
 
-struct scenario *invalid_scenario(const char *path, const char *why)
+struct scenario *make_invalid_scenario(const char *path, const char *reason)
 {
     struct scenario *scenario = xcalloc(1, sizeof(*scenario));
 
     scenario->path = arena_copy(&scenario->arena, bytes_of(path)).data;
-    buffer_printf(&scenario->error, "%s: %s\n", path, why);
+    buffer_printf(&scenario->error, "%s: %s\n", path, reason);
     return scenario;
 }
 
@@ -95,8 +95,8 @@ struct scenario *load_scenario(const char *path)
 {
     struct buffer content = {0};
     int rc = file_read(path, &content);
-    struct scenario *scenario =
-        rc == 0 ? parse_scenario(path, content.data, content.size) : invalid_scenario(path, strerror(rc));
+    struct scenario *scenario = rc == 0 ? parse_scenario(path, content.data, content.size)
+                                        : make_invalid_scenario(path, strerror(rc));
 
     buffer_fini(&content);
     return scenario;

@@ -2,11 +2,11 @@
 #ifndef SCN_RUNNER_FILES_H
 #define SCN_RUNNER_FILES_H
 
-/* Finds and reads files of scenarios. */
+/* Functions for finding and loading scenario files. */
 
 #include "scenarios/scn/runner/scenario.h"
 
-/* The paths of scenarios. All zero is empty. */
+/* A list of scenario file paths. A zero-initialized list is empty. */
 struct files {
     char **paths;
     size_t count;
@@ -14,16 +14,16 @@ struct files {
 
 void files_fini(struct files *files);
 
-/* Adds a file, or all .scn files in a folder and its subfolders, sorted by name. Returns 0 or an errno. */
+/* Adds a file, or all .scn files under a directory in name order. Returns 0 or an errno value. */
 int files_add(struct files *files, const char *path);
 
-/* Reads a whole file. Returns 0 or an errno. */
+/* Appends the contents of a file to `content`. Returns 0 or an errno value. */
 int file_read(const char *path, struct buffer *content);
 
-/* Reads and parses a scenario. That its file cannot be read is an error of the scenario too. */
+/* Reads and parses a scenario file. Both I/O errors and syntax errors are stored in scenario->error. */
 struct scenario *load_scenario(const char *path);
 
-/* A scenario that cannot run, since there is something wrong with this path. */
-struct scenario *invalid_scenario(const char *path, const char *why);
+/* Creates a placeholder scenario whose error is "path: reason", for a path that cannot be loaded. */
+struct scenario *make_invalid_scenario(const char *path, const char *reason);
 
 #endif

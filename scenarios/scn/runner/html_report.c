@@ -7,8 +7,7 @@
 #include <stdlib.h>
 
 static const struct output_kind report_kind = {
-    "^<!doctype html>.*<meta name=\"generator\" content=\"mockd\">",
-    "the file exists, and is no report of scn"};
+    "^<!doctype html>.*<meta name=\"generator\" content=\"mockd\">", "file exists and is not an scn report"};
 
 const char *html_report_check(const char *path)
 {
@@ -17,11 +16,11 @@ const char *html_report_check(const char *path)
 
 const char *html_report_open(struct output *out, const char *path, const unsigned char *page, size_t size)
 {
-    const char *problem = output_open(out, path, &report_kind);
+    const char *error = output_open(out, path, &report_kind);
 
-    if (problem == NULL)
+    if (error == NULL)
         fwrite(page, 1, size, out->file);
-    return problem;
+    return error;
 }
 
 void html_report_string(FILE *out, struct bytes bytes)
@@ -70,7 +69,7 @@ static void write_run(FILE *out, const struct run *run, const struct result *res
     html_report_member(out, "difference", bytes_of(failure->difference));
 }
 
-/* Writes the events of a simulated cluster, one a line. */
+/* Writes the simulated cluster's event log as the JSON member "log", one event per line. */
 static void write_log(FILE *out, const struct run *run)
 {
     struct mockd_bytes events = mockd_events(run->target->mock);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* JUnit's XML as GitLab, Jenkins and GitHub's reporters read it: a test case for each scenario. */
+/* Writes JUnit XML, with one test case per scenario, in the format that GitLab, Jenkins and GitHub accept. */
 #include "scenarios/scn/runner/report.h"
 
 static void add_escaped(struct buffer *out, struct bytes bytes)
@@ -25,7 +25,7 @@ static void add_attribute(struct buffer *out, const char *name, struct bytes val
     buffer_add_char(out, '"');
 }
 
-/* Readers show the first line, and the rest when asked. */
+/* Adds a <failure> or <skipped> element. CI systems display the first line of `text` as the summary. */
 static void add_explanation(struct buffer *out, const char *element, struct bytes text)
 {
     buffer_printf(out, "<%s", element);
@@ -54,14 +54,15 @@ void junit_add_case(struct junit_cases *cases, struct bytes name, const char *fi
 void junit_print(struct junit_cases *cases, int64_t real_us, FILE *out)
 {
     const size_t *counts = cases->counts;
-    char sums[160];
+    char totals[160];
 
-    snprintf(sums, sizeof(sums), "tests=\"%zu\" failures=\"%zu\" errors=\"0\" skipped=\"%zu\" time=\"%.6f\"",
+    snprintf(totals, sizeof(totals),
+             "tests=\"%zu\" failures=\"%zu\" errors=\"0\" skipped=\"%zu\" time=\"%.6f\"",
              counts[RESULT_PASSED] + counts[RESULT_FAILED] + counts[RESULT_SKIPPED], counts[RESULT_FAILED],
              counts[RESULT_SKIPPED], (double)real_us / 1e6);
     fprintf(out,
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites %s>\n<testsuite name=\"scn\" %s>\n%.*s"
             "</testsuite>\n</testsuites>\n",
-            sums, sums, BYTES_ARG(buffer_bytes(&cases->text)));
+            totals, totals, BYTES_ARG(buffer_bytes(&cases->text)));
     buffer_fini(&cases->text);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* scn: parses all scenarios, then runs those without errors, one after the other. */
+/* Entry point of scn. `scn run` parses all scenarios first, then runs the valid ones sequentially. */
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/html_report.h"
@@ -17,49 +17,49 @@ struct suite {
     const struct options *options;
     struct scenario **scenarios;
     size_t count;
-    bool can_run; /* one of them at least is neither invalid nor skipped */
+    bool can_run; /* true if at least one scenario is valid and not skipped */
     struct report report;
 };
 
-/* Returns why the scenario cannot run on a real cluster, or "". */
-static const char *find_skip(const struct options *options, struct scenario *scenario)
+/* Returns the reason why the scenario must be skipped on a real cluster, or "" if it can run. */
+static const char *skip_reason(const struct options *options, struct scenario *scenario)
 {
     const struct mockd_options *cluster = &scenario->cluster;
     const char *option = cluster->no_jitter            ? "jitter=off"
                          : cluster->no_join            ? "joined=no"
                          : cluster->link_delay_us != 0 ? "link_delay="
                          : cluster->config != NULL     ? "config."
-                                                       : NULL; /* the first that a real cluster cannot have */
-    int nodes = cluster->nodes, named, line;
-    struct buffer why = {0};
+                                                       : NULL; /* first simulation-only option, if any */
+    int nodes = cluster->nodes, listed, line;
+    struct buffer reason = {0};
 
     if (options->target == NULL && options->spawn == NULL)
         return "";
-    named = options->target != NULL ? target_count_addresses(options->target) : nodes;
-    if (named != nodes)
-        buffer_printf(&why, "needs %d node%s, --target names %d", nodes, nodes == 1 ? "" : "s", named);
+    listed = options->target != NULL ? target_count_addresses(options->target) : nodes;
+    if (listed != nodes)
+        buffer_printf(&reason, "requires %d node%s, but --target lists %d", nodes, nodes == 1 ? "" : "s",
+                      listed);
     else if (option != NULL)
-        buffer_printf(&why, "%s needs a simulated cluster", option);
+        buffer_printf(&reason, "%s requires a simulated cluster", option);
     else if (scenario->mock_only_line > 0)
-        buffer_printf(&why, "line %d needs a simulated cluster", scenario->mock_only_line);
+        buffer_printf(&reason, "line %d requires a simulated cluster", scenario->mock_only_line);
     else if (options->target != NULL && (line = server_change_line(scenario)) > 0)
-        buffer_printf(
-            &why, "line %d changes the server for all clients; --spawn runs it on a server of its own", line);
+        buffer_printf(&reason, "line %d changes server-wide state; use --spawn for a dedicated server", line);
     else if (options->timeout_us > 0 && scenario->wait_us > (double)options->timeout_us)
-        buffer_printf(&why, "waits for %.0f s, --timeout allows %.0f s", scenario->wait_us / 1e6,
+        buffer_printf(&reason, "waits for %.0f s, but --timeout is %.0f s", scenario->wait_us / 1e6,
                       (double)options->timeout_us / 1e6);
-    return arena_take(&scenario->arena, &why).data;
+    return arena_take(&scenario->arena, &reason).data;
 }
 
 static void add_scenario(struct suite *suite, struct scenario *scenario)
 {
     suite->scenarios = xrealloc(suite->scenarios, (suite->count + 1) * sizeof(*suite->scenarios));
     suite->scenarios[suite->count++] = scenario;
-    suite->can_run |= scenario->error.size == 0 && find_skip(suite->options, scenario)[0] == '\0';
+    suite->can_run |= scenario->error.size == 0 && skip_reason(suite->options, scenario)[0] == '\0';
 }
 
-/* Loads a file, or all scenarios in a folder. */
-static void load(struct suite *suite, const char *path)
+/* Loads a scenario file, or all scenarios under a directory, into the suite. */
+static void load_path(struct suite *suite, const char *path)
 {
     struct files files = {0};
     int rc = files_add(&files, path);
@@ -67,9 +67,9 @@ static void load(struct suite *suite, const char *path)
     for (size_t i = 0; i < files.count; i++)
         add_scenario(suite, load_scenario(files.paths[i]));
     if (rc != 0)
-        add_scenario(suite, invalid_scenario(path, strerror(rc)));
+        add_scenario(suite, make_invalid_scenario(path, strerror(rc)));
     else if (files.count == 0)
-        add_scenario(suite, invalid_scenario(path, "there are no scenarios in this folder"));
+        add_scenario(suite, make_invalid_scenario(path, "directory contains no .scn files"));
     files_fini(&files);
 }
 
@@ -92,13 +92,13 @@ static struct target *open_target(struct suite *suite, const struct scenario *sc
 static void run_or_skip(struct suite *suite, struct scenario *scenario)
 {
     const struct options *options = suite->options;
-    const char *skip = scenario->error.size == 0 ? find_skip(options, scenario) : "";
+    const char *skip = scenario->error.size == 0 ? skip_reason(options, scenario) : "";
     uint64_t seed = options->seed > 0            ? options->seed
                     : scenario->cluster.seed > 0 ? scenario->cluster.seed
                                                  : 1;
     struct run run = {.steps_out = options->shows_steps ? options->out : NULL,
                       .timeout_us = options->timeout_us};
-    struct buffer why = {0};
+    struct buffer error = {0};
     struct target *target = NULL;
 
     if (skip[0] != '\0') {
@@ -107,27 +107,27 @@ static void run_or_skip(struct suite *suite, struct scenario *scenario)
     }
     report_start(&suite->report, scenario, seed);
     if (scenario->error.size == 0)
-        target = open_target(suite, scenario, seed, &why);
+        target = open_target(suite, scenario, seed, &error);
     if (target == NULL) {
         report_add(&suite->report, scenario, NULL, RESULT_FAILED,
-                   scenario->error.size > 0 ? scenario->error.data : why.data);
+                   scenario->error.size > 0 ? scenario->error.data : error.data);
     } else {
         run_scenario(&run, scenario, target);
         report_run(&suite->report, &run);
         run_fini(&run);
     }
     target_free(target);
-    buffer_fini(&why);
+    buffer_fini(&error);
 }
 
-static int cannot_write(const char *path, const char *problem)
+static int report_write_error(const char *path, const char *error)
 {
-    fprintf(stderr, "scn: cannot write %s: %s\n", path, problem);
+    fprintf(stderr, "scn: cannot write %s: %s\n", path, error);
     return EXIT_INVALID;
 }
 
-/* Looks whether scenarios can run on the cluster of --target, if there are any to run. If they cannot, that
- * is the only result. */
+/* Checks that the --target cluster is usable, unless there are no scenarios to run. If the check fails,
+ * reports a single failure and returns false. */
 static bool prepare_target(struct suite *suite)
 {
     const struct options *options = suite->options;
@@ -138,7 +138,7 @@ static bool prepare_target(struct suite *suite)
     if (options->target != NULL && suite->can_run)
         deleted = target_real_prepare(options->target, options->deletes_jobs, &error);
     if (deleted > 0)
-        fprintf(stderr, "scn: deleted %" PRId64 " job%s of the cluster\n", deleted, deleted == 1 ? "" : "s");
+        fprintf(stderr, "scn: deleted %" PRId64 " existing job%s\n", deleted, deleted == 1 ? "" : "s");
     if (deleted >= 0)
         return true;
     report_start(&suite->report, &no_scenario, 1);
@@ -153,15 +153,15 @@ static int run_all(struct suite *suite)
     int64_t start_us = real_now_us();
     struct report *report = &suite->report;
     struct output log = {0}, html = {0};
-    const char *problem;
+    const char *error;
     int code;
 
-    if (options->log != NULL && (problem = output_open(&log, options->log, &output_event_log)) != NULL)
-        return cannot_write(options->log, problem);
+    if (options->log != NULL && (error = output_open(&log, options->log, &output_event_log)) != NULL)
+        return report_write_error(options->log, error);
     report->log = log.file;
     if (options->html != NULL &&
-        (problem = html_report_open(&html, options->html, page_html, page_size)) != NULL)
-        return cannot_write(options->html, problem);
+        (error = html_report_open(&html, options->html, page_html, page_size)) != NULL)
+        return report_write_error(options->html, error);
     report->html = html.file;
     if (prepare_target(suite))
         for (size_t i = 0; i < suite->count; i++)
@@ -170,18 +170,18 @@ static int run_all(struct suite *suite)
     code =
         report->counts[RESULT_FAILED] > 0 || report->counts[RESULT_PASSED] == 0 ? EXIT_FAILED : EXIT_PASSED;
     if (report->counts[RESULT_SKIPPED] == suite->count)
-        fputs("scn: no scenario was run\n", stderr);
-    if (log.file != NULL && (problem = output_close(&log)) != NULL)
-        code = cannot_write(options->log, problem);
+        fputs("scn: no scenarios were run\n", stderr);
+    if (log.file != NULL && (error = output_close(&log)) != NULL)
+        code = report_write_error(options->log, error);
     if (html.file != NULL)
         html_report_end(html.file, options->table);
-    if (html.file != NULL && (problem = output_close(&html)) != NULL)
-        code = cannot_write(options->html, problem);
+    if (html.file != NULL && (error = output_close(&html)) != NULL)
+        code = report_write_error(options->html, error);
     return code;
 }
 
-/* See https://no-color.org. */
-static bool wants_colours(FILE *out)
+/* Returns true if `out` is a color terminal and NO_COLOR is unset or empty (see https://no-color.org). */
+static bool should_use_color(FILE *out)
 {
     const char *no_color = getenv("NO_COLOR"), *term = getenv("TERM");
 
@@ -196,11 +196,11 @@ static int run_files(const struct options *options)
                                      .is_junit = options->is_junit,
                                      .is_quiet = options->is_quiet,
                                      .uses_libevent = options->uses_libevent,
-                                     .has_colours = !options->is_junit && wants_colours(options->out)}};
+                                     .has_colours = !options->is_junit && should_use_color(options->out)}};
     int code;
 
     for (int i = 0; i < options->file_count; i++)
-        load(&suite, options->files[i]);
+        load_path(&suite, options->files[i]);
     code = run_all(&suite);
     for (size_t i = 0; i < suite.count; i++)
         scenario_free(suite.scenarios[i]);
@@ -231,10 +231,10 @@ static int run_command(int argc, char **argv)
     return EXIT_PASSED;
 }
 
-/* Nobody may take results for complete that are not. */
+/* Exits with an error if writing to stdout fails, so that truncated results are not taken as complete. */
 int main(int argc, char **argv)
 {
     int code = run_command(argc, argv);
 
-    return fflush(stdout) == 0 && !ferror(stdout) ? code : cannot_write("the results", strerror(errno));
+    return fflush(stdout) == 0 && !ferror(stdout) ? code : report_write_error("the results", strerror(errno));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Compares values with patterns, and explains where they differ. */
+/* Matches values against patterns and describes mismatches. */
 #include "scenarios/scn/runner/match.h"
 
 #include "client/disq.h"
@@ -8,17 +8,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* How many combinations are tried to match the items of one {…}, before it counts as no match. */
+/* Backtracking limit for set patterns ({...}). The match fails once this many attempts have been made. */
 #define TRIES_MAX 100000
 
-enum { SHOWN_MAX = 60 }; /* bytes of a long text */
+enum { SHOWN_MAX = 60 }; /* maximum number of bytes of a value to show in a message */
 
-struct matching {
+struct match_state {
     struct vars *vars;
     int tries;
 };
 
-static bool match_value(struct matching *m, const struct pattern *pattern, const struct value *value);
+static bool match_value(struct match_state *m, const struct pattern *pattern, const struct value *value);
 
 static bool match_bulk(const struct word *string, const struct vars *vars, struct bytes got)
 {
@@ -39,8 +39,9 @@ const char *job_find_name(const struct vars *vars, struct bytes id)
     return NULL;
 }
 
-/* A name can be bound to a string, a status or an integer. A second name for a job is misspelt. */
-static bool match_name(struct vars *vars, struct bytes name, const struct value *value)
+/* Matches a string, status or integer against a variable, binding the variable if it is unbound. A job ID
+ * cannot be bound to a second variable, because the new name is probably a typo. */
+static bool match_variable(struct vars *vars, struct bytes name, const struct value *value)
 {
     struct bytes text = value->text, bound;
     char digits[24];
@@ -59,9 +60,9 @@ static bool match_name(struct vars *vars, struct bytes name, const struct value 
     return true;
 }
 
-/* Finds an element of its own for each item from i on, by backtracking. */
-static bool match_items(struct matching *m, const struct pattern *pattern, size_t i,
-                        const struct value *value, bool *is_used)
+/* Matches each pattern item, starting at index `i`, to a distinct array element, using backtracking. */
+static bool match_set_items(struct match_state *m, const struct pattern *pattern, size_t i,
+                            const struct value *value, bool *is_used)
 {
     size_t mark = vars_mark(m->vars);
 
@@ -72,7 +73,7 @@ static bool match_items(struct matching *m, const struct pattern *pattern, size_
             continue;
         if (match_value(m, &pattern->items[i], &value->items[j])) {
             is_used[j] = true;
-            if (match_items(m, pattern, i + 1, value, is_used))
+            if (match_set_items(m, pattern, i + 1, value, is_used))
                 return true;
             is_used[j] = false;
             m->tries++;
@@ -82,9 +83,9 @@ static bool match_items(struct matching *m, const struct pattern *pattern, size_
     return false;
 }
 
-/* What the item i of an array or a map is compared with: the element in its place, or the value behind the
- * only key that matches. NULL if there is none. */
-static const struct value *find_item(struct matching *m, const struct pattern *pattern, size_t i,
+/* Returns the value to compare with pattern item `i`. For an array, this is element `i`. For a map, it is the
+ * value of the matching key. Returns NULL if the value is missing or multiple keys match. */
+static const struct value *find_item(struct match_state *m, const struct pattern *pattern, size_t i,
                                      const struct value *value)
 {
     const struct value *found = NULL;
@@ -101,8 +102,8 @@ static const struct value *find_item(struct matching *m, const struct pattern *p
     return found;
 }
 
-/* Compares an array, a set or a map. */
-static bool match_all(struct matching *m, const struct pattern *pattern, const struct value *value)
+/* Matches an array value against an array, set or map pattern. */
+static bool match_collection(struct match_state *m, const struct pattern *pattern, const struct value *value)
 {
     size_t step = pattern->kind == PATTERN_MAP ? 2 : 1;
     bool is_match = value->count % step == 0 && (value->count == pattern->count || pattern->has_more);
@@ -110,7 +111,7 @@ static bool match_all(struct matching *m, const struct pattern *pattern, const s
     if (is_match && pattern->kind == PATTERN_SET) {
         bool *is_used = xcalloc(value->count, sizeof(*is_used));
 
-        is_match = match_items(m, pattern, 0, value, is_used);
+        is_match = match_set_items(m, pattern, 0, value, is_used);
         free(is_used);
         return is_match;
     }
@@ -122,7 +123,7 @@ static bool match_all(struct matching *m, const struct pattern *pattern, const s
     return is_match;
 }
 
-static bool match_value(struct matching *m, const struct pattern *pattern, const struct value *value)
+static bool match_value(struct match_state *m, const struct pattern *pattern, const struct value *value)
 {
     enum value_kind kind = value->kind;
     struct bytes line = value->text;
@@ -143,11 +144,11 @@ static bool match_value(struct matching *m, const struct pattern *pattern, const
         return (kind == VALUE_BULK || kind == VALUE_STATUS) &&
                regex_matches(&pattern->string, m->vars, value->text, error);
     case PATTERN_NAME:
-        return match_name(m->vars, pattern->text, value);
+        return match_variable(m->vars, pattern->text, value);
     case PATTERN_STATUS:
         return kind == VALUE_STATUS && bytes_equal(pattern->text, value->text);
     case PATTERN_STATUS_NAME:
-        return kind == VALUE_STATUS && match_name(m->vars, pattern->text, value);
+        return kind == VALUE_STATUS && match_variable(m->vars, pattern->text, value);
     case PATTERN_ERROR:
         return kind == VALUE_ERROR && bytes_equal(pattern->text, value->text);
     case PATTERN_ERROR_CODE:
@@ -157,14 +158,14 @@ static bool match_value(struct matching *m, const struct pattern *pattern, const
     case PATTERN_ARRAY:
     case PATTERN_SET:
     case PATTERN_MAP:
-        return kind == VALUE_ARRAY && match_all(m, pattern, value);
+        return kind == VALUE_ARRAY && match_collection(m, pattern, value);
     }
     return false;
 }
 
 bool pattern_matches(const struct pattern *pattern, const struct value *value, struct vars *vars)
 {
-    struct matching m = {.vars = vars};
+    struct match_state m = {.vars = vars};
     size_t mark = vars_mark(vars);
     bool is_match = match_value(&m, pattern, value);
 
@@ -173,15 +174,15 @@ bool pattern_matches(const struct pattern *pattern, const struct value *value, s
     return is_match;
 }
 
-/* A pattern, the value at the same place, and the path to that place, such as [1][2]. */
-struct place {
+/* A position within a reply: the subpattern, the corresponding value and their path, such as [1][2]. */
+struct position {
     const struct pattern *pattern;
     const struct value *value;
     struct buffer path;
 };
 
-/* Adds the beginning of a long text, without cutting a UTF-8 character. */
-static void add_beginning(struct buffer *out, struct bytes text)
+/* Appends `text`, truncated to SHOWN_MAX bytes at a UTF-8 character boundary. */
+static void add_truncated(struct buffer *out, struct bytes text)
 {
     size_t size = text.size;
 
@@ -192,55 +193,55 @@ static void add_beginning(struct buffer *out, struct bytes text)
     buffer_add_text(out, size < text.size ? "…" : "");
 }
 
-/* Explains the difference between two values that are not both arrays. Without a path, they are the whole
- * reply and what was expected of it, which the report has anyway. */
-static void explain_value(const struct place *place, const struct vars *vars, struct buffer *out)
+/* Describes a mismatch in which the pattern or the value is a scalar. Appends nothing for a top-level
+ * mismatch, because the report already shows the expected and actual replies. */
+static void explain_value(const struct position *position, const struct vars *vars, struct buffer *out)
 {
-    const char *name = job_find_name(vars, place->value->text);
+    const char *name = job_find_name(vars, position->value->text);
     struct buffer got = {0};
 
-    if (place->path.size == 0)
+    if (position->path.size == 0)
         return;
-    value_print(place->value, &got);
-    buffer_printf(out, "at %s: expected ", place->path.data);
-    add_beginning(out, place->pattern->source);
+    value_print(position->value, &got);
+    buffer_printf(out, "at %s: expected ", position->path.data);
+    add_truncated(out, position->pattern->source);
     buffer_add_text(out, ", got ");
-    add_beginning(out, buffer_bytes(&got));
+    add_truncated(out, buffer_bytes(&got));
     if (name != NULL)
         buffer_printf(out, ", which is $%s", name);
     buffer_fini(&got);
 }
 
-/* Goes to the first element of an array, or value of a map, that does not match. False if there is none. */
-static bool enter(struct place *place, struct vars *vars)
+/* Descends into the first array element or map value that does not match. Returns false if there is none. */
+static bool descend_to_mismatch(struct position *position, struct vars *vars)
 {
-    const struct pattern *pattern = place->pattern;
-    const struct value *value = place->value;
+    const struct pattern *pattern = position->pattern;
+    const struct value *value = position->value;
     bool is_map = pattern->kind == PATTERN_MAP;
 
     if (value->kind != VALUE_ARRAY || (!is_map && pattern->kind != PATTERN_ARRAY))
         return false;
     for (size_t i = 0; i < pattern->count; i += is_map ? 2 : 1) {
         const struct pattern *expected = &pattern->items[is_map ? i + 1 : i];
-        const struct value *got = find_item(&(struct matching){.vars = vars}, pattern, i, value);
+        const struct value *got = find_item(&(struct match_state){.vars = vars}, pattern, i, value);
 
         if (got == NULL || pattern_matches(expected, got, vars))
             continue;
         if (is_map) {
-            buffer_add_char(&place->path, '[');
-            add_beginning(&place->path, pattern->items[i].source);
-            buffer_add_char(&place->path, ']');
+            buffer_add_char(&position->path, '[');
+            add_truncated(&position->path, pattern->items[i].source);
+            buffer_add_char(&position->path, ']');
         } else {
-            buffer_printf(&place->path, "[%zu]", i);
+            buffer_printf(&position->path, "[%zu]", i);
         }
-        place->pattern = expected;
-        place->value = got;
+        position->pattern = expected;
+        position->value = got;
         return true;
     }
     return false;
 }
 
-/* The first item of a set, or key of a map, that no element matches; or NULL. */
+/* Returns the first set item or map key in `pattern` that matches no element of `value`, or NULL. */
 static const struct pattern *find_missing(const struct pattern *pattern, const struct value *value,
                                           struct vars *vars)
 {
@@ -258,36 +259,36 @@ static const struct pattern *find_missing(const struct pattern *pattern, const s
     return NULL;
 }
 
-/* Explains the difference between arrays if no element differs, but one is missing or too many. */
-static void explain_array(const struct place *place, struct vars *vars, struct buffer *out)
+/* Describes an array mismatch caused by a missing item or by the wrong number of elements. */
+static void explain_array(const struct position *position, struct vars *vars, struct buffer *out)
 {
-    const struct pattern *pattern = place->pattern;
-    const struct pattern *missing = find_missing(pattern, place->value, vars);
+    const struct pattern *pattern = position->pattern;
+    const struct pattern *missing = find_missing(pattern, position->value, vars);
 
-    if (place->path.size > 0)
-        buffer_printf(out, "at %s: ", place->path.data);
+    if (position->path.size > 0)
+        buffer_printf(out, "at %s: ", position->path.data);
     if (missing != NULL) {
-        buffer_add_text(out, "there is no ");
-        add_beginning(out, missing->source);
+        buffer_add_text(out, "missing ");
+        add_truncated(out, missing->source);
     } else {
         buffer_printf(out, "expected %zu element%s%s, got %zu", pattern->count,
                       pattern->count == 1 ? "" : "s", pattern->has_more ? " or more" : "",
-                      place->value->count);
+                      position->value->count);
     }
 }
 
 void pattern_explain(const struct pattern *pattern, const struct value *value, struct vars *vars,
                      struct buffer *out)
 {
-    struct place place = {.pattern = pattern, .value = value};
+    struct position position = {.pattern = pattern, .value = value};
     size_t mark = vars_mark(vars);
 
-    while (enter(&place, vars))
+    while (descend_to_mismatch(&position, vars))
         continue;
-    if (place.value->kind == VALUE_ARRAY && place.pattern->kind >= PATTERN_ARRAY)
-        explain_array(&place, vars, out);
+    if (position.value->kind == VALUE_ARRAY && position.pattern->kind >= PATTERN_ARRAY)
+        explain_array(&position, vars, out);
     else
-        explain_value(&place, vars, out);
+        explain_value(&position, vars, out);
     vars_rollback(vars, mark);
-    buffer_fini(&place.path);
+    buffer_fini(&position.path);
 }

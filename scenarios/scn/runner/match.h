@@ -2,20 +2,19 @@
 #ifndef SCN_RUNNER_MATCH_H
 #define SCN_RUNNER_MATCH_H
 
-/* Compares replies with what is expected. */
+/* Matching of replies against expected patterns. */
 
 #include "mockd/base/pattern.h"
 
-/* The variable that has the ID of this job, without its $; or NULL. */
+/* Returns the name (without the $) of the variable bound to the job ID `id`, or NULL. */
 const char *job_find_name(const struct vars *vars, struct bytes id);
 
-/* True if the value matches. Then the pattern's new names are bound; otherwise none is. A job that has a name
- * matches no new one, which is likely to be misspelt. */
+/* Returns true if `value` matches `pattern`. New variables are bound only if the whole pattern matches. A job
+ * ID that is already bound never matches a new variable, because the new name is probably a typo. */
 bool pattern_matches(const struct pattern *pattern, const struct value *value, struct vars *vars);
 
-/* Adds the place where a value that does not match first differs, such as "at [1][2]: expected …, got …".
- * Indexes count from 0. Adds nothing if the whole reply
- * differs, unless both are arrays. */
+/* Appends a description of the first mismatch, such as "at [1][2]: expected 1, got 2", to `out`. Indexes are
+ * 0-based. Appends nothing for a top-level mismatch unless both sides are arrays. */
 void pattern_explain(const struct pattern *pattern, const struct value *value, struct vars *vars,
                      struct buffer *out);
 

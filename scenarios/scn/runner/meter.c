@@ -10,7 +10,7 @@
 #endif
 
 static bool is_counting;
-static long switches; /* since the last report */
+static long switches; /* number of on/off transitions since the last report */
 
 const char *meter_check(void)
 {
@@ -41,8 +41,8 @@ void meter_restore(const bool *was_on)
     meter_switch(*was_on);
 }
 
-/* No client request returns the count, and a dump for each step would split the profile into thousands of
- * parts. `status internal` is what callgrind_control uses. */
+/* Uses `status internal`, as callgrind_control does, because no valgrind client request returns the count.
+ * Dumping the counters after every step would split the profile into thousands of parts. */
 void meter_report(int line)
 {
     if (switches == 0)

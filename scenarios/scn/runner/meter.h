@@ -2,13 +2,13 @@
 #ifndef SCN_RUNNER_METER_H
 #define SCN_RUNNER_METER_H
 
-/* Tells callgrind which instructions belong to the client library, for `scn bench`. Counting is on while the
- * runner calls the library, and off while the library calls back into the transport, the cluster or the
- * runner. The state is global because callgrind's is. */
+/* Restricts callgrind's instruction count to the client library, for `scn bench`. Counting is enabled while
+ * the runner calls the library, and disabled while the library calls back into the transport, the cluster or
+ * the runner. The state is global because callgrind's collection state is global. */
 
 #include "client/disq.h"
 
-/* Evaluate a call with counting on or off, then restore the previous state. The call may return void. */
+/* These macros evaluate `call`, which may be void, with counting on or off, then restore the old state. */
 #define COUNTED(call)   METERED(true, call)
 #define UNCOUNTED(call) METERED(false, call)
 #define METERED(is_on, call)                                                                                 \
@@ -23,12 +23,12 @@ void meter_restore(const bool *was_on);
 /* Returns an error message if this build cannot measure, otherwise NULL. */
 const char *meter_check(void);
 
-/* Writes "line N probes P" to valgrind's log, followed by callgrind's status, in which "events-1: COUNT" is
- * the running total. P is the number of on/off pairs (probes) since the last report. Writes nothing if P is
- * 0. */
+/* Writes "line N probes P" to valgrind's log, where P is the number of on/off pairs (probes) since the last
+ * report. This is followed by callgrind's status, whose "events-1: COUNT" line gives the running instruction
+ * total. Writes nothing if there were no probes. */
 void meter_report(int line);
 
-/* Returns an environment that forwards to `inner` with counting off. */
+/* Returns an environment that forwards each call to `inner` with instruction counting disabled. */
 struct disq_env meter_env(const struct disq_env *inner);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include <strings.h>
 
-/* In any case, as on a control port. */
+/* Returns true if `word` names a mockd step. The comparison is case-insensitive, as on the control port. */
 bool is_mock_step(struct bytes word)
 {
     const char *usage;
@@ -17,25 +17,25 @@ bool is_mock_step(struct bytes word)
     return false;
 }
 
-/* Checks the step, unless it contains variables: their values are not known yet. */
+/* Parses a mockd step. If the step contains variables, validation is deferred until the step runs. */
 bool mock_step_parse(struct parser *parser)
 {
     struct words *words = &parser->step->words;
     struct mockd_outcome outcome;
-    struct mockd_step *made;
+    struct mockd_step *parsed;
     const char *at = parser->cursor.end;
 
     if (!words_take_step(words, &parser->cursor))
         return false;
     if (bytes_is_word(word_literal(&words->list[0]), "expect"))
-        parser->scenario->cluster.record = true; /* arguments are compared with the recording */
+        parser->scenario->cluster.record = true; /* `expect` checks arguments against the recording */
     for (size_t i = 0; i < words->count; i++)
         if (!word_is_literal(&words->list[i]))
             return true;
-    made = mockd_step_new(parser->scenario->cluster.nodes, (int)words->count,
-                          words_text(words, parser->cursor.names, parser->cursor.arena), &outcome);
-    if (made != NULL) {
-        mockd_step_free(made);
+    parsed = mockd_step_new(parser->scenario->cluster.nodes, (int)words->count,
+                            words_text(words, parser->cursor.names, parser->cursor.arena), &outcome);
+    if (parsed != NULL) {
+        mockd_step_free(parsed);
         return true;
     }
     if ((size_t)outcome.word < words->count)
@@ -44,8 +44,8 @@ bool mock_step_parse(struct parser *parser)
     return cursor_fail(&parser->cursor, at, "%s", outcome.text);
 }
 
-/* Keeps the fault that the step has begun for faults_check_end. */
-static void note_fault(struct run *run, const struct step *step, uint64_t fault)
+/* Records an unfinished fault so that faults_check_end can report the step that started it. */
+static void track_fault(struct run *run, const struct step *step, uint64_t fault)
 {
     if (mockd_fault_unfinished(run->target->mock, fault) == NULL)
         return;
@@ -56,19 +56,19 @@ static void note_fault(struct run *run, const struct step *step, uint64_t fault)
 bool mock_step_run(struct run *run, const struct step *step)
 {
     struct mockd_outcome outcome;
-    struct mockd_step *made = mockd_step_new(run->scenario->cluster.nodes, (int)step->words.count,
-                                             words_text(&step->words, &run->vars, &run->arena), &outcome);
+    struct mockd_step *parsed = mockd_step_new(run->scenario->cluster.nodes, (int)step->words.count,
+                                               words_text(&step->words, &run->vars, &run->arena), &outcome);
     int rc;
 
-    if (made == NULL)
+    if (parsed == NULL)
         return run_error(run, step, "%s", outcome.text);
-    while ((rc = mockd_step_run(run->target->mock, made, &outcome)) == MOCKD_AGAIN) {
+    while ((rc = mockd_step_run(run->target->mock, parsed, &outcome)) == MOCKD_AGAIN) {
         run_wait(run, outcome.again_at_us - run_now_us(run), NULL, NULL);
         if (run->has_failed)
             break;
     }
-    note_fault(run, step, mockd_step_fault(made));
-    mockd_step_free(made);
+    track_fault(run, step, mockd_step_fault(parsed));
+    mockd_step_free(parsed);
     if (rc != 0)
         return run_fail(run, step, outcome.text, outcome.got);
     if (outcome.text[0] != '\0')
@@ -91,7 +91,7 @@ bool faults_check_end(struct run *run)
         if (reason != NULL)
             return run_error(run, run->faults[i].step, "%s", reason);
     }
-    /* A step that `after` or a fault runs has no line of its own. */
+    /* Steps scheduled by `after` or by a fault have no source line, so report the error at the last step. */
     return run_error(run, &scenario->steps[scenario->step_count - 1], "unfinished step: %s: %s", unfinished,
                      mockd_last_message(cluster));
 }

@@ -32,24 +32,24 @@ bool option_read_faults(const char *value, void *field)
     return option_read_number(value, field) && *(uint64_t *)field <= 2;
 }
 
-static bool read_timeout(const char *value, void *field)
+static bool parse_timeout(const char *value, void *field)
 {
     return duration_parse(bytes_of(value), field);
 }
 
 bool option_read_duration(const char *value, void *field)
 {
-    return read_timeout(value, field) && *(int64_t *)field > 0;
+    return parse_timeout(value, field) && *(int64_t *)field > 0;
 }
 
-/* Creates the folder, so that what is found after hours can be written. */
+/* Creates the directory immediately so that a bad path is reported before a long run starts. */
 bool option_read_dir(const char *value, void *field)
 {
     *(const char **)field = value;
     return (mkdir(value, 0777) == 0 || errno == EEXIST) && access(value, W_OK | X_OK) == 0;
 }
 
-/* Before hours of work, not after them. */
+/* Checks the path immediately so that an error is reported before a long run starts. */
 bool option_read_html(const char *value, void *field)
 {
     return cli_read_text(value, field) && html_report_check(value) == NULL;
@@ -67,23 +67,23 @@ bool option_read_transport(const char *value, void *field)
     return strcmp(value, "libevent") == 0 || strcmp(value, "memory") == 0;
 }
 
-static bool read_target(const char *value, void *field)
+static bool parse_target(const char *value, void *field)
 {
     return cli_read_text(value, field) && target_count_addresses(value) > 0;
 }
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--seed",       "N",               "a number from 1 on",               "seed of the simulation, instead of the scenario's (or 1)", option_read_number, offsetof(struct options, seed)},
-    {"--format",     "plain|junit",     "plain or junit",                   "format of the results (plain)", option_read_junit, offsetof(struct options, is_junit)},
-    {"--target",     "HOST:PORT,...",   "addresses such as 127.0.0.1:7711", "run on this real cluster, which must not hold jobs", read_target, offsetof(struct options, target)},
-    {"--delete-jobs", NULL,             NULL,                               "first delete all jobs of the cluster of --target", NULL, offsetof(struct options, deletes_jobs)},
-    {"--spawn",      "COMMAND",         "a command",                        "start a real cluster for each scenario: {n} nodes from port {port} on", cli_read_text, offsetof(struct options, spawn)},
-    {"--log",        "FILE",            "a file",                           "write all events of the simulated clusters to a file", cli_read_text, offsetof(struct options, log)},
-    {"--html",       "FILE",            OPTION_HTML,                        "write a report that also shows what the clusters did, for browsers", option_read_html, offsetof(struct options, html)},
-    {"--timeout",    "DURATION",        "a duration such as 60s",           "fail scenarios that take more real time (60s; 0s: no limit)", read_timeout, offsetof(struct options, timeout_us)},
-    {"--steps",      NULL,              NULL,                               "print each step as it runs, with its time and its reply", NULL, offsetof(struct options, shows_steps)},
-    {"--quiet",      NULL,              NULL,                               "print only failures and totals; junit has all", NULL, offsetof(struct options, is_quiet)},
+    {"--seed",       "N",               "a positive integer",               "random seed (default: the scenario's seed, or 1)", option_read_number, offsetof(struct options, seed)},
+    {"--format",     "plain|junit",     "plain or junit",                   "output format (default plain)", option_read_junit, offsetof(struct options, is_junit)},
+    {"--target",     "HOST:PORT,...",   "addresses such as 127.0.0.1:7711", "run against this real cluster, which must have no jobs", parse_target, offsetof(struct options, target)},
+    {"--delete-jobs", NULL,             NULL,                               "delete all jobs in the --target cluster before running", NULL, offsetof(struct options, deletes_jobs)},
+    {"--spawn",      "COMMAND",         "a command",                        "start a real cluster for each scenario; COMMAND must start {n} nodes on consecutive ports from {port}", cli_read_text, offsetof(struct options, spawn)},
+    {"--log",        "FILE",            "a file",                           "write the simulated clusters' event log to FILE", cli_read_text, offsetof(struct options, log)},
+    {"--html",       "FILE",            OPTION_HTML,                        "write an HTML report that includes the cluster events", option_read_html, offsetof(struct options, html)},
+    {"--timeout",    "DURATION",        "a duration such as 60s",           "real-time limit per scenario, or 0s for no limit (default 60s)", parse_timeout, offsetof(struct options, timeout_us)},
+    {"--steps",      NULL,              NULL,                               "print each step as it runs, with its time and reply", NULL, offsetof(struct options, shows_steps)},
+    {"--quiet",      NULL,              NULL,                               "print only failures and totals (ignored with --format junit)", NULL, offsetof(struct options, is_quiet)},
     {"--transport",  "NAME",            "memory or libevent",               OPTION_TRANSPORT_HELP, option_read_transport, offsetof(struct options, uses_libevent)},
     {"--help",       NULL,              NULL,                               "print this help", NULL, offsetof(struct options, shows_help)},
     {"--version",    NULL,              NULL,                               "print the version", NULL, offsetof(struct options, shows_version)},
@@ -93,31 +93,31 @@ static const struct cli_option table[] = {
 
 static const struct cli cli = {"scn", table, CLI_OPERANDS};
 
-static bool fail(FILE *errors, const char *format, const char *what)
+static bool usage_error(FILE *errors, const char *format, const char *argument)
 {
     fputs("scn: ", errors);
-    fprintf(errors, format, what); /* NOLINT: one of the literals below */
+    fprintf(errors, format, argument); /* NOLINT: every caller passes a literal format string */
     fputc('\n', errors);
     return false;
 }
 
-/* Finds arguments that are missing and options that exclude each other. */
-static bool check(const struct options *options, FILE *errors)
+/* Checks for missing arguments and conflicting options. */
+static bool check_options(const struct options *options, FILE *errors)
 {
     bool is_real = options->target != NULL || options->spawn != NULL;
 
     if (options->file_count == 0)
-        return fail(errors, "%s", "expected files or folders with scenarios; see scn --help");
+        return usage_error(errors, "%s", "expected scenario files or directories; see scn --help");
     if (options->is_junit && options->shows_steps)
-        return fail(errors, "%s", "--format junit excludes --steps");
+        return usage_error(errors, "%s", "--steps cannot be used with --format junit");
     if (options->target != NULL && options->spawn != NULL)
-        return fail(errors, "%s", "--target and --spawn exclude each other");
+        return usage_error(errors, "%s", "--target cannot be used with --spawn");
     if (options->deletes_jobs && options->target == NULL)
-        return fail(errors, "%s", "--delete-jobs needs --target");
+        return usage_error(errors, "%s", "--delete-jobs requires --target");
     if (is_real && options->log != NULL)
-        return fail(errors, "%s", "--log needs simulated clusters: omit --target and --spawn");
+        return usage_error(errors, "%s", "--log cannot be used with --target or --spawn");
     if (is_real && options->uses_libevent)
-        return fail(errors, "%s", "--transport libevent needs simulated clusters: omit --target and --spawn");
+        return usage_error(errors, "%s", "--transport libevent cannot be used with --target or --spawn");
     return true;
 }
 
@@ -131,12 +131,12 @@ bool options_parse(struct options *options, char **argv, FILE *errors)
         return false;
     options->file_count = count - 1;
     if (count > 0 && strcmp(argv[1], "run") != 0)
-        return fail(errors, "expected run, survive, sweep, bench or proxy, got %s", argv[1]);
+        return usage_error(errors, "expected run, survive, sweep, bench or proxy, got %s", argv[1]);
     if (options->shows_help || options->shows_version)
         return true;
     if (count == 0)
-        return fail(errors, "%s", "expected run, survive, sweep, bench or proxy (see scn --help)");
-    return check(options, errors);
+        return usage_error(errors, "%s", "expected run, survive, sweep, bench or proxy (see scn --help)");
+    return check_options(options, errors);
 }
 
 static void print_usage(const char *usage, FILE *out)
@@ -151,8 +151,8 @@ static void print_usage(const char *usage, FILE *out)
 
 void options_print_docs_dir(FILE *out)
 {
-    /* Relative to the executable: release archive; wheel, npm package or image; cmake --install; build tree.
-     */
+    /* Paths relative to the executable in a release archive, in a package (wheel, npm or container image),
+     * after `cmake --install`, and in the build tree, respectively. */
     static const char *const dirs[] = {"docs", "../docs", "../share/doc/mockd", "../../../docs"};
     char *self = realpath("/proc/self/exe", NULL), *found = NULL;
 
@@ -179,21 +179,21 @@ void options_help(FILE *out)
           "       scn bench [OPTION ...] FILE ...\n"
           "       scn proxy --spawn COMMAND\n"
           "\n"
-          "`scn run` runs scenarios (.scn files), each on its own simulated Disque cluster.\n"
-          "docs/scenarios.md explains how to write one. `scn survive` runs a scenario with\n"
-          "each fault at each moment. `scn sweep` runs a test of your client, each time\n"
-          "with another fault. `scn bench` counts the instructions of the C client library.\n"
-          "`scn proxy` starts a real server for fixtures. These have options of their own:\n"
-          "see scn sweep --help.\n"
+          "`scn run` runs each scenario (.scn file) on its own simulated Disque cluster;\n"
+          "see docs/scenarios.md for the syntax. `scn survive` runs exhaustive fault\n"
+          "injection on a scenario. `scn sweep` runs your client's test repeatedly, with a\n"
+          "different fault each time. `scn bench` counts the instructions executed by the\n"
+          "C client library. `scn proxy` starts a real server behind a fault proxy for test\n"
+          "fixtures. For the options of these commands, run scn COMMAND --help.\n"
           "\n"
-          "Exit status: 0 if no scenario failed; 1 if one failed or has an error, or if\n"
-          "all were skipped; 2 if the command line is invalid.\n"
+          "Exit status: 0 on success; 1 if a scenario failed or is invalid, or if all\n"
+          "scenarios were skipped; 2 if the command line is invalid.\n"
           "\n"
           "Options:\n"
           "\n",
           out);
     cli_print_options(&cli, out);
-    fputs("\nSteps of a scenario:\n\n", out);
+    fputs("\nScenario steps:\n\n", out);
     for (int i = 0; line_usage(i) != NULL; i++)
         print_usage(line_usage(i), out);
     options_print_docs_dir(out);
