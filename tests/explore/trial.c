@@ -46,7 +46,7 @@ static const struct {
     {"settle", "know every other", "nodes-apart", "After its faults the nodes do not find each other."},
     {"settle", "", "not-settled", "After its faults the cluster does not come to rest."},
     {"", "the call timed out", "call-endless", "A call of the client library does not end."},
-    {"", "does not come to rest", "cluster-stuck", "The nodes never stop working at one instant of time."},
+    {"", "livelock", "cluster-stuck", "The nodes never stop working at one instant of time."},
     {"", "of real time", "too-slow", "A scenario of a few steps takes very long."},
 };
 

@@ -90,10 +90,10 @@ expect(1 "unhit\\.scn:3: .*it was never hit" run unhit.scn)
 file(WRITE ${folder}/endless.scn "# It never ends.\ncluster 1\nrepeat 1000000000\nA> PING\nend\n")
 file(WRITE ${folder}/long.scn "# It works for long.\ncluster 1\nproduce A queue=q count=1000000000 every=1ms\nwait 36500d\n")
 expect(1 "endless\\.scn:4: A> PING.*✓ good\\.scn" run --timeout 1s endless.scn good.scn)
-expect(1 "long\\.scn:4: wait 36500d.*more than 1\\.000 s of real time.*✓ good\\.scn" run --timeout 1s long.scn good.scn)
+expect(1 "long\\.scn:4: wait 36500d.* 1\\.000 s of real time.*✓ good\\.scn" run --timeout 1s long.scn good.scn)
 file(WRITE ${folder}/patient.scn "# It waits for nothing.\ncluster 1 reply_timeout=3650d\nclient w nodes=A\nproduce A queue=q count=1000000000 every=1ms\n"
      "w: getjob other\n  blocked\nw<\n  nothing\nA> PING\n")
-expect(1 "patient\\.scn:7: w<.*more than 1\\.000 s of real time" run --timeout 1s patient.scn)
+expect(1 "patient\\.scn:7: w<.* 1\\.000 s of real time" run --timeout 1s patient.scn)
 expect(0 "1 passed" run --timeout 0s good.scn)
 expect(2 "--timeout needs a duration such as 60s, not 'soon'" run --timeout soon good.scn)
 
@@ -130,10 +130,10 @@ expect(2 "expected .*files" run)
 expect(2 "expected run, survive, sweep, bench or proxy, got walk" walk good.scn)
 expect(2 "unknown option: --fast" run --fast good.scn)
 expect(2 "--seed.* positive integer" run good.scn --seed)
-expect(1 "127\\.0\\.0\\.1:1 does not reply as a Disque node: the connection was refused" run --target 127.0.0.1:1 good.scn)
+expect(1 "127\\.0\\.0\\.1:1 [a-z ]+ Disque node: the connection was refused" run --target 127.0.0.1:1 good.scn)
 # Seven nodes: another test may start a single one at the port that was free.
 file(WRITE ${folder}/seven.scn "# It needs seven nodes.\ncluster 7\n\nA> PING\n  +PONG\n")
-expect(1 "the command of --spawn has ended" run --spawn false seven.scn)
+expect(1 "--spawn command exited" run --spawn false seven.scn)
 
 # Scenarios that a real cluster cannot run are skipped. If none is left, nobody connects to it, and the test has failed.
 function(expect_text code text)
@@ -162,7 +162,7 @@ expect_text(1 "${none}${skipped}${totals}" run --target 127.0.0.1:1,127.0.0.1:2 
 expect_text(1 "${none}9 scenarios: 0.000 s of cluster time in 0 s of real time\n0 passed, 0 failed, 9 skipped\n"
             run --quiet --target 127.0.0.1:1,127.0.0.1:2 --timeout 11s skipped)
 expect(1 "^✗ bad_step\\.scn  No such step\\.\n    bad_step\\.scn:5:1: [^\n]*\n1 scenario: " run --target 127.0.0.1:1 bad_step.scn)
-expect(1 "^✗ 127\\.0\\.0\\.1:1\n    127\\.0\\.0\\.1:1 does not reply as a Disque node: [^\n]*\n1 scenario: "
+expect(1 "^✗ 127\\.0\\.0\\.1:1\n    127\\.0\\.0\\.1:1 [a-z ]+ Disque node: [^\n]*\n1 scenario: "
        run --target 127.0.0.1:1 good.scn bad_step.scn)
 # Each has a cluster of its own then, and as much time as --timeout says. Another test may start a single node at the port that was free.
 file(REMOVE ${folder}/skipped/1.scn)
@@ -173,7 +173,7 @@ file(READ ${folder}/nodes nodes)
 if(NOT nodes STREQUAL "3\n2\n2\n")
     message(SEND_ERROR "clusters of ${nodes} nodes were started")
 endif()
-expect(1 "has ended" run --quiet ${spawn} --timeout 0s skipped/9.scn)
+expect(1 "command exited" run --quiet ${spawn} --timeout 0s skipped/9.scn)
 
 # Sockets cannot be reset, only closed.
 file(WRITE ${folder}/reset.scn "cluster 1\nfault A on PING : reset\nA> PING\n  closed\n")

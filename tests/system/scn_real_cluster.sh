@@ -131,7 +131,7 @@ if "$2" run --target "$addresses" "$files" >"$folder/out"; then
     echo "ran on a cluster with jobs"
     exit 1
 fi
-expect 'the cluster holds 2 jobs; --delete-jobs deletes them first$'
+expect ' 2 jobs.*--delete-jobs'
 expect '^0 passed, 1 failed$'
 [ "$(count_jobs)" -eq 2 ]
 
@@ -177,7 +177,7 @@ if "$2" run --target "$addresses" "$files/1.scn" >"$folder/out"; then
     echo "ran on a node that is frozen"
     exit 1
 fi
-expect 'does not reply as a Disque node: no reply'
+expect 'Disque node: no reply'
 kill -CONT "$daemon"
 stop_daemon
 

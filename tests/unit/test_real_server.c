@@ -109,7 +109,7 @@ static void a_command_that_ends_is_reported_with_what_it_has_said(void **state)
         {"exit 3", "the command of --spawn has ended"},
         {"true", "the command of --spawn has ended"},
         {"echo oh; echo no >&2; exit 3", "the command of --spawn has ended: oh no"},
-        {"seq 5", "the command of --spawn has ended: ... after 2 more lines: 3 4 5"},
+        {"seq 5", "the command of --spawn has ended: ... (2 lines omitted) 3 4 5"},
         {"echo {port}", "the command of --spawn has ended: "},
     };
     struct world *world = *state;

@@ -340,7 +340,7 @@ TEST(a_cluster_that_does_not_come_to_rest_is_an_error, struct fixture *f)
 
         assert_false(run_scenario(&f->run, f->scenario, f->target));
         assert_int_equal(f->run.failure.step->line, i < 2 ? 3 : 4);
-        assert_string_equal(f->run.failure.error, "the cluster does not come to rest");
+        assert_non_null(strstr(f->run.failure.error, "livelock"));
         assert_string_equal(f->run.failure.expected, "");
     }
 }

@@ -73,7 +73,7 @@ TEST_NO_FIXTURE(errors_in_the_cluster_line_are_found)
                   {"cluster 2 link_delay=5\n", "1:11", "5"}, {"cluster 2 reply_timeout=5\n", "1:25", "5"},
                   {"cluster 2 allow_unfinished=maybe\n", "1:28", "yes or no"},
                   {"cluster 2 open=yes\n", "1:11", "open"},
-                  {"cluster 2 reply_timeout=1s seed=x\n", "1:23", "x"}, {"cluster 2 seed=0\n", "1:11", "0"},
+                  {"cluster 2 reply_timeout=1s seed=x\n", "1:28", "x"}, {"cluster 2 seed=0\n", "1:11", "0"},
                   {"cluster 2 seed=18446744073709551616\n", "1:11", "18446744073709551616"},
                   {"cluster 2 config.hz=fast\n", "1:11", "fast"},
                   {"cluster 2 config.port=1\n", "1:11", "port"}, {"cluster 2 config.=1\n", "1:11", ""},
@@ -96,11 +96,12 @@ TEST_NO_FIXTURE(unknown_steps_are_found)
                   {"cluster 3 sede=7\n", "1:11", "mean seed?"}, {"cluster 1\nhaal\n", "2:1", "mean heal?"},
                   {"cluster 1\nafter 1s crosh A\n", "2:10", "mean crash?"},
                   {"cluster 1\nexplode A\n", "2:1", "explode"}, {"cluster 1\nA\n", "2:1", "A"},
-                  {"cluster 1\na> PING\n", "2:1", "capital"}, {"cluster 1\na.x> PING\n", "2:1", "capital"},
-                  {"cluster 1\nA = PING\n", "2:1", "A"}, {"cluster 1\nA closed\n", "2:1", "A"},
-                  {"cluster 1\nwaits 1s\n", "2:1", "waits"}, {"cluster 1\nwait=1s\n", "2:1", "wait=1s"},
-                  {"cluster 1\n$x\n", "2:1", "$x"}, {"cluster 1\n+OK\n", "2:1", "indent"},
-                  {"cluster 1\n  1\n", "2:3", "indented"}, {"cluster 1\nwait 1s\n\t1\n", "3:2", "indented"},
+                  {"cluster 1\na> PING\n", "2:1", "uppercase"},
+                  {"cluster 1\na.x> PING\n", "2:1", "uppercase"}, {"cluster 1\nA = PING\n", "2:1", "A"},
+                  {"cluster 1\nA closed\n", "2:1", "A"}, {"cluster 1\nwaits 1s\n", "2:1", "waits"},
+                  {"cluster 1\nwait=1s\n", "2:1", "wait=1s"}, {"cluster 1\n$x\n", "2:1", "$x"},
+                  {"cluster 1\n+OK\n", "2:1", "indent"}, {"cluster 1\n  1\n", "2:3", "indented"},
+                  {"cluster 1\nwait 1s\n\t1\n", "3:2", "indented"},
                   {"cluster 1\nA>> \"x\"\n 1\n", "3:2", "indented"});
 }
 
@@ -109,7 +110,7 @@ TEST_NO_FIXTURE(errors_in_steps_on_nodes_are_found)
     ASSERT_ERRORS(
         {"cluster 2\nC> PING\n", "2:1", "node 'C'"},
         {"cluster 2\nAAAAAAAAAAAAAAAAA> PING\n", "2:1", "node 'AAAAAAAAAAAAAAAAA'"},
-        {"cluster 1\nA.X> PING\n", "2:3", "small letter"}, {"cluster 1\nA.> PING\n", "2:3", "small letter"},
+        {"cluster 1\nA.X> PING\n", "2:3", "lowercase"}, {"cluster 1\nA.> PING\n", "2:3", "lowercase"},
         {"cluster 1\nA.1x> PING\n", "2:1", "A.1x>"}, {"cluster 1\nA>\n", "2:3", "command"},
         {"cluster 1\nA> PING \"x\n", "2:9", "closing quote"}, {"cluster 1\nA> PING $x\n", "2:9", "$x"},
         {"cluster 1\nA> PING $B.id\n", "2:9", "$B.id"}, {"cluster 1\nA<\n", "2:1", "value"},
@@ -149,7 +150,7 @@ TEST_NO_FIXTURE(within_needs_a_command_whose_reply_can_match)
 
     assert_int_equal(s->steps[2].duration_us, 2000000);
     scenario_free(s);
-    ASSERT_ERRORS({"cluster 1\nwithin 0s\nA> PING\n", "2:1", "above 0"},
+    ASSERT_ERRORS({"cluster 1\nwithin 0s\nA> PING\n", "2:1", "positive"},
                   {"cluster 1\nwithin 1s\n", "2:1", "command"},
                   {"cluster 1\nwithin 1s\nwait 1s\n", "2:1", "command"},
                   {"cluster 1\nwithin 1s\nA<\n  1\n", "2:1", "command"},
@@ -197,7 +198,7 @@ TEST_NO_FIXTURE(errors_in_repeats_are_found)
     ASSERT_ERRORS(
         {"cluster 1\nrepeat 2\n  A> PING\n    +PONG\nend\n", "3:3", "not indented"},
         {"cluster 1\nrepeat 2\nwait 1s\n  wait 1s\nend\n", "4:3", "not indented"},
-        {"cluster 1\nwait 1s\n  +OK\n", "3:3", "no command"}, {"cluster 1\nrepeat\nend\n", "2:7", "number"},
+        {"cluster 1\nwait 1s\n  +OK\n", "3:3", "a command"}, {"cluster 1\nrepeat\nend\n", "2:7", "number"},
         {"cluster 1\nrepeat 0\nend\n", "2:8", "number"}, {"cluster 1\nrepeat 2 i\nend\n", "2:10", "as NAME"},
         {"cluster 1\nrepeat 2 as\nend\n", "2:12", "name"},
         {"cluster 1\nrepeat 2 as 2\nend\n", "2:13", "name"},

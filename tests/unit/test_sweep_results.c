@@ -217,13 +217,13 @@ TEST(a_failure_is_shown_by_an_example, struct fixture *f)
     buffer_add_text(&trial->output, "9\n");
     f->sweep.options.cluster = "5 loss=1%";
     report(f);
-    assert_said(f, "printed:\n        ... after 1 more line:\n        2\n");
+    assert_said(f, "printed:\n        ... (1 line omitted)\n        2\n");
     assert_said(f, "scn sweep --cluster '5 loss=1%' --fault");
     buffer_add_text(&trial->output, "10\n");
     f->sweep.options.cluster = DEFAULT_CLUSTER;
     f->sweep.options.spawn = "redis-server --port {port}";
     report(f);
-    assert_said(f, "... after 2 more lines:\n        3\n");
+    assert_said(f, "(2 lines omitted)\n        3\n");
     assert_said(f, "scn sweep --spawn 'redis-server --port {port}' --fault");
 }
 

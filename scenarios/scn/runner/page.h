@@ -4,13 +4,13 @@
 
 #include <stddef.h>
 
-/* HTML documents that need no other file. Made by page.cmake. */
+/* Self-contained HTML documents, embedded at build time by page.cmake. */
 
-/* The page that draws event logs. page.js says how runs are added to it. */
+/* The event log viewer. See page.js for how to append runs to this document. */
 extern const unsigned char page_html[];
 extern const size_t page_size;
 
-/* The page of `scn sweep`. sweep.js says how its results are added to it. */
+/* The `scn sweep` report template. See sweep.js for how to append results to this document. */
 extern const unsigned char sweep_page_html[];
 extern const size_t sweep_page_size;
 

@@ -12,17 +12,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { WATCH_S = 60, LOOK_EVERY_MS = 10 };
+enum { WATCHDOG_S = 60, POLL_INTERVAL_MS = 10 };
 
-/* The processes share it. */
+/* Pool state, in memory shared between the parent and its workers. */
 struct pool_state {
     const struct process_pool *processes;
     uint64_t from, to;
-    uint64_t next;              /* the number that is tried next */
-    uint64_t tried;             /* how many were tried */
-    bool done;                  /* the processes must end */
-    uint64_t numbers[JOBS_MAX]; /* the number that each process tries */
-    pid_t pids[JOBS_MAX];       /* 0: it has ended */
+    uint64_t next;              /* next number to assign to a worker */
+    uint64_t tried;             /* count of numbers assigned so far */
+    bool done;                  /* tells the workers to exit */
+    uint64_t numbers[JOBS_MAX]; /* each worker's current number */
+    pid_t pids[JOBS_MAX];       /* each worker's PID, or 0 if fork failed */
 };
 
 void *shared_new(size_t size)
@@ -43,20 +43,20 @@ uint64_t process_pool_default_size(void)
 
 void process_pool_watch(void)
 {
-    alarm(WATCH_S);
+    alarm(WATCHDOG_S);
 }
 
-static bool is_over(const struct pool_state *state)
+static bool should_stop(const struct pool_state *state)
 {
-    int64_t over_at_us = state->processes->over_at_us;
+    int64_t deadline_us = state->processes->over_at_us;
 
-    return state->done || (over_at_us > 0 && real_now_us() >= over_at_us);
+    return state->done || (deadline_us > 0 && real_now_us() >= deadline_us);
 }
 
-/* Tries numbers until there are none left, until one fails, or until the parent has ended. */
-static _Noreturn void try_numbers(struct pool_state *state, int index, pid_t parent)
+/* Runs the worker loop until the range is exhausted, a task fails, the pool stops or the parent exits. */
+static _Noreturn void worker_main(struct pool_state *state, int index, pid_t parent)
 {
-    while (!is_over(state) && getppid() == parent) {
+    while (!should_stop(state) && getppid() == parent) {
         uint64_t number = __atomic_fetch_add(&state->next, 1, __ATOMIC_RELAXED);
 
         if (number > state->to || number < state->from)
@@ -70,16 +70,17 @@ static _Noreturn void try_numbers(struct pool_state *state, int index, pid_t par
     exit(0);
 }
 
-static bool start_process(struct pool_state *state, int index)
+static bool start_worker(struct pool_state *state, int index)
 {
     pid_t parent = getpid(), child;
 
     fflush(stdout);
     child = fork();
     if (child == 0) {
-        if (freopen("/dev/null", "w", stderr) == NULL) /* what a crash says is read when it is repeated */
+        /* Discard stderr, because the caller captures crash output when it reruns the task. */
+        if (freopen("/dev/null", "w", stderr) == NULL)
             _exit(0);
-        try_numbers(state, index, parent);
+        worker_main(state, index, parent);
     }
     state->pids[index] = child > 0 ? child : 0;
     if (child < 0)
@@ -87,31 +88,31 @@ static bool start_process(struct pool_state *state, int index)
     return child > 0;
 }
 
-/* Waits until a process ends, or for a short time. Returns its index, or -1. */
-static int wait_for_process(const struct pool_state *state, int *status)
+/* Reaps one exited worker and returns its index. If none has exited, sleeps briefly and returns -1. */
+static int reap_worker(const struct pool_state *state, int *status)
 {
     pid_t child = waitpid(-1, status, WNOHANG);
 
     if (child == 0)
-        poll(NULL, 0, LOOK_EVERY_MS);
+        poll(NULL, 0, POLL_INTERVAL_MS);
     for (int i = 0; i < (int)state->processes->count && child > 0; i++)
         if (state->pids[i] == child)
             return i;
     return -1;
 }
 
-/* Returns false if no process can be started. */
-static bool run_crew(struct pool_state *state)
+/* Starts the workers and waits for all of them to exit. Returns false if none could be started. */
+static bool run_workers(struct pool_state *state)
 {
     const struct process_pool *processes = state->processes;
     int running = 0, status;
 
     for (int i = 0; i < (int)processes->count; i++)
-        running += start_process(state, i);
+        running += start_worker(state, i);
     if (running == 0)
         return false;
     while (running > 0) {
-        int index = wait_for_process(state, &status);
+        int index = reap_worker(state, &status);
         uint64_t number;
 
         processes->on_progress(processes->ctx, state->tried);
@@ -122,8 +123,8 @@ static bool run_crew(struct pool_state *state)
             continue;
         number = state->numbers[index];
         state->done |= processes->ends_early;
-        if (!is_over(state))
-            running += start_process(state, index);
+        if (!should_stop(state))
+            running += start_worker(state, index);
         processes->on_failure(processes->ctx, number);
     }
     return true;
@@ -135,7 +136,7 @@ int64_t process_pool_run(const struct process_pool *processes, uint64_t from, ui
     int64_t tried;
 
     *state = (struct pool_state){.processes = processes, .from = from, .to = to, .next = from};
-    tried = run_crew(state) ? (int64_t)state->tried : -1;
+    tried = run_workers(state) ? (int64_t)state->tried : -1;
     munmap(state, sizeof(*state));
     return tried;
 }

@@ -6,35 +6,35 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Processes that try numbers, one after the other. One that fails or crashes ends, and another one goes on
- * with the next number. */
+/* A pool of worker processes that run one task for each number in a range. A worker exits if its task fails
+ * or crashes, and a replacement continues with the next number. */
 struct process_pool {
-    uint64_t count;     /* how many processes there are, at most JOBS_MAX */
-    int64_t over_at_us; /* the real time at which it is over; 0: when all numbers were tried */
-    bool ends_early;    /* it is over at the first failure */
+    uint64_t count;     /* number of workers, at most JOBS_MAX */
+    int64_t over_at_us; /* real time at which to stop, or 0 for no deadline */
+    bool ends_early;    /* stop after the first failed task */
     void *ctx;
 
-    /* Tries a number, in a process of its own. Returns false if that fails. */
+    /* Runs the task for `number` in a worker process. Returns false if the task fails. */
     bool (*try)(void *ctx, uint64_t number);
 
-    /* Called in this process when trying the number has failed, or has crashed. */
+    /* Called in the parent process when the task for `number` fails or crashes. */
     void (*on_failure)(void *ctx, uint64_t number);
 
-    /* Called now and then. */
+    /* Called periodically in the parent process with the number of tasks started so far. */
     void (*on_progress)(void *ctx, uint64_t tried);
 };
 
-/* Tries the numbers from `from` to `to`. Returns how many it has tried, or -1 if there can be no process. */
+/* Runs tasks `from` to `to` inclusive. Returns the number run, or -1 if no worker could be started. */
 int64_t process_pool_run(const struct process_pool *processes, uint64_t from, uint64_t to);
 
-/* Ends this process after a minute of real time, which only an endless loop takes. Each call begins a new
- * minute. */
+/* Arms a watchdog that kills this process after 60 seconds of real time, to catch infinite loops. Each call
+ * restarts the timer. */
 void process_pool_watch(void);
 
-/* Memory that is shared with all processes that begin later, zeroed. munmap frees it. */
+/* Allocates zeroed memory that is shared with subsequently forked children. Free it with munmap. */
 void *shared_new(size_t size);
 
-/* As many as there are processors. */
+/* Returns the number of online CPUs, capped at JOBS_MAX. */
 uint64_t process_pool_default_size(void);
 
 #endif

@@ -8,15 +8,14 @@
 #include <stdlib.h>
 
 enum {
-    WHY_MAX = 8,                 /* sentences of a failed scenario */
-    EVENTS_MAX = 12,             /* its last ones */
-    LINE_WIDTH = TEXT_WIDTH - 4, /* without the margin */
+    DIAGNOSES_MAX = 8,           /* diagnoses shown per scenario */
+    EVENTS_MAX = 12,             /* recent events shown per failure */
+    LINE_WIDTH = TEXT_WIDTH - 4, /* excludes the left margin */
 };
 
-/* True for a message such as "A->B FAIL ...". */
 static bool event_is_gossip(const char *event)
 {
-    static const char *const types[] = {"PING ", "PONG ", "MEET ", "FAIL "};
+    static const char *const types[] = {"PING ", "PONG ", "MEET ", "FAIL "}; /* as in "A->B FAIL ..." */
     size_t size = strcspn(event, " ");
 
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
@@ -41,7 +40,6 @@ void report_start(struct report *report, const struct scenario *scenario, uint64
         fprintf(report->log, "# %s\n", scenario->path);
 }
 
-/* Prints lines, each after this margin. */
 static void print_lines(const struct report *report, const char *margin, struct bytes lines)
 {
     while (lines.size > 0) {
@@ -51,13 +49,13 @@ static void print_lines(const struct report *report, const char *margin, struct 
     }
 }
 
-/* Prints a line for the scenario, and why it failed. */
+/* Prints the scenario's result line, followed by any failure details or notes. */
 static void print_result(const struct report *report, const struct result *result)
 {
-    static const char *const signs[][2] = {/* without colours, and with those of ECMA-48 */
-                                           [RESULT_PASSED] = {"✓", "\033[32m✓\033[0m"},
-                                           [RESULT_FAILED] = {"✗", "\033[31m✗\033[0m"},
-                                           [RESULT_SKIPPED] = {"-", "\033[33m-\033[0m"}};
+    static const char *const symbols[][2] = {/* plain, and with ANSI color codes */
+                                             [RESULT_PASSED] = {"✓", "\033[32m✓\033[0m"},
+                                             [RESULT_FAILED] = {"✗", "\033[31m✗\033[0m"},
+                                             [RESULT_SKIPPED] = {"-", "\033[33m-\033[0m"}};
     const struct scenario *scenario = result->scenario;
     struct buffer line = {0};
 
@@ -71,14 +69,14 @@ static void print_result(const struct report *report, const struct result *resul
         buffer_printf(&line, "  (skipped: %s)", result->explanation);
     }
     buffer_add_char(&line, '\n');
-    fputs(signs[result->outcome][report->has_colours], report->out);
+    fputs(symbols[result->outcome][report->has_colours], report->out);
     text_print(buffer_bytes(&line), report->out);
     if (result->outcome != RESULT_SKIPPED)
         print_lines(report, "    ", bytes_of(result->explanation));
     buffer_fini(&line);
 }
 
-static struct mockd_bytes events_of(const struct run *run)
+static struct mockd_bytes get_event_log(const struct run *run)
 {
     return run->target->mock != NULL ? mockd_events(run->target->mock) : (struct mockd_bytes){"", 0};
 }
@@ -119,8 +117,8 @@ void report_add(struct report *report, const struct scenario *scenario, const st
     buffer_fini(&command);
 }
 
-/* Adds a label and a text, whose further lines are aligned with its first. An empty text adds nothing. */
-static void add_labelled(struct buffer *out, const char *label, const char *text)
+/* Appends `label` and `text`, aligning continuation lines with the first. Does nothing if `text` is empty. */
+static void add_labeled_text(struct buffer *out, const char *label, const char *text)
 {
     struct bytes rest = bytes_of(text);
 
@@ -147,7 +145,7 @@ static void add_variables(struct buffer *out, const struct run *run)
     }
 }
 
-static void add_steps(struct buffer *out, const struct run *run)
+static void add_failed_step(struct buffer *out, const struct run *run)
 {
     const struct step *step = run->failure.step, *found = run->failure.found;
 
@@ -164,8 +162,8 @@ static void add_steps(struct buffer *out, const struct run *run)
                       BYTES_ARG(found->source));
 }
 
-/* Adds an event or a sentence, with "$job" for the ID of a job if a variable has it. */
-static void add_with_names(struct buffer *out, const struct run *run, const char *text)
+/* Appends `text`, replacing each job ID that is bound to a variable with its name, such as "$job". */
+static void add_with_job_names(struct buffer *out, const struct run *run, const char *text)
 {
     for (; *text != '\0'; text++) {
         const char *name = job_find_name(&run->vars, (struct bytes){text, strnlen(text, DISQ_ID_SIZE)});
@@ -179,30 +177,30 @@ static void add_with_names(struct buffer *out, const struct run *run, const char
     }
 }
 
-/* Notes about clients, and why jobs were delivered twice, lost or left over, one below the other. */
-static void add_why(struct buffer *out, const struct run *run)
+/* Appends the diagnoses from the event log: client notes and duplicate, lost or leftover jobs. */
+static void add_diagnoses(struct buffer *out, const struct run *run)
 {
-    struct mockd_bytes events = events_of(run);
+    struct mockd_bytes events = get_event_log(run);
     const char *line = events.data, *end = line + events.size;
 
-    for (size_t count = 0; line < end && count <= WHY_MAX; line += strlen(line) + 1) {
+    for (size_t count = 0; line < end && count <= DIAGNOSES_MAX; line += strlen(line) + 1) {
         struct buffer text = {0}, named = {0};
-        struct bytes sentence = bytes_of(line), kind, job;
+        struct bytes diagnosis = bytes_of(line), kind, job;
         const char *what;
 
-        bytes_cut(&sentence, ' '); /* the time */
-        if (!bytes_is(bytes_cut(&sentence, ' '), "why"))
+        bytes_cut(&diagnosis, ' '); /* skip the timestamp */
+        if (!bytes_is(bytes_cut(&diagnosis, ' '), "why"))
             continue;
-        kind = bytes_cut(&sentence, ' ');
+        kind = bytes_cut(&diagnosis, ' ');
         if (bytes_is(kind, "events"))
             continue;
-        job = bytes_cut(&sentence, ':');
+        job = bytes_cut(&diagnosis, ':');
         what = bytes_is(kind, "duplicate")  ? " was delivered twice"
                : bytes_is(kind, "lost")     ? " was lost"
                : bytes_is(kind, "leftover") ? " is left over"
-                                            : ""; /* a note about a client */
-        buffer_printf(&text, "%.*s%s:%.*s", BYTES_ARG(job), what, BYTES_ARG(sentence));
-        add_with_names(&named, run, count < WHY_MAX ? text.data : "...");
+                                            : ""; /* a client note */
+        buffer_printf(&text, "%.*s%s:%.*s", BYTES_ARG(job), what, BYTES_ARG(diagnosis));
+        add_with_job_names(&named, run, count < DIAGNOSES_MAX ? text.data : "...");
         buffer_printf(out, "%-10s", count++ == 0 ? "why:" : "");
         buffer_add_wrapped(out, named.data, 10, LINE_WIDTH);
         buffer_add_char(out, '\n');
@@ -211,15 +209,15 @@ static void add_why(struct buffer *out, const struct run *run)
     }
 }
 
-/* "1700000021.004000 A down" becomes "    21.004 s  A down", with times as --steps shows them. Long ones
- * are cut after two or three lines. */
+/* Appends an event with its time relative to the start of the run, as --steps does. For example,
+ * "1700000021.004000 A down" becomes "21.004 s  A down". Long events are truncated. */
 static void add_event(struct buffer *out, const struct run *run, const char *line)
 {
     enum { INDENT = 14, EVENT_SIZE = 2 * (LINE_WIDTH - INDENT) };
     int64_t at_us = strtoll(line, NULL, 10) * 1000000 + strtoll(line + strcspn(line, ".") + 1, NULL, 10);
     struct buffer event = {0};
 
-    add_with_names(&event, run, line + strcspn(line, " "));
+    add_with_job_names(&event, run, line + strcspn(line, " "));
     if (event.size > EVENT_SIZE) {
         event.size = EVENT_SIZE - 3;
         buffer_add_text(&event, "...");
@@ -230,8 +228,8 @@ static void add_event(struct buffer *out, const struct run *run, const char *lin
     buffer_fini(&event);
 }
 
-/* NEEDJOBS comes all the time while a client waits for a job. It matters only if the next line says what a
- * fault did to it: "B->A held #1 by fault 1". */
+/* Returns true for a routine NEEDJOBS, which a node sends repeatedly while a client is blocked. A NEEDJOBS is
+ * worth showing only if the next event reports a fault on it, such as "B->A held #1 by fault 1". */
 static bool is_idle_needjobs(const char *event, const char *next)
 {
     size_t link_size = strcspn(event, " ") + 1;
@@ -242,7 +240,7 @@ static bool is_idle_needjobs(const char *event, const char *next)
 
 static void add_last_events(struct buffer *out, const struct run *run)
 {
-    struct mockd_bytes events = events_of(run);
+    struct mockd_bytes events = get_event_log(run);
     const char *last[EVENTS_MAX], *end = events.data + events.size;
     size_t count = 0;
 
@@ -264,13 +262,13 @@ static void add_failure(struct buffer *out, const struct report *report, const s
 {
     const struct failure *failure = &run->failure;
 
-    add_steps(out, run);
-    add_labelled(out, "error:", failure->error);
-    add_labelled(out, "expected:", failure->expected);
-    add_labelled(out, "got:", failure->got);
-    add_labelled(out, "differs:", failure->difference);
+    add_failed_step(out, run);
+    add_labeled_text(out, "error:", failure->error);
+    add_labeled_text(out, "expected:", failure->expected);
+    add_labeled_text(out, "got:", failure->got);
+    add_labeled_text(out, "differs:", failure->difference);
     add_variables(out, run);
-    add_why(out, run);
+    add_diagnoses(out, run);
     buffer_add_text(out, "after ");
     text_add_duration(out, failure->at_us - run->start_us);
     buffer_printf(out, " of cluster time, seed %" PRIu64 "\n", report->seed);
@@ -289,7 +287,7 @@ void report_run(struct report *report, const struct run *run)
     else
         buffer_add_bytes(&text, buffer_bytes(&run->notes));
     if (!run->has_failed && run->steps_out != NULL)
-        add_why(&text, run);
+        add_diagnoses(&text, run);
     report_add(report, run->scenario, run, run->has_failed ? RESULT_FAILED : RESULT_PASSED, text.data);
     if (run->has_failed && is_simulated && report->hint.size == 0)
         add_command(&report->hint, report, "--html report.html ", run->scenario->path);

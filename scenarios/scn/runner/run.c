@@ -10,11 +10,11 @@
 
 #include <stdlib.h>
 
-/* A long wait is divided into parts, to look at the real clock in between. Their lengths do not depend on
- * that clock, so that every run is the same. */
-#define FIRST_PART_US 1000
+/* Long waits are split into growing slices so that the real-time limit can be checked between them. Slice
+ * lengths do not depend on the real clock, which keeps runs deterministic. */
+#define FIRST_SLICE_US 1000
 
-#define SHOWN_MAX 1000 /* bytes of a failure's texts */
+#define SHOWN_MAX 1000 /* maximum bytes shown of each failure string */
 
 int64_t run_now_us(const struct run *run)
 {
@@ -29,16 +29,16 @@ int64_t real_now_us(void)
     return env.now_us(env.ctx);
 }
 
-/* Copies a text for the report; of a long one only the beginning. */
-static const char *shorten(struct run *run, const char *text)
+/* Copies `text` into the run's arena, truncating it to SHOWN_MAX bytes. */
+static const char *copy_truncated(struct run *run, const char *text)
 {
     size_t size = strlen(text);
-    struct buffer beginning = {0};
+    struct buffer copy = {0};
 
-    buffer_printf(&beginning, "%.*s", SHOWN_MAX, text);
+    buffer_printf(&copy, "%.*s", SHOWN_MAX, text);
     if (size > SHOWN_MAX)
-        buffer_printf(&beginning, "… (%zu more bytes)", size - SHOWN_MAX);
-    return arena_take(&run->arena, &beginning).data;
+        buffer_printf(&copy, "… (%zu more bytes)", size - SHOWN_MAX);
+    return arena_take(&run->arena, &copy).data;
 }
 
 static bool fail(struct run *run, const struct step *step, const char *error, const char *expected,
@@ -50,9 +50,9 @@ static bool fail(struct run *run, const struct step *step, const char *error, co
     run->failure = (struct failure){.step = step,
                                     .found = step != run->step ? run->step : NULL,
                                     .at_us = run_now_us(run),
-                                    .error = shorten(run, error),
-                                    .expected = shorten(run, expected),
-                                    .got = shorten(run, got),
+                                    .error = copy_truncated(run, error),
+                                    .expected = copy_truncated(run, expected),
+                                    .got = copy_truncated(run, got),
                                     .difference = ""};
     return false;
 }
@@ -62,7 +62,7 @@ bool run_fail(struct run *run, const struct step *step, const char *expected, co
     return fail(run, step, "", expected, got);
 }
 
-static const char *print(struct run *run, const struct value *value)
+static const char *format_value(struct run *run, const struct value *value)
 {
     struct buffer text = {0};
 
@@ -81,8 +81,8 @@ bool run_error(struct run *run, const struct step *step, const char *format, ...
     return fail(run, step, arena_take(&run->arena, &text).data, "", "");
 }
 
-/* Prints what --steps shows: the step, and the comment lines right above it. */
-static void show_step(const struct run *run, const struct step *step)
+/* Implements --steps: prints the step and any comment lines directly above it. */
+static void trace_step(const struct run *run, const struct step *step)
 {
     const char *begin = run->scenario->source.data, *end = step->source.data, *at;
     struct buffer text = {0};
@@ -116,7 +116,7 @@ bool run_accepts(struct run *run, const struct step *step, const struct value *v
         return false;
     if (run->steps_out != NULL) {
         fprintf(run->steps_out, "%16s", "");
-        text_print(bytes_of(print(run, value)), run->steps_out);
+        text_print(bytes_of(format_value(run, value)), run->steps_out);
         fputc('\n', run->steps_out);
     }
     return true;
@@ -144,7 +144,7 @@ bool run_expect(struct run *run, const struct step *step, const struct value *va
         return true;
     if (run->has_failed)
         return false;
-    run_fail(run, step, run_expected(run, step), print(run, value));
+    run_fail(run, step, run_expected(run, step), format_value(run, value));
     if (step->expect.kind == EXPECT_VALUE)
         pattern_explain(&step->expect.pattern, value, &run->vars, &difference);
     run->failure.difference = arena_take(&run->arena, &difference).data;
@@ -165,7 +165,7 @@ bool run_set_client_option(struct disq_options *options, const char *option)
     return value != NULL && disq_options_set(options, name, value + 1) == 0;
 }
 
-static void process(struct run *run)
+static void process_clients(struct run *run)
 {
     for (size_t i = 0; i < run->scenario->client_count; i++) {
         struct run_client *client = &run->clients[i];
@@ -177,13 +177,13 @@ static void process(struct run *run)
     }
 }
 
-/* Lets time pass until a client is ready. Returns the number of those that are, 0 at the deadline, or a
- * negative error. */
+/* Waits until a client is ready for I/O. Returns the number of ready handles, 0 on timeout, or a negative
+ * error code. */
 static int wait_for_any(struct run *run, int64_t deadline_us)
 {
     const struct disq_env *env = &run->target->env;
     size_t clients = run->scenario->client_count, count = 0;
-    struct disq_ready *ready = xcalloc(clients, sizeof(*ready)); /* it has room for all that follow */
+    struct disq_ready *ready = xcalloc(clients, sizeof(*ready)); /* grown below if needed */
     int rc;
 
     for (size_t i = 0; i < clients; i++) {
@@ -204,7 +204,7 @@ static int wait_for_any(struct run *run, int64_t deadline_us)
     return rc;
 }
 
-/* The present step, or the last one after the end. */
+/* Returns the current step, or the last step if the scenario has finished. */
 static const struct step *current_step(const struct run *run)
 {
     return run->step != NULL ? run->step : &run->scenario->steps[run->scenario->step_count - 1];
@@ -216,33 +216,33 @@ bool run_has_time(struct run *run)
         return run_error(run, current_step(run), "interrupted by a signal");
     return run->timeout_us == 0 || real_now_us() - run->real_start_us < run->timeout_us ||
            run_error(run, current_step(run),
-                     "the scenario takes more than %.3f s of real time (see --timeout)",
+                     "the scenario timed out after %.3f s of real time (see --timeout)",
                      (double)run->timeout_us / 1e6);
 }
 
 bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), void *ctx)
 {
     int64_t deadline_us = run_now_us(run) + duration_us;
-    int64_t part_us = FIRST_PART_US;
+    int64_t slice_us = FIRST_SLICE_US;
     int rc = 1;
 
     for (;;) {
-        process(run);
+        process_clients(run);
         if (done != NULL && done(ctx))
             return true;
         if ((rc == 0 && run_now_us(run) >= deadline_us) || !run_has_time(run))
             return false;
-        rc = wait_for_any(run, earlier(deadline_us, run_now_us(run) + part_us));
-        if (part_us < duration_us)
-            part_us += part_us / 4;
+        rc = wait_for_any(run, earlier(deadline_us, run_now_us(run) + slice_us));
+        if (slice_us < duration_us)
+            slice_us += slice_us / 4;
         if (rc < 0) {
             run->is_stuck = true;
-            return run_error(run, current_step(run), "the cluster does not come to rest");
+            return run_error(run, current_step(run), "livelock: the cluster never becomes idle");
         }
     }
 }
 
-/* Lets the cluster finish its work, then checks that everything that should be blocked still is. */
+/* Runs the cluster until it is idle, then checks that no blocked client has received a reply. */
 static bool check_blocked(struct run *run)
 {
     char expected[40] = "blocked until the end of the scenario";
@@ -263,10 +263,10 @@ static bool run_step(struct run *run, const struct step *step)
         return false;
     if (!(step->kind->flags & STEP_COLLECTS) && !check_blocked(run))
         return false;
-    show_step(run, step);
+    trace_step(run, step);
     if (run->on_step != NULL)
         run->on_step(run, step);
-    if (!step->kind->run(run, step) || run->has_failed) /* while it waited, the time may have run out */
+    if (!step->kind->run(run, step) || run->has_failed) /* a step can time out and still return true */
         return false;
     if (run->steps_out != NULL && step->expect.kind > EXPECT_VALUE)
         fprintf(run->steps_out, "%16s%.*s\n", "", BYTES_ARG(step->expect.source));
@@ -280,7 +280,7 @@ bool run_steps(struct run *run, size_t begin, size_t end)
 
         if (!(run->run_step != NULL ? run->run_step : run_step)(run, step))
             return false;
-        if (step->end != 0) /* a `repeat`, which has run the steps up to its end */
+        if (step->end != 0) /* skip the body of a `repeat`, which has already run */
             i = step->end;
     }
     return true;

@@ -2,7 +2,7 @@
 #ifndef SCN_RUNNER_RUN_H
 #define SCN_RUNNER_RUN_H
 
-/* Runs a scenario. All clients wait in one loop: run_wait. */
+/* Runs a scenario. A single event loop, run_wait, drives all clients. */
 
 #include "scenarios/scn/runner/conn.h"
 #include "scenarios/scn/runner/scenario.h"
@@ -10,48 +10,48 @@
 
 #include <stdio.h>
 
-/* Why a scenario failed: a reply that was not expected, or an error. */
+/* Details of a scenario failure: either an unexpected reply or an error. */
 struct failure {
     const struct step *step;  /* the step that failed */
-    const struct step *found; /* the later step at which this was noticed, or NULL */
-    int64_t at_us;            /* cluster time */
+    const struct step *found; /* later step at which the failure was detected, or NULL */
+    int64_t at_us;            /* cluster time of the failure */
 
-    /* Texts, which are valid until the next step runs. */
-    const char *error; /* what went wrong, if it is not a reply; then the three below are empty */
+    /* These strings are valid until the next step runs. */
+    const char *error; /* error message, or "" for an unexpected reply. If set, the fields below are empty */
     const char *expected;
     const char *got;
-    const char *difference; /* where expected and got differ; empty if that is easy to see */
+    const char *difference; /* where `expected` and `got` differ, or "" if the difference is obvious */
 };
 
-/* A connection to a node, or a client of the library. */
+/* A scenario client: either a direct connection to a node or a disq client. */
 struct run_client {
-    const struct step *blocked; /* the command or call that is blocked, or NULL */
+    const struct step *blocked; /* the blocked command or call, or NULL */
 
     struct conn conn;
-    bool is_raw; /* raw bytes were sent on the connection: unexpected replies may follow */
+    bool is_raw; /* raw bytes were sent, so extra replies are allowed */
 
-    struct disq *handle;     /* the library's client; NULL: the client's step was not run yet */
-    const struct call *call; /* the call that is in progress, or NULL */
-    struct work *work;       /* if that is `work`, or the last one was */
+    struct disq *handle;     /* disq client, or NULL until the `client` step has run */
+    const struct call *call; /* call in progress, or NULL */
+    struct work *work;       /* state of the current or most recent `work` call */
 };
 
-/* A fault, or a client in the background, that must be used or ended before the scenario ends. */
+/* A fault that must trigger, or a background client that must finish, before the scenario ends. */
 struct run_fault {
-    const struct step *step; /* the step that began it */
-    uint64_t fault;          /* see mockd_step_fault */
+    const struct step *step; /* step that created the fault or client */
+    uint64_t fault;          /* fault number; see mockd_step_fault */
 };
 
-/* The caller may set the first fields, up to `scenario`; everything else must be zero. */
+/* State of one scenario run. The caller may set the fields above `scenario`; the rest must be zero. */
 struct run {
-    FILE *steps_out;    /* where each step is printed as it runs, or NULL */
-    int64_t timeout_us; /* how much real time the scenario may take; 0: any */
+    FILE *steps_out;    /* stream on which to trace each step, or NULL */
+    int64_t timeout_us; /* real-time limit for the scenario, or 0 for none */
 
-    /* Of `scn survive`, whose scenarios go on after a reply that is not expected; otherwise NULL. */
-    bool (*run_step)(struct run *run, const struct step *step); /* in place of what run_steps does */
-    /* Takes each reply and result. Returns true if it is accepted, whatever is expected. */
+    /* Hooks that let `scn survive` continue after an unexpected reply. NULL for other commands. */
+    bool (*run_step)(struct run *run, const struct step *step); /* replaces the default step runner */
+    /* Receives every reply and result, and returns true to accept it. The step's expectation is ignored. */
     bool (*take_value)(struct run *run, const struct step *step, const struct value *value);
 
-    /* Set by `scn bench`; otherwise NULL. */
+    /* Set only by `scn bench`. */
     void (*on_step)(struct run *run, const struct step *step); /* called before each step */
     const char *client_option; /* NAME=VALUE that overrides the options of every `client` step, or "" */
 
@@ -61,27 +61,27 @@ struct run {
     int64_t start_us;
     int64_t real_start_us;
     struct vars vars;
-    struct arena arena;         /* what the present step needs; freed before the next */
-    struct run_client *clients; /* one for each of scenario->clients */
-    struct run_fault *faults;   /* the oldest first */
+    struct arena arena;         /* per-step allocations, freed before the next step */
+    struct run_client *clients; /* indexed like scenario->clients */
+    struct run_fault *faults;   /* oldest first */
     size_t fault_count;
-    const struct step *step;           /* the present one; NULL after the last */
-    struct buffer notes;               /* messages of steps that passed, one a line */
-    int64_t jobs_added, jobs_received; /* through the client library */
+    const struct step *step;           /* current step, or NULL after the last step */
+    struct buffer notes;               /* messages from successful steps, one per line */
+    int64_t jobs_added, jobs_received; /* counts only disq clients */
     bool has_failed;
-    bool is_stuck; /* it failed because the cluster does not come to rest */
+    bool is_stuck; /* the run failed because the cluster never became idle */
     struct failure failure;
 };
 
-/* Runs the scenario on a new target. Returns whether it passed; run->failure says why not. Call run_fini in
- * either case, before the target is freed. */
+/* Runs the scenario on a fresh target. Returns true if it passed; otherwise run->failure has the details. In
+ * either case, call run_fini before freeing the target. */
 bool run_scenario(struct run *run, const struct scenario *scenario, struct target *target);
 void run_fini(struct run *run);
 
-/* Prepares a run without running a step. */
+/* Initializes a run without executing any steps. */
 void run_begin(struct run *run, const struct scenario *scenario, struct target *target);
 
-/* Runs the steps from index `begin` up to, but not including, `end`. False if one fails. */
+/* Runs the steps with indexes in [begin, end). Returns false at the first step that fails. */
 bool run_steps(struct run *run, size_t begin, size_t end);
 
 static inline int64_t earlier(int64_t a_us, int64_t b_us)
@@ -89,40 +89,40 @@ static inline int64_t earlier(int64_t a_us, int64_t b_us)
     return a_us < b_us ? a_us : b_us;
 }
 
-/* The cluster's time. */
+/* Returns the current cluster time. */
 int64_t run_now_us(const struct run *run);
 
-/* The time of this machine. It is read only for timeouts, and to say how long something took. */
+/* Returns the host's real time. Use it only for timeouts and for reporting elapsed time. */
 int64_t real_now_us(void);
 
-/* Fails the run if it has taken more real time than run->timeout_us. Returns false then. */
+/* Fails the run and returns false if it has exceeded run->timeout_us or was interrupted by a signal. */
 bool run_has_time(struct run *run);
 
-/* Lets cluster time pass until done(ctx) is true, at most for duration_us. Meanwhile all clients send and
- * receive. `done` may be NULL. A duration of 0 lets a simulated cluster finish its work without letting time
- * pass. Returns the last result of `done`; false also if the run has failed. */
+/* Processes I/O for all clients until done(ctx) returns true or `duration_us` of cluster time has elapsed.
+ * `done` may be NULL. With a duration of 0, a simulated cluster runs until idle without advancing its clock.
+ * Returns true if `done` returned true, or false if the wait timed out or the run failed. */
 bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), void *ctx);
 
-/* Fails the run, unless it has failed already. Returns false. */
+/* Fails the run with an unexpected reply, unless it has already failed. Always returns false. */
 bool run_fail(struct run *run, const struct step *step, const char *expected, const char *got);
 
-/* Fails the run with an error message, unless it has failed already. Returns false. */
+/* Fails the run with an error message, unless it has already failed. Always returns false. */
 bool run_error(struct run *run, const struct step *step, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* True if the value is what the step expects. Its new names are bound then. */
+/* Returns true if `value` matches the step's expectation. A match binds the pattern's new variables. */
 bool run_accepts(struct run *run, const struct step *step, const struct value *value);
 
-/* The same, but fails the run if the value is not what the step expects. */
+/* Like run_accepts, but also fails the run if `value` does not match. */
 bool run_expect(struct run *run, const struct step *step, const struct value *value);
 
-/* What is written under the step, without indentation, or "no error". Valid until the next step. */
+/* Returns the step's expected reply without indentation, or "no error". Valid until the next step. */
 const char *run_expected(struct run *run, const struct step *step);
 
-/* The word with the values of its variables, and a NUL after its last byte. Valid until the next step. */
+/* Expands the variables in `word`. The result is NUL-terminated and valid until the next step. */
 struct bytes run_word(struct run *run, const struct word *word);
 
-/* Applies NAME=VALUE, which must outlive the options. Returns false if it is invalid. */
+/* Applies a NAME=VALUE option. The string must outlive `options`. Returns false if the option is invalid. */
 bool run_set_client_option(struct disq_options *options, const char *option);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Splits a scenario into steps and what is expected of each. The table of steps says how to parse each. */
+/* Scenario parser. Splits a file into steps and expected replies, using the step table in steps.c. */
 #include "scenarios/scn/runner/mock_steps.h"
 #include "scenarios/scn/runner/steps.h"
 
@@ -51,8 +51,8 @@ int scenario_add_client(struct scenario *scenario, struct bytes name, int node)
     return (int)scenario->client_count++;
 }
 
-/* Takes what follows a connection or a client: a sign such as `>` or `:`, or a word. */
-static struct bytes take_operator(struct cursor *cursor)
+/* Parses the operator after a connection or client name: a symbol such as `>` or `:`, or a keyword. */
+static struct bytes parse_operator(struct cursor *cursor)
 {
     const char *begin = cursor->at;
 
@@ -62,7 +62,7 @@ static struct bytes take_operator(struct cursor *cursor)
     return (struct bytes){begin, (size_t)(cursor->at - begin)};
 }
 
-static bool unknown_step(struct parser *parser)
+static bool fail_unknown_step(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
     struct bytes word;
@@ -72,14 +72,14 @@ static bool unknown_step(struct parser *parser)
     cursor_fail(cursor, word.data, "unknown step: %.*s%s", word.size < 60 ? (int)word.size : 60, word.data,
                 !isalpha((unsigned char)*word.data) ? "; indent it if it is a reply"
                 : islower((unsigned char)*word.data) && memchr(word.data, '>', word.size) != NULL
-                    ? "; the names of nodes are capital letters"
+                    ? "; node names must be uppercase"
                     : "");
     error_add_similar(cursor->error, sizeof(cursor->error), word, line_usage);
     return false;
 }
 
-/* Takes NODE, NODE.CONN or the name of a client of the library, and the operator after it. */
-static bool take_client(struct parser *parser)
+/* Parses NODE, NODE.CONN or the name of a disq client, and the operator that follows. */
+static bool parse_client(struct parser *parser)
 {
     struct scenario *scenario = parser->scenario;
     struct cursor *cursor = &parser->cursor;
@@ -90,17 +90,17 @@ static bool take_client(struct parser *parser)
     if (node < 0) {
         cursor->at += lowercase_name_size(cursor->at);
     } else if (cursor_take(cursor, ".")) {
-        size_t digits = strspn(cursor->at, "0123456789"); /* as in the transcripts of a control port */
+        size_t digits = strspn(cursor->at, "0123456789"); /* transcripts use numeric names */
 
         cursor->at += digits > 0 ? digits : lowercase_name_size(cursor->at);
         if (cursor->at[-1] == '.')
             return cursor_fail(cursor, cursor->at,
-                               "the name of a connection begins with a small letter, or is a number");
+                               "a connection name must be a number or start with a lowercase letter");
     }
     name.size = (size_t)(cursor->at - name.data);
-    parser->step->kind = line_kind_find(node < 0 ? STEP_CLIENT : STEP_NODE, take_operator(cursor));
+    parser->step->kind = line_kind_find(node < 0 ? STEP_CLIENT : STEP_NODE, parse_operator(cursor));
     if (parser->step->kind == NULL || name.size == 0)
-        return unknown_step(parser);
+        return fail_unknown_step(parser);
     if (node >= scenario->cluster.nodes)
         return cursor_fail(cursor, name.data, "no node '%.*s' in a cluster of %d", BYTES_ARG(letters),
                            scenario->cluster.nodes);
@@ -110,8 +110,7 @@ static bool take_client(struct parser *parser)
     return parser->step->client >= 0 || cursor_fail(cursor, name.data, "no client %.*s", BYTES_ARG(name));
 }
 
-/* Takes the beginning of a line, and finds the kind of its step. */
-static bool take_subject(struct parser *parser)
+static bool parse_subject(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor, ahead = *cursor;
     struct bytes word = cursor_take_word(&ahead);
@@ -123,13 +122,13 @@ static bool take_subject(struct parser *parser)
     }
     parser->step->kind = line_kind_find(STEP_BARE, word);
     if (parser->step->kind == NULL)
-        return take_client(parser);
-    if (parser->step->kind->parse != mock_step_parse) /* which reads its own name */
+        return parse_client(parser);
+    if (parser->step->kind->parse != mock_step_parse) /* mock_step_parse consumes the step name itself */
         *cursor = ahead;
     return true;
 }
 
-/* There is one `cluster`, and a command must follow `within`. */
+/* Checks that `cluster` appears only once and that `within` is followed by a command. */
 static bool check_order(struct parser *parser)
 {
     const struct line_kind *kind = parser->step->kind;
@@ -140,7 +139,7 @@ static bool check_order(struct parser *parser)
            cursor_fail(&parser->cursor, parser->within_at, "within must be followed by a command");
 }
 
-static bool begin_step(struct parser *parser, struct bytes source, int line)
+static bool start_step(struct parser *parser, struct bytes source, int line)
 {
     struct scenario *scenario = parser->scenario;
 
@@ -150,13 +149,14 @@ static bool begin_step(struct parser *parser, struct bytes source, int line)
     *parser->step = (struct step){.line = line, .source = source};
     parser->cursor.at = source.data;
     parser->cursor.end = source.data + source.size;
-    if (!take_subject(parser) || !check_order(parser))
+    if (!parse_subject(parser) || !check_order(parser))
         return false;
-    parser->cursor.has_comment = !(parser->step->kind->expects & EXPECTS(NO_ERROR)); /* a command has # */
+    /* In a command, # is literal text and does not start a comment. */
+    parser->cursor.has_comment = !(parser->step->kind->expects & EXPECTS(NO_ERROR));
     return parser->step->kind->parse(parser);
 }
 
-/* Parses the lines under a step: a value, or one of these words. */
+/* Parses the indented lines below a step, which contain either a reply pattern or a keyword. */
 static bool parse_expect(struct parser *parser)
 {
     static const char *const words[EXPECT_KIND_COUNT] = {
@@ -191,9 +191,9 @@ const char *variable_find(struct bytes text, struct bytes name)
     return NULL;
 }
 
-/* A new name accepts any text, and so would a misspelt one. It is an error if it is mentioned only once, and
- * similar to one of the first `known` names. */
-static bool check_new_names(struct parser *parser, size_t known)
+/* Detects misspelled variables, which would otherwise silently match any reply. A new variable is rejected if
+ * it appears only once and its name resembles one of the first `known` variables. */
+static bool check_new_variables(struct parser *parser, size_t known)
 {
     const struct var *names = parser->cursor.names->entries;
     struct bytes source = parser->scenario->source;
@@ -208,13 +208,13 @@ static bool check_new_names(struct parser *parser, size_t known)
             at = variable_find(source, name);
             if (variable_find(bytes_after(source, (size_t)(at + 1 - source.data)), name) == NULL)
                 return cursor_fail(&parser->cursor, at,
-                                   "$%s is used only here: did you mean $%s? _ accepts anything", name.data,
-                                   names[j].name.data);
+                                   "$%s is used only once; did you mean $%s? Use _ to match any value",
+                                   name.data, names[j].name.data);
         }
     return true;
 }
 
-/* Checks that this kind of step can have this expectation. */
+/* Checks that this kind of step accepts the expectation, and applies any pending `within`. */
 static bool check_expect(struct parser *parser)
 {
     const struct line_kind *kind = parser->step->kind;
@@ -224,13 +224,13 @@ static bool check_expect(struct parser *parser)
     if (kind->expects == 0)
         return true;
     if (!(kind->expects & (1u << expect->kind)) && expect->kind == EXPECT_NO_ERROR)
-        return cursor_fail(cursor, parser->step->source.data, "expected a value, indented, under this line");
+        return cursor_fail(cursor, parser->step->source.data, "expected an indented value below this line");
     if (!(kind->expects & (1u << expect->kind)))
         return cursor_fail(cursor, expect->source.data, "this step cannot expect `%.*s`",
                            BYTES_ARG(expect->source));
     if (expect->kind == EXPECT_VALUE && expect->pattern.kind == PATTERN_FAILURE &&
         !(kind->flags & STEP_CAN_FAIL))
-        return cursor_fail(cursor, expect->source.data, "only a client's call can end in %.*s",
+        return cursor_fail(cursor, expect->source.data, "only a client call can fail with %.*s",
                            BYTES_ARG(expect->source));
     if (parser->within_at == NULL)
         return true;
@@ -243,15 +243,15 @@ static bool check_expect(struct parser *parser)
     return true;
 }
 
-/* Called when all lines of the present step, if there is one, have been read. */
-static bool end_step(struct parser *parser)
+/* Finishes the current step, if any, after all of its lines have been read. */
+static bool finish_step(struct parser *parser)
 {
     size_t known;
 
     if (parser->step == NULL)
         return true;
     known = vars_mark(parser->cursor.names);
-    if (!parse_expect(parser) || !check_expect(parser) || !check_new_names(parser, known))
+    if (!parse_expect(parser) || !check_expect(parser) || !check_new_variables(parser, known))
         return false;
     if (parser->scenario->mock_only_line == 0 && (parser->step->kind->flags & STEP_MOCK_ONLY))
         parser->scenario->mock_only_line = parser->step->line;
@@ -259,14 +259,14 @@ static bool end_step(struct parser *parser)
     return true;
 }
 
-static bool take_reply_line(struct parser *parser, struct bytes line)
+static bool add_reply_line(struct parser *parser, struct bytes line)
 {
     struct bytes *reply;
 
     if (parser->step == NULL || parser->step->kind->expects == 0)
         return cursor_fail(&parser->cursor, line.data, "%s",
-                           parser->depth > 0 ? "the steps of `repeat` are not indented; only replies are"
-                                             : "there is no command above this indented line");
+                           parser->depth > 0 ? "steps inside `repeat` are not indented"
+                                             : "an indented line must follow a command");
     reply = &parser->step->expect.source;
     if (reply->size == 0)
         reply->data = line.data;
@@ -274,26 +274,26 @@ static bool take_reply_line(struct parser *parser, struct bytes line)
     return true;
 }
 
-static bool take_line(struct parser *parser, struct bytes whole, int line)
+static bool parse_line(struct parser *parser, struct bytes raw_line, int line)
 {
-    struct bytes text = bytes_trim(whole);
+    struct bytes text = bytes_trim(raw_line);
     bool is_comment = text.size > 0 && text.data[0] == '#';
 
-    if (text.data > whole.data && text.size > 0 && !is_comment) /* it is indented */
-        return take_reply_line(parser, text);
-    if (!end_step(parser))
+    if (text.data > raw_line.data && text.size > 0 && !is_comment) /* an indented line is an expected reply */
+        return add_reply_line(parser, text);
+    if (!finish_step(parser))
         return false;
     if (is_comment && parser->scenario->title.data == NULL)
         parser->scenario->title = bytes_trim((struct bytes){text.data + 1, text.size - 1});
-    return text.size == 0 || is_comment || begin_step(parser, text, line);
+    return text.size == 0 || is_comment || start_step(parser, text, line);
 }
 
-/* Finds what is missing at the end of the file. */
+/* Checks at end of file that there is a `cluster` step and no unfinished `within` or `repeat`. */
 static bool check_end(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
 
-    if (!end_step(parser))
+    if (!finish_step(parser))
         return false;
     if (parser->within_at != NULL)
         return cursor_fail(cursor, parser->within_at, "within must be followed by a command");
@@ -314,14 +314,14 @@ struct scenario *parse_scenario(const char *path, const void *bytes, size_t size
     struct bytes source = {bytes, size}, rest;
     bool ok = true;
 
-    if (size >= 3 && memcmp(bytes, "\xef\xbb\xbf", 3) == 0) /* a byte order mark */
+    if (size >= 3 && memcmp(bytes, "\xef\xbb\xbf", 3) == 0) /* skip a UTF-8 byte order mark */
         source = (struct bytes){source.data + 3, size - 3};
     scenario->source = arena_copy(&scenario->arena, source);
     scenario->path = arena_copy(&scenario->arena, bytes_of(path)).data;
     scenario->reply_timeout_us = -1;
     rest = scenario->source;
     for (int line = 1; rest.size > 0 && ok; line++)
-        ok = take_line(&parser, bytes_cut(&rest, '\n'), line);
+        ok = parse_line(&parser, bytes_cut(&rest, '\n'), line);
     if (!ok || !check_end(&parser))
         add_error(&parser);
     vars_fini(&names);

@@ -2,14 +2,14 @@
 #ifndef SCN_RUNNER_SCENARIO_H
 #define SCN_RUNNER_SCENARIO_H
 
-/* A scenario file, parsed. */
+/* The parsed form of a scenario file. */
 
 #include "mockd/base/pattern.h"
 #include "mockd/mockd.h"
 
-/* What is written under a step. */
+/* The kind of expectation on the indented lines below a step. */
 enum expect_kind {
-    EXPECT_NO_ERROR, /* nothing is written: any reply but an error passes */
+    EXPECT_NO_ERROR, /* no expectation given; any non-error reply passes */
     EXPECT_VALUE,
     EXPECT_BLOCKED,
     EXPECT_LATER,
@@ -22,8 +22,8 @@ enum expect_kind {
 
 struct expect {
     enum expect_kind kind;
-    struct pattern pattern; /* EXPECT_VALUE: what the reply must match */
-    struct bytes source;    /* as written, perhaps on several lines; empty for EXPECT_NO_ERROR */
+    struct pattern pattern; /* reply pattern, for EXPECT_VALUE */
+    struct bytes source;    /* source text, possibly multiline; empty for EXPECT_NO_ERROR */
 };
 
 struct line_kind;
@@ -31,50 +31,50 @@ struct line_kind;
 struct step {
     const struct line_kind *kind;
     int line;
-    struct bytes source; /* the line as written */
+    struct bytes source; /* source text of the line */
     struct expect expect;
 
-    int client;           /* index in scenario->clients, if it is a step on a client */
-    struct words words;   /* its arguments */
-    int64_t duration_us;  /* how long `wait` waits, or a command under `within` is repeated */
-    int64_t turns;        /* how often the steps of `repeat` run */
-    struct bytes counter; /* the variable after `as` of `repeat`, or empty */
-    size_t end;           /* the index of the `end` of `repeat` */
+    int client;           /* index into scenario->clients, if the step uses a client */
+    struct words words;   /* arguments */
+    int64_t duration_us;  /* duration of a `wait`, or the time limit set by `within` */
+    int64_t turns;        /* for `repeat`: number of iterations */
+    struct bytes counter; /* for `repeat`: name of the loop variable, or empty */
+    size_t end;           /* for `repeat`: index of the matching `end` step */
 };
 
 struct scenario {
-    struct buffer error; /* why it must not run: "FILE:LINE:COLUMN: ..."; or empty */
-    struct arena arena;  /* everything below is allocated in it */
+    struct buffer error; /* parse error ("FILE:LINE:COLUMN: ..."), or empty if the scenario is valid */
+    struct arena arena;  /* owns the memory of all fields below */
     const char *path;
-    struct bytes source;          /* the whole file */
-    struct bytes title;           /* the first comment, or empty */
-    struct mockd_options cluster; /* seed 0: the file does not give one */
-    int64_t reply_timeout_us;     /* the longest wait for a reply; -1: the file does not say */
-    bool allow_unfinished;        /* faults may be unused and background clients running when it ends */
+    struct bytes source;          /* contents of the file */
+    struct bytes title;           /* text of the first comment, or empty */
+    struct mockd_options cluster; /* cluster options; the seed is 0 if unspecified */
+    int64_t reply_timeout_us;     /* timeout for each reply, or -1 if unspecified */
+    bool allow_unfinished;        /* allow unused faults and running background clients at the end */
     struct step *steps;
     size_t step_count;
     struct scenario_client {
-        struct bytes name; /* as in the file: "A.worker" for a connection, "w" for a client of the library */
-        int node;          /* the node to which the connection leads; -1: it is a client of the library */
-    } * clients;           /* in the order of the file */
+        struct bytes name; /* for example, "A.worker" for a connection or "w" for a disq client */
+        int node;          /* index of the connection's node, or -1 for a disq client */
+    } * clients;           /* in order of first appearance */
     size_t client_count;
-    double wait_us;     /* what all `wait` steps take together */
-    int mock_only_line; /* where the first step is that only a simulated cluster can do; 0: nowhere */
+    double wait_us;     /* total duration of all `wait` steps, including repetitions */
+    int mock_only_line; /* line of the first step that requires a simulated cluster, or 0 */
 };
 
-/* The index of the client with this name, or -1. */
+/* Returns the index of the client with this name, or -1. */
 int scenario_find_client(const struct scenario *scenario, struct bytes name);
 
-/* Adds a client, whose name must be new. Returns its index. */
+/* Adds a client and returns its index. The name must not already be in use. */
 int scenario_add_client(struct scenario *scenario, struct bytes name, int node);
 
-/* Returns where the text has $name or ${name}, or NULL. */
+/* Returns a pointer to the first $name or ${name} in `text`, or NULL. */
 const char *variable_find(struct bytes text, struct bytes name);
 
-/* Parses the content of a file; `path` is only copied. */
+/* Parses the contents of a scenario file without opening `path`. On failure, sets the result's `error`. */
 struct scenario *parse_scenario(const char *path, const void *bytes, size_t size);
 
-/* `scenario` may be NULL. */
+/* Frees the scenario. Does nothing if `scenario` is NULL. */
 void scenario_free(struct scenario *scenario);
 
 #endif

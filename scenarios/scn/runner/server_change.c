@@ -8,8 +8,8 @@
 #include <ctype.h>
 #include <strings.h>
 
-/* Commands that change a server, except with these words after their name. CLIENT REPLY is one, as scn needs
- * the replies to ADDJOB to delete the jobs. BGREWRITEAOF creates a file. */
+/* Commands that change server state, and their harmless subcommands. BGREWRITEAOF creates a file. CLIENT
+ * REPLY is not harmless, because scn needs the ADDJOB replies in order to delete the jobs afterwards. */
 static const struct {
     const char *command;
     const char *harmless[5];
@@ -24,8 +24,8 @@ static const struct {
     {"slowlog", {"get", "len"}},
 };
 
-/* Takes the next letters, and what is before them. */
-static struct bytes take_letters(struct bytes *text)
+/* Skips to the next sequence of letters in `text`, then consumes and returns that sequence. */
+static struct bytes next_word(struct bytes *text)
 {
     struct bytes letters;
 
@@ -38,18 +38,18 @@ static struct bytes take_letters(struct bytes *text)
     return letters;
 }
 
-/* True if the command `name` changes a server. `rest` follows the name; if nothing does, the name may go on
- * in the next bytes that are sent. */
-static bool is_change(struct bytes name, struct bytes rest)
+/* Returns true if the command `name` changes server state. `rest` is the text after the name. If `rest` is
+ * empty, `name` is matched as a prefix, because a later write may complete it. */
+static bool is_mutating_command(struct bytes name, struct bytes rest)
 {
-    bool is_whole = rest.size > 0;
-    struct bytes word = take_letters(&rest);
+    bool is_complete = rest.size > 0;
+    struct bytes word = next_word(&rest);
 
     for (size_t i = 0; i < ARRAY_LEN(commands) && name.size > 0; i++) {
         const char *const *harmless = commands[i].harmless;
 
         if (strncasecmp(commands[i].command, name.data, name.size) != 0 ||
-            (is_whole && commands[i].command[name.size] != '\0'))
+            (is_complete && commands[i].command[name.size] != '\0'))
             continue;
         while (*harmless != NULL && !bytes_is_word(word, *harmless))
             harmless++;
@@ -58,26 +58,26 @@ static bool is_change(struct bytes name, struct bytes rest)
     return false;
 }
 
-/* The same for inline commands, or those of the Redis protocol. There each argument has a line of its own,
- * which counts as a command too. */
-static bool have_change(struct bytes lines)
+/* Returns true if any line starts with a command that changes server state. This covers both inline commands
+ * and RESP, where each argument is on its own line and is therefore checked as a command too. */
+static bool has_mutating_command(struct bytes lines)
 {
     while (lines.size > 0) {
-        struct bytes name = take_letters(&lines);
+        struct bytes name = next_word(&lines);
 
-        if (is_change(name, lines))
+        if (is_mutating_command(name, lines))
             return true;
         bytes_cut(&lines, '\n');
     }
     return false;
 }
 
-static bool is_change_step(const struct step *step)
+static bool is_mutating_step(const struct step *step)
 {
     const struct words *words = &step->words;
     const struct vars no_vars = {0};
     struct buffer text = {0};
-    bool is_call = step->kind->run == call_run, is_found;
+    bool is_call = step->kind->run == call_run, is_mutating;
     size_t first = is_call && words->count > 1 && word_is(&words->list[0], "command");
 
     if (step->kind->run != send_run && step->kind->run != raw_run && !is_call)
@@ -86,16 +86,16 @@ static bool is_change_step(const struct step *step)
         word_expand(&words->list[i], &no_vars, &text);
         buffer_add_text(&text, i + 1 < words->count ? " " : "");
     }
-    is_found = (step->kind->run != raw_run && !word_is_literal(&words->list[first])) ||
-               have_change(buffer_bytes(&text));
+    is_mutating = (step->kind->run != raw_run && !word_is_literal(&words->list[first])) ||
+                  has_mutating_command(buffer_bytes(&text));
     buffer_fini(&text);
-    return is_found;
+    return is_mutating;
 }
 
 int server_change_line(const struct scenario *scenario)
 {
     for (size_t i = 0; i < scenario->step_count; i++)
-        if (is_change_step(&scenario->steps[i]))
+        if (is_mutating_step(&scenario->steps[i]))
             return scenario->steps[i].line;
     return 0;
 }

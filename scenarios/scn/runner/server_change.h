@@ -2,13 +2,13 @@
 #ifndef SCN_RUNNER_SERVER_CHANGE_H
 #define SCN_RUNNER_SERVER_CHANGE_H
 
-/* Steps that change a server for all of its clients, and for longer than the scenario: CONFIG SET, CLUSTER
- * FORGET, SHUTDOWN and the like. scn does not run them on a cluster that it has not started itself. */
+/* Detects steps that permanently change a server for all of its clients, such as CONFIG SET, CLUSTER FORGET
+ * and SHUTDOWN. scn runs these steps only on clusters that it started itself. */
 
 #include "scenarios/scn/runner/scenario.h"
 
-/* The line of the first such step, or 0. A step counts in doubt: if a variable names its command, or raw
- * bytes may be a part of one. */
+/* Returns the line number of the first step that may change a server, or 0. The check is conservative: it
+ * also flags a command name taken from a variable, and raw bytes that could start such a command. */
 int server_change_line(const struct scenario *scenario);
 
 #endif

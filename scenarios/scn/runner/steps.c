@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of steps; and `cluster`, `wait`, `done`, `within` and `repeat`. */
+/* The step table, and the implementation of `cluster`, `wait`, `done`, `within` and `repeat`. */
 #include "scenarios/scn/runner/steps.h"
 
 #include "mockd/base/node_name.h"
@@ -22,21 +22,21 @@ void bind_nodes(struct vars *vars, const struct target_node *nodes, int count)
         const struct {
             const char *name;
             struct bytes value;
-        } facts[] = {{"id", bytes_of(node->id)},
-                     {"prefix", {node->id, strnlen(node->id, DISQ_PREFIX_SIZE)}},
-                     {"host", {node->address, (size_t)(port - node->address - 1)}},
-                     {"port", bytes_of(port)}};
+        } fields[] = {{"id", bytes_of(node->id)},
+                      {"prefix", {node->id, strnlen(node->id, DISQ_PREFIX_SIZE)}},
+                      {"host", {node->address, (size_t)(port - node->address - 1)}},
+                      {"port", bytes_of(port)}};
 
         node_name_format(i, name);
-        for (size_t j = 0; j < ARRAY_LEN(facts); j++) {
-            snprintf(variable, sizeof(variable), "%s.%s", name, facts[j].name);
-            vars_bind(vars, bytes_of(variable), facts[j].value);
+        for (size_t j = 0; j < ARRAY_LEN(fields); j++) {
+            snprintf(variable, sizeof(variable), "%s.%s", name, fields[j].name);
+            vars_bind(vars, bytes_of(variable), fields[j].value);
         }
     }
 }
 
-/* Reads the options that concern only the runner, and removes them from the words. */
-static bool take_own_options(struct parser *parser)
+/* Parses the `cluster` options that belong to the runner and removes them from the argument list. */
+static bool parse_runner_options(struct parser *parser)
 {
     struct words *words = &parser->step->words;
     struct scenario *scenario = parser->scenario;
@@ -60,7 +60,7 @@ static bool take_own_options(struct parser *parser)
     return true;
 }
 
-static bool read_options(struct parser *parser)
+static bool parse_cluster_options(struct parser *parser)
 {
     const struct words *words = &parser->step->words;
     struct mockd_options *options = &parser->scenario->cluster;
@@ -84,14 +84,14 @@ static bool cluster_parse(struct parser *parser)
     struct mockd_options *options = &parser->scenario->cluster;
 
     options->check_delivery = true;
-    if (!words_take(&parser->step->words, &parser->cursor, false) || !take_own_options(parser) ||
-        !read_options(parser))
+    if (!words_take(&parser->step->words, &parser->cursor, false) || !parse_runner_options(parser) ||
+        !parse_cluster_options(parser))
         return false;
     bind_nodes(parser->cursor.names, NULL, options->nodes);
     return true;
 }
 
-static bool take_duration(struct parser *parser, int64_t *duration_us)
+static bool parse_duration_arg(struct parser *parser, int64_t *duration_us)
 {
     return cursor_duration(&parser->cursor, cursor_take_word(&parser->cursor), duration_us) &&
            parse_end_of_line(parser);
@@ -100,13 +100,13 @@ static bool take_duration(struct parser *parser, int64_t *duration_us)
 static bool wait_parse(struct parser *parser)
 {
     struct scenario *scenario = parser->scenario;
-    double turns = 1;
+    double iterations = 1;
 
     for (size_t i = 0; i < parser->depth; i++)
-        turns *= (double)scenario->steps[parser->repeats[i].step].turns;
-    if (!take_duration(parser, &parser->step->duration_us))
+        iterations *= (double)scenario->steps[parser->repeats[i].step].turns;
+    if (!parse_duration_arg(parser, &parser->step->duration_us))
         return false;
-    scenario->wait_us += turns * (double)parser->step->duration_us;
+    scenario->wait_us += iterations * (double)parser->step->duration_us;
     return true;
 }
 
@@ -116,7 +116,7 @@ static bool wait_run(struct run *run, const struct step *step)
     return !run->has_failed;
 }
 
-/* `done JOB` says when work is done that `scn survive` must not lose. */
+/* Parses `done JOB`, which tells `scn survive` that the worker has finished processing the job. */
 static bool done_parse(struct parser *parser)
 {
     return words_take(&parser->step->words, &parser->cursor, false) &&
@@ -132,13 +132,12 @@ static bool done_run(struct run *run, const struct step *step)
 static bool within_parse(struct parser *parser)
 {
     parser->within_at = parser->step->source.data;
-    return take_duration(parser, &parser->within_us) &&
+    return parse_duration_arg(parser, &parser->within_us) &&
            (parser->within_us > 0 ||
-            cursor_fail(&parser->cursor, parser->step->source.data, "within needs a duration above 0"));
+            cursor_fail(&parser->cursor, parser->step->source.data, "within requires a positive duration"));
 }
 
-/* Takes `as NAME`, if it comes next. */
-static bool take_counter(struct parser *parser)
+static bool parse_loop_variable(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
     struct bytes word = cursor_take_word(cursor), name;
@@ -150,7 +149,7 @@ static bool take_counter(struct parser *parser)
     word = cursor_take_word(cursor);
     name = name_at(word.data, word.data + word.size);
     if (word.size == 0 || name.size != word.size || memchr(name.data, '.', name.size) != NULL)
-        return cursor_fail(cursor, word.data, "expected a variable's name after `as`");
+        return cursor_fail(cursor, word.data, "expected a variable name after `as`");
     if (vars_get(cursor->names, name, NULL))
         return cursor_fail(cursor, name.data, "$%.*s already has a value", BYTES_ARG(name));
     vars_bind(cursor->names, name, bytes_of(""));
@@ -163,13 +162,13 @@ static bool repeat_parse(struct parser *parser)
     struct cursor *cursor = &parser->cursor;
 
     if (parser->depth == REPEATS_MAX)
-        return cursor_fail(cursor, parser->step->source.data, "more than %d repeats inside each other",
+        return cursor_fail(cursor, parser->step->source.data, "repeat is nested more than %d levels deep",
                            REPEATS_MAX);
     parser->repeats[parser->depth].step = parser->scenario->step_count - 1;
     parser->repeats[parser->depth++].mark = vars_mark(cursor->names);
     return cursor_number(cursor, cursor_take_word(cursor), "the number of repetitions", 1, 1000000000,
                          &parser->step->turns) &&
-           take_counter(parser);
+           parse_loop_variable(parser);
 }
 
 static bool end_parse(struct parser *parser)
@@ -187,28 +186,28 @@ static bool repeat_run(struct run *run, const struct step *step)
     size_t index = (size_t)(step - run->scenario->steps), mark = vars_mark(&run->vars);
     char number[24];
 
-    for (int64_t turn = 1; turn <= step->turns; turn++) {
+    for (int64_t iteration = 1; iteration <= step->turns; iteration++) {
         if (!run_has_time(run))
             return false;
-        snprintf(number, sizeof(number), "%" PRId64, turn);
+        snprintf(number, sizeof(number), "%" PRId64, iteration);
         if (step->counter.size > 0)
             vars_bind(&run->vars, step->counter, bytes_of(number));
         if (!run_steps(run, index + 1, step->end))
-            return false; /* the report shows the variables */
+            return false; /* keep the variables bound for the failure report */
         vars_rollback(&run->vars, mark);
     }
     return true;
 }
 
-/* What may be written under a step that reads a reply, sends a command, reads a client's result, or makes a
- * client's call. */
+/* Expectations allowed for a step that reads a reply (REPLY), sends a command (COMMAND), reads a disq
+ * client's result (RESULT) or calls the disq client (CALL). */
 #define REPLY   (EXPECTS(VALUE) | EXPECTS(NOTHING) | EXPECTS(CLOSED) | EXPECTS(RESET) | EXPECTS(REFUSED))
 #define COMMAND (REPLY | EXPECTS(NO_ERROR) | EXPECTS(BLOCKED) | EXPECTS(LATER))
 #define RESULT  EXPECTS(VALUE)
 #define CALL    (RESULT | EXPECTS(NO_ERROR) | EXPECTS(BLOCKED))
 
-/* In place of a word: every step that mockd runs. No word has a blank. */
-#define MOCK_STEP "a step of mockd"
+/* Table key for all steps that mockd implements. It contains a space, so it cannot match a real keyword. */
+#define MOCK_STEP "mockd step"
 
 /* clang-format off */
 static const struct line_kind kinds[] = {
@@ -223,7 +222,7 @@ static const struct line_kind kinds[] = {
     {STEP_NODE,   "close",   0,               0,       parse_end_of_line, close_run,
      "NODE[.CONN] close"},
     {STEP_BARE,   "wait",    0,               0,       wait_parse, wait_run,
-     NULL}, /* that of the cluster's step of this name */
+     NULL}, /* mockd_step_usage already lists `wait` */
     {STEP_BARE,   "done",    0,               0,       done_parse, done_run,
      "done JOB"},
     {STEP_BARE,   "within",  0,               0,       within_parse, NULL,

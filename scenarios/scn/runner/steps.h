@@ -2,76 +2,76 @@
 #ifndef SCN_RUNNER_STEPS_H
 #define SCN_RUNNER_STEPS_H
 
-/* The steps of a scenario. Those about the cluster, such as `crash` and `partition`, are in mockd/steps. To
- * add another one, add a row to the table in steps.c, a function that parses it and one that runs it. */
+/* Scenario steps. Cluster steps such as `crash` and `partition` are implemented in mockd/steps. To add any
+ * other step, write its parse and run functions and add a row to the table in steps.c. */
 
 #include "scenarios/scn/runner/scenario.h"
 
 struct run;
 struct target_node;
 
-#define REPEATS_MAX 32 /* inside each other */
+#define REPEATS_MAX 32 /* maximum nesting depth of `repeat` */
 
-/* The state of the parser while it parses a step. The cursor is after the words that name the step, and ends
- * with the line. */
+/* Parser state. When a step's parse function is called, the cursor spans the rest of the line after the
+ * step's keyword or operator. */
 struct parser {
     struct scenario *scenario;
     struct cursor cursor;
     struct step *step;
-    const char *within_at; /* a `within` that still needs its command, or NULL */
+    const char *within_at; /* position of a `within` whose command has not been parsed yet, or NULL */
     int64_t within_us;
 
     struct {
-        size_t step; /* its index */
-        size_t mark; /* names bound later are unbound at `end` */
+        size_t step; /* index of the `repeat` step */
+        size_t mark; /* variables bound after this mark go out of scope at `end` */
     } repeats[REPEATS_MAX];
-    size_t depth; /* how many repeats are open */
+    size_t depth; /* number of open `repeat` blocks */
 };
 
-/* Binds $A.id and so on. Without `nodes`, their values are not known yet. */
+/* Binds each node's variables, such as $A.id and $A.port. If `nodes` is NULL, the values are empty. */
 void bind_nodes(struct vars *vars, const struct target_node *nodes, int count);
 
-/* An error if there is anything left on the line. */
+/* Reports a parse error and returns false if any text remains on the line. */
 bool parse_end_of_line(struct parser *parser);
 
-/* Parses the rest of a line into parser->step. If there is an error, stores it in the cursor and returns
+/* Parses the rest of the line into parser->step. On failure, stores the error in the cursor and returns
  * false. */
 typedef bool line_parse_fn(struct parser *parser);
 
-/* Runs a step. If it fails, stores the failure in `run` and returns false. */
+/* Runs a step. On failure, sets run->failure and returns false. */
 typedef bool line_run_fn(struct run *run, const struct step *step);
 
-/* How a step begins. */
+/* The kind of token that starts a step's line. */
 enum line_subject {
-    STEP_BARE,   /* the line begins with the step's own word: `wait 1s` */
-    STEP_NODE,   /* the line begins with a connection: `A.worker> …`, `A close` */
-    STEP_CLIENT, /* the line begins with a client: `w: …` */
+    STEP_BARE,   /* a keyword, as in `wait 1s` */
+    STEP_NODE,   /* a connection, as in `A.worker> ...` or `A close` */
+    STEP_CLIENT, /* a disq client, as in `w: ...` */
 };
 
 enum line_flags {
-    STEP_MOCK_ONLY = 1 << 0,  /* only a simulated cluster can do it */
-    STEP_CAN_FAIL = 1 << 1,   /* !name may be expected */
-    STEP_COLLECTS = 1 << 2,   /* it reads the result of a blocked command */
-    STEP_CAN_REPEAT = 1 << 3, /* it may follow `within` */
+    STEP_MOCK_ONLY = 1 << 0,  /* requires a simulated cluster */
+    STEP_CAN_FAIL = 1 << 1,   /* may expect a client failure, written as !name */
+    STEP_COLLECTS = 1 << 2,   /* reads the result of a blocked command */
+    STEP_CAN_REPEAT = 1 << 3, /* may follow `within` */
 };
 
-/* What may be expected of a step, as a bit mask. */
+/* Converts an expectation kind to its bit in line_kind.expects. */
 #define EXPECTS(what) (1u << EXPECT_##what)
 
 struct line_kind {
     enum line_subject subject;
-    const char *word; /* the step's name, or what follows its subject */
+    const char *word; /* step keyword, or the operator after the subject */
     unsigned flags;
-    unsigned expects; /* 0: nothing may be written under it */
+    unsigned expects; /* mask of EXPECTS bits, or 0 if the step takes no expectation */
     line_parse_fn *parse;
-    line_run_fn *run;  /* NULL: only the parser needs the step */
-    const char *usage; /* NULL: mockd_step_usage has it */
+    line_run_fn *run;  /* NULL if the step only affects parsing */
+    const char *usage; /* syntax summary, or NULL if mockd_step_usage provides it */
 };
 
-/* The kind of step that begins with this word, or NULL. */
+/* Returns the step kind for this subject and keyword, or NULL. */
 const struct line_kind *line_kind_find(enum line_subject subject, struct bytes word);
 
-/* The syntax of each step, also of those that mockd runs; NULL after the last. */
+/* Returns the syntax of step number `index`, including mockd's steps, or NULL if `index` is past the end. */
 const char *line_usage(int index);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Each program has a supervisor, a process that adopts what the program leaves behind and kills it. The
- * supervisor gets SIGTERM when scn ends, for whatever reason. */
+/* Each program runs under a supervisor process, which adopts and kills the program's orphaned descendants.
+ * The supervisor receives SIGTERM when scn exits for any reason. */
 #include "scenarios/scn/runner/subprocess.h"
 
 #include "scenarios/scn/runner/process_pool.h"
@@ -18,17 +18,17 @@
 #include <unistd.h>
 
 enum {
-    LEAVE_MS = 200,            /* in which processes that the program has left may end by themselves */
-    KILL_EVERY_MS = 10,        /* how often the others are killed: they may start more */
-    KILLS_MAX = 500,           /* then the supervisor gives up */
-    OUTPUT_MAX_BYTES = 1 << 16 /* how much of what a program prints is kept */
+    GRACE_MS = 200,            /* grace period for orphans to exit */
+    KILL_INTERVAL_MS = 10,     /* interval between kill attempts, since orphans may fork */
+    KILLS_MAX = 500,           /* maximum number of kill attempts */
+    OUTPUT_MAX_BYTES = 1 << 16 /* amount of recent output to keep */
 };
 
 extern char **environ;
 
-/* ---- The supervisor ---- */
+/* ---- Supervisor ---- */
 
-/* Reaps the children that have ended. Returns true if others are left. */
+/* Reaps all exited children. Returns true if any children are still running. */
 static bool has_children(void)
 {
     pid_t pid;
@@ -63,14 +63,14 @@ static int wait_for_signal(const sigset_t *signals, int timeout_ms)
     return sigtimedwait(signals, NULL, &(struct timespec){.tv_nsec = timeout_ms * 1000000L});
 }
 
-/* Unless the program was killed, those that it has left may end by themselves. */
-static void end_children(const sigset_t *signals, bool is_killed)
+/* Kills all remaining children. If the program exited normally, they first get a grace period. */
+static void terminate_children(const sigset_t *signals, bool is_killed)
 {
-    while (!is_killed && has_children() && wait_for_signal(signals, LEAVE_MS) == SIGCHLD)
+    while (!is_killed && has_children() && wait_for_signal(signals, GRACE_MS) == SIGCHLD)
         ;
     for (int i = 0; i < KILLS_MAX && has_children(); i++) {
         kill_children();
-        wait_for_signal(signals, KILL_EVERY_MS);
+        wait_for_signal(signals, KILL_INTERVAL_MS);
     }
 }
 
@@ -100,11 +100,11 @@ int subprocess_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
     return error;
 }
 
-/* Runs the program to its end, or to a SIGTERM. All signals are blocked: SIGINT, SIGHUP and SIGQUIT, which a
- * terminal sends to this process too, end scn, and then SIGTERM comes. */
+/* Runs the program until it exits or the supervisor receives SIGTERM. All signals are blocked here. SIGINT,
+ * SIGHUP and SIGQUIT from the terminal kill scn, which in turn triggers the SIGTERM. */
 static struct exit_info supervise(char *const *argv, int output_fd, pid_t parent)
 {
-    struct exit_info ending = {0};
+    struct exit_info result = {0};
     bool is_killed = false;
     sigset_t signals;
     pid_t pid;
@@ -115,18 +115,18 @@ static struct exit_info supervise(char *const *argv, int output_fd, pid_t parent
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     prctl(PR_SET_PDEATHSIG, SIGTERM);
     if (getppid() != parent)
-        return ending;
-    ending.error = subprocess_spawn(argv, output_fd, output_fd, &pid);
-    if (ending.error != 0)
-        return ending;
-    while (!is_killed && waitpid(pid, &ending.status, WNOHANG) == 0)
+        return result;
+    result.error = subprocess_spawn(argv, output_fd, output_fd, &pid);
+    if (result.error != 0)
+        return result;
+    while (!is_killed && waitpid(pid, &result.status, WNOHANG) == 0)
         is_killed = sigwaitinfo(&signals, NULL) == SIGTERM;
-    end_children(&signals, is_killed);
-    return ending;
+    terminate_children(&signals, is_killed);
+    return result;
 }
 
-/* Closes the files of scn but this one. Else a connection that the parent closes would stay open. The others
- * are for the program. */
+/* Closes all close-on-exec descriptors except `kept`, so that the supervisor does not hold scn's connections
+ * open. The remaining descriptors are inherited by the program. */
 static void close_inherited(int kept)
 {
     DIR *files = opendir("/proc/self/fd");
@@ -142,25 +142,25 @@ static void close_inherited(int kept)
         closedir(files);
 }
 
-/* ---- The program ---- */
+/* ---- Starting and stopping programs ---- */
 
-int subprocess_start(struct subprocess *program, char *const *argv, bool shows_output)
+int subprocess_start(struct subprocess *program, char *const *argv, bool show_output)
 {
     int outputs[2] = {-1, -1};
-    sigset_t all, earlier;
+    sigset_t all, old_mask;
     pid_t parent = getpid();
 
-    if (!shows_output && pipe2(outputs, O_CLOEXEC) != 0)
+    if (!show_output && pipe2(outputs, O_CLOEXEC) != 0)
         return errno;
     if (program->exit_info == NULL)
         program->exit_info = shared_new(sizeof(*program->exit_info));
-    *program->exit_info = (struct exit_info){.error = ECHILD}; /* if the supervisor is killed */
+    *program->exit_info = (struct exit_info){.error = ECHILD}; /* reported if the supervisor is killed */
     fflush(NULL);
-    sigfillset(&all); /* else subprocess_kill could end the supervisor before it is ready */
-    sigprocmask(SIG_BLOCK, &all, &earlier);
+    sigfillset(&all); /* keep subprocess_kill from killing the supervisor during setup */
+    sigprocmask(SIG_BLOCK, &all, &old_mask);
     program->supervisor = fork();
     if (program->supervisor != 0)
-        sigprocmask(SIG_SETMASK, &earlier, NULL);
+        sigprocmask(SIG_SETMASK, &old_mask, NULL);
     if (program->supervisor < 0)
         return errno;
     if (program->supervisor == 0) {
@@ -169,7 +169,7 @@ int subprocess_start(struct subprocess *program, char *const *argv, bool shows_o
         program->exit_info->done = true;
         exit(0);
     }
-    if (!shows_output) {
+    if (!show_output) {
         close(outputs[1]);
         fcntl(outputs[0], F_SETFL, O_NONBLOCK);
     }
@@ -195,7 +195,7 @@ bool subprocess_has_exited(struct subprocess *program)
     read_output(program);
     if (!program->exit_info->done && waitpid(program->supervisor, NULL, WNOHANG) == 0)
         return false;
-    waitpid(program->supervisor, NULL, 0); /* only once it has ended, all is written */
+    waitpid(program->supervisor, NULL, 0); /* the output is complete only after the supervisor exits */
     read_output(program);
     if (program->output_fd >= 0)
         close(program->output_fd);
@@ -203,7 +203,7 @@ bool subprocess_has_exited(struct subprocess *program)
     return true;
 }
 
-static void observe_thread(int process, int thread, struct cpu_usage *activity)
+static void add_thread_usage(int process, int thread, struct cpu_usage *usage)
 {
     FILE *stat = open_thread_file(process, thread, "stat");
     FILE *children = open_thread_file(process, thread, "children");
@@ -213,18 +213,18 @@ static void observe_thread(int process, int thread, struct cpu_usage *activity)
 
     if (stat != NULL && fscanf(stat, "%*d (%*[^)]) %c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu",
                                &state, &user, &system) == 3) {
-        activity->is_ready |= state == 'R' || state == 'D';
-        activity->ran_us += (int64_t)(user + system) * 1000000 / sysconf(_SC_CLK_TCK);
+        usage->is_ready |= state == 'R' || state == 'D';
+        usage->ran_us += (int64_t)(user + system) * 1000000 / sysconf(_SC_CLK_TCK);
     }
     while (children != NULL && fscanf(children, "%d", &child) == 1)
-        subprocess_observe(child, activity);
+        subprocess_observe(child, usage);
     if (stat != NULL)
         fclose(stat);
     if (children != NULL)
         fclose(children);
 }
 
-void subprocess_observe(pid_t process, struct cpu_usage *activity)
+void subprocess_observe(pid_t process, struct cpu_usage *usage)
 {
     char path[64];
     struct dirent *thread;
@@ -234,7 +234,7 @@ void subprocess_observe(pid_t process, struct cpu_usage *activity)
     threads = opendir(path);
     while (threads != NULL && (thread = readdir(threads)) != NULL)
         if (thread->d_name[0] != '.')
-            observe_thread(process, atoi(thread->d_name), activity);
+            add_thread_usage(process, atoi(thread->d_name), usage);
     if (threads != NULL)
         closedir(threads);
 }
@@ -257,18 +257,19 @@ void subprocess_fini(struct subprocess *program)
     buffer_fini(&program->output);
 }
 
-/* ---- The arguments ---- */
+/* ---- Placeholder expansion ---- */
 
-static char *fill_in(const struct vars *places, const char *word, struct arena *arena)
+static char *expand_placeholders(const struct vars *placeholders, const char *word, struct arena *arena)
 {
     struct buffer out = {0};
 
     while (*word != '\0') {
         const char *end = *word == '{' ? strchr(word, '}') : NULL;
-        struct bytes address;
+        struct bytes value;
 
-        if (end != NULL && vars_get(places, (struct bytes){word + 1, (size_t)(end - word - 1)}, &address)) {
-            buffer_add_bytes(&out, address);
+        if (end != NULL &&
+            vars_get(placeholders, (struct bytes){word + 1, (size_t)(end - word - 1)}, &value)) {
+            buffer_add_bytes(&out, value);
             word = end + 1;
         } else {
             buffer_add_char(&out, *word++);
@@ -277,15 +278,15 @@ static char *fill_in(const struct vars *places, const char *word, struct arena *
     return (char *)arena_take(arena, &out).data;
 }
 
-char **subprocess_expand(const struct vars *places, char *const *argv, struct arena *arena)
+char **subprocess_expand(const struct vars *placeholders, char *const *argv, struct arena *arena)
 {
     size_t count = 0;
-    char **filled;
+    char **expanded;
 
     while (argv[count] != NULL)
         count++;
-    filled = arena_new(arena, count + 1, sizeof(*filled));
+    expanded = arena_new(arena, count + 1, sizeof(*expanded));
     for (size_t i = 0; i < count; i++)
-        filled[i] = fill_in(places, argv[i], arena);
-    return filled;
+        expanded[i] = expand_placeholders(placeholders, argv[i], arena);
+    return expanded;
 }

@@ -2,7 +2,7 @@
 #ifndef SCN_RUNNER_SUBPROCESS_H
 #define SCN_RUNNER_SUBPROCESS_H
 
-/* Runs a program, and ends whatever it has started, even if scn is killed. */
+/* Runs a program and ensures that all of its descendants are terminated, even if scn is killed. */
 
 #include "mockd/base/arena.h"
 #include "mockd/base/vars.h"
@@ -10,45 +10,45 @@
 #include <sys/types.h>
 
 struct exit_info {
-    int error;  /* errno if the program could not be started; then the status is 0 */
-    int status; /* see waitpid */
-    bool done;  /* the supervisor has nothing left to do but to end */
+    int error;  /* errno if the program failed to start, in which case `status` is 0 */
+    int status; /* wait status, as returned by waitpid */
+    bool done;  /* the supervisor has finished and is about to exit */
 };
 
 struct cpu_usage {
-    bool is_ready;  /* a thread runs, or would if it had a processor or its data from the disk */
-    int64_t ran_us; /* how long all threads have run, except those that have ended */
+    bool is_ready;  /* a thread is running, runnable or waiting for disk I/O */
+    int64_t ran_us; /* total CPU time of all live threads */
 };
 
-/* All zero: no program runs. */
+/* A supervised program. A zero-initialized struct has no program running. */
 struct subprocess {
-    pid_t supervisor;            /* the process that starts and ends it */
-    struct exit_info *exit_info; /* how the last one has ended; the supervisor writes it */
-    int output_fd;               /* from which to read what the program prints; -1: nowhere */
-    struct buffer output;        /* the last 64 KB or more of it */
+    pid_t supervisor;            /* process that starts and stops the program */
+    struct exit_info *exit_info; /* result of the last run, written by the supervisor */
+    int output_fd;               /* pipe from the program's stdout and stderr, or -1 */
+    struct buffer output;        /* tail of the output; at least the last 64 KB is kept */
 };
 
-/* Returns a copy of a command line, in which each name in braces, such as {port}, is replaced by its value.
- * Both end with NULL. */
-char **subprocess_expand(const struct vars *places, char *const *argv, struct arena *arena);
+/* Returns a copy of the NULL-terminated `argv` in which each placeholder, such as {port}, is replaced with
+ * its value. The copy is allocated in `arena`. */
+char **subprocess_expand(const struct vars *placeholders, char *const *argv, struct arena *arena);
 
-/* Starts a program, which prints to these descriptors, or where scn does if output_fd is -1. It has a process
- * group of its own, because scripts end theirs by `kill 0`. Returns 0 or an errno. */
+/* Spawns a program with the given stdout and stderr, or with scn's if `output_fd` is -1. The program gets its
+ * own process group, because scripts often clean up with `kill 0`. Returns 0 or an errno value. */
 int subprocess_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid);
 
-/* Starts a program. argv ends with NULL. Its output is read, unless `shows_output`. Returns 0 or an errno. */
-int subprocess_start(struct subprocess *program, char *const *argv, bool shows_output);
+/* Starts a supervised program, capturing its output unless `show_output` is set. Returns 0 or an errno. */
+int subprocess_start(struct subprocess *program, char *const *argv, bool show_output);
 
-/* Returns true once the program has ended, and so have all processes that it had started. */
+/* Returns true once the program and all of its descendants have exited. */
 bool subprocess_has_exited(struct subprocess *program);
 
-/* Adds what a process and all that it has started do now. */
-void subprocess_observe(pid_t process, struct cpu_usage *activity);
+/* Adds the CPU usage of a process and all of its descendants to `usage`. */
+void subprocess_observe(pid_t process, struct cpu_usage *usage);
 
-/* Kills the program and all that it has started. subprocess_has_exited is soon true. */
+/* Kills the program and its descendants asynchronously. Poll subprocess_has_exited for completion. */
 void subprocess_kill(const struct subprocess *program);
 
-/* Kills the program if it runs, and waits for its end. */
+/* Kills the program if it is still running, waits for it to exit and frees its resources. */
 void subprocess_fini(struct subprocess *program);
 
 #endif

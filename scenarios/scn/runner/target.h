@@ -2,7 +2,7 @@
 #ifndef SCN_RUNNER_TARGET_H
 #define SCN_RUNNER_TARGET_H
 
-/* The cluster that a scenario runs on: simulated in this process, or real and reached over TCP. */
+/* A target is the cluster that a scenario runs on: an in-process simulation, or real nodes over TCP. */
 
 #include "client/disq.h"
 #include "mockd/mockd.h"
@@ -12,56 +12,56 @@
 
 struct target_node {
     char id[41];
-    char address[DISQ_ADDRESS_SIZE]; /* "host:port", for env.connect */
+    char address[DISQ_ADDRESS_SIZE]; /* "host:port", as passed to env.connect */
 };
 
 struct target {
-    struct disq_env env; /* connects to the nodes, and has the cluster's clock */
+    struct disq_env env; /* provides connections to the nodes and the cluster clock */
     struct target_node *nodes;
     int node_count;
-    int64_t probe_us;         /* after this time without a byte, a command counts as blocked */
-    int64_t reply_timeout_us; /* the longest wait for a reply */
-    bool confuses_resets;     /* CONN_RESET and CONN_CLOSED cannot be told apart */
+    int64_t probe_us;         /* time without a reply after which a command is considered blocked */
+    int64_t reply_timeout_us; /* default timeout for each reply */
+    bool confuses_resets;     /* CONN_RESET and CONN_CLOSED are indistinguishable */
     struct mockd *mock;       /* the simulated cluster, or NULL */
-    /* True if a signal has come that ends scn once the target is freed; NULL: signals end it at once. */
+    /* Returns true if a termination signal is pending. NULL if the target does not defer signals. */
     bool (*is_interrupted)(const struct target *target);
-    void *impl; /* the lab of `mock`, or the real cluster */
+    void *impl; /* struct lab for a simulated cluster, otherwise struct real_cluster */
     void (*free)(struct target *target);
 };
 
-/* Creates a simulated cluster. Its connections are in memory, or pairs of sockets. Returns NULL and an error
- * if the options are invalid. */
-struct target *target_mock_new(const struct mockd_options *options, bool is_on_sockets, struct buffer *error);
+/* Creates a simulated cluster whose connections are in memory or, with `use_sockets`, socket pairs. Returns
+ * NULL and sets `error` if the options are invalid. */
+struct target *target_mock_new(const struct mockd_options *options, bool use_sockets, struct buffer *error);
 
-/* Finds out whether scenarios can run on the real cluster at "host:port,host:port…": these must be all of its
- * nodes, and it must not hold jobs or paused queues. With deletes_jobs, deletes the jobs. Returns how many
- * jobs that were, or -1 and an error. */
-int64_t target_real_prepare(const char *addresses, bool deletes_jobs, struct buffer *error);
+/* Checks that scenarios can run on the real cluster at `addresses` ("host:port,..."). The list must include
+ * every node, and the cluster must have no jobs or paused queues. If `delete_jobs` is set, existing jobs are
+ * deleted instead. Returns the number of jobs deleted, or returns -1 and sets `error`. */
+int64_t target_real_prepare(const char *addresses, bool delete_jobs, struct buffer *error);
 
-/* Connects to this cluster. What is done through the target is undone when it is freed, also if a signal such
- * as that of Ctrl-C ends scn: jobs are deleted, and queues are not paused any more. Returns NULL and an error
- * if a node does not reply. */
+/* Connects to a running cluster. Freeing the target deletes the jobs that it added and resumes the queues
+ * that it paused. Termination signals such as SIGINT are deferred until that cleanup is complete. Returns
+ * NULL and sets `error` if a node does not reply. */
 struct target *target_real_new(const char *addresses, struct buffer *error);
 
-/* Starts a real cluster by a shell command, in which {n} is the number of nodes and {port} the port of the
- * first; the others follow. The command is ended with the target. Returns NULL and an error if the nodes do
+/* Starts a real cluster with a shell command, replacing {n} with the node count and {port} with the first of
+ * n consecutive ports. Freeing the target stops the command. Returns NULL and sets `error` if the nodes do
  * not form a cluster in time. */
 struct target *target_spawn_new(const char *command, int nodes, struct buffer *error);
 
-/* Holds back the signals that would end this process, such as that of Ctrl-C, until sigprocmask unblocks
- * them. Those that are ignored stay so, as SIGHUP with nohup. */
+/* Blocks termination signals such as SIGINT and stores them in `held`, for the caller to unblock with
+ * sigprocmask. Ignored signals, such as SIGHUP under nohup, remain ignored. */
 void signals_hold(sigset_t *held);
 
-/* True if one of them has come. */
+/* Returns true if any signal in `held` is pending. */
 bool signals_have_come(const sigset_t *held);
 
-/* The number of addresses in "host:port,host:port…"; 0 if the text is anything else. */
+/* Returns the number of addresses in a comma-separated "host:port" list, or 0 if the list is malformed. */
 int target_count_addresses(const char *addresses);
 
-/* The environment for the client with this name. */
+/* Returns the I/O environment that the named client uses to reach the cluster. */
 const struct disq_env *target_env_of(struct target *target, const char *client);
 
-/* `target` may be NULL. */
+/* Frees the target. Does nothing if `target` is NULL. */
 void target_free(struct target *target);
 
 #endif

@@ -15,32 +15,32 @@ static void free_target(struct target *target)
     free(target);
 }
 
-struct target *target_mock_new(const struct mockd_options *options, bool is_on_sockets, struct buffer *error)
+struct target *target_mock_new(const struct mockd_options *options, bool use_sockets, struct buffer *error)
 {
-    const char *problem = mockd_options_check(options);
+    const char *invalid_reason = mockd_options_check(options);
     int64_t link_us = options->link_delay_us == 0 ? LINK_DELAY_US : options->link_delay_us;
     struct mockd_options cluster = *options;
     struct lab *lab = NULL;
     struct target *target;
 
-    cluster.allow_unfinished = true; /* faults_check_end reports these, with a line number */
-    if (problem == NULL)
-        lab = is_on_sockets ? lab_new_libevent(&cluster) : lab_new(&cluster);
+    cluster.allow_unfinished = true; /* faults_check_end does this check and adds a line number */
+    if (invalid_reason == NULL)
+        lab = use_sockets ? lab_new_libevent(&cluster) : lab_new(&cluster);
     if (lab == NULL) {
-        buffer_add_text(error, problem != NULL ? problem : "out of memory");
+        buffer_add_text(error, invalid_reason != NULL ? invalid_reason : "out of memory");
         return NULL;
     }
-    lab->wait_budget_us = DISQ_NEVER; /* scenarios have their own */
+    lab->wait_budget_us = DISQ_NEVER; /* scenarios enforce their own timeouts */
     target = xcalloc(1, sizeof(*target));
     *target = (struct target){
         .env = lab->env,
         .mock = lab->cluster,
-        .confuses_resets = is_on_sockets, /* a pair of sockets cannot be reset */
+        .confuses_resets = use_sockets, /* a socket pair cannot be reset */
         .impl = lab,
         .free = free_target,
         .reply_timeout_us = TIMEOUT_US,
-        .probe_us =
-            link_us > 0 ? 2 * link_us : 0, /* a command that asks another node must not count as blocked */
+        /* Allow one round trip, so that a command that queries a peer is not considered blocked. */
+        .probe_us = link_us > 0 ? 2 * link_us : 0,
         .node_count = mockd_node_count(lab->cluster),
     };
     target->nodes = xcalloc((size_t)target->node_count, sizeof(*target->nodes));

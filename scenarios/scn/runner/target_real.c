@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Real clusters: one that is running already, or one that a command starts for a single scenario. */
+/* Targets for real clusters, either already running (--target) or started for one scenario (--spawn). */
 #include "mockd/base/reply.h"
 #include "mockd/base/resp.h"
 #include "scenarios/scn/runner/conn.h"
@@ -20,49 +20,49 @@
 
 #define PROBE_US   150000
 #define TIMEOUT_US 15000000
-#define ASK_US     5000000  /* how long one reply may take while the cluster is prepared */
-#define START_US   30000000 /* how long a new cluster may take to be ready */
-#define STOP_US    5000000  /* how long it may take to end after SIGTERM, before SIGKILL */
+#define QUERY_US   5000000  /* timeout for each reply during setup */
+#define START_US   30000000 /* timeout for a spawned cluster to become ready */
+#define STOP_US    5000000  /* grace period between SIGTERM and SIGKILL */
 #define POLL_US    20000
-#define SCAN_US    30000000 /* how long it may take to list all jobs of a node */
-#define SIGNAL_US  100000   /* how often a run that waits looks for a signal */
+#define SCAN_US    30000000 /* timeout for listing all jobs on one node */
+#define SIGNAL_US  100000   /* interval between checks for pending signals */
 
 enum {
-    SHOWN_MAX = 200, /* bytes of a wrong reply */
+    SHOWN_MAX = 200, /* maximum bytes shown of an unexpected reply */
     PORT_MAX = 55535,
     BUS_PORT_OFFSET = 10000,
     PORT_TRIES_MAX = 1000,
 };
 
-/* ---- What is to be undone ---- */
+/* ---- Tracking changes for cleanup ---- */
 
-/* What was sent and received on a connection. */
+/* Parser state for both directions of a connection. */
 struct traffic {
     struct resp sent;
-    struct buffer received; /* the beginning of a reply */
+    struct buffer received; /* incomplete reply received so far */
 };
 
-/* A real cluster: which jobs were added to it, and which queues are paused. */
-struct real {
-    pid_t pid;               /* the process of the command that has started it; 0: it was running already */
-    struct disq_env env;     /* without the functions watched_... */
-    struct traffic *traffic; /* the traffic of each handle of env */
+/* State of a real cluster, including the requests that will undo the scenario's changes. */
+struct real_cluster {
+    pid_t pid;               /* PID of the --spawn command, or 0 if the cluster was already running */
+    struct disq_env env;     /* underlying environment, without the watched_* wrappers */
+    struct traffic *traffic; /* indexed by connection handle */
     size_t traffic_count;
-    struct buffer requests; /* the requests that undo everything, on each node */
+    struct buffer requests; /* cleanup requests to send to every node */
     size_t request_count;
-    sigset_t held_signals; /* they would end scn, and wait until everything is undone */
+    sigset_t held_signals; /* termination signals, blocked until cleanup is complete */
 };
 
-#define CLOSE_US 1000000
-#define UNDO_US  30000000 /* how long all requests on one node may take */
+#define CLOSE_US   1000000
+#define CLEANUP_US 30000000 /* timeout for all cleanup requests on one node */
 
-static void add_request(struct real *real, const struct bytes *words, size_t count)
+static void add_cleanup(struct real_cluster *real, const struct bytes *words, size_t count)
 {
     reply_bulks(&real->requests, words, count);
     real->request_count++;
 }
 
-static struct traffic *traffic_of(struct real *real, int handle)
+static struct traffic *get_traffic(struct real_cluster *real, int handle)
 {
     while (real->traffic_count <= (size_t)handle) {
         real->traffic = xrealloc(real->traffic, (real->traffic_count + 1) * sizeof(*real->traffic));
@@ -71,12 +71,12 @@ static struct traffic *traffic_of(struct real *real, int handle)
     return &real->traffic[handle];
 }
 
-/* Notes which queues are paused. A request may come in several parts, or as a line. */
+/* Sends data and adds a cleanup request for each PAUSE. Handles inline and fragmented requests. */
 static ssize_t watched_send(void *ctx, int handle, const void *bytes, size_t size)
 {
-    struct real *real = ctx;
+    struct real_cluster *real = ctx;
     ssize_t sent = real->env.send(real->env.ctx, handle, bytes, size);
-    struct resp *requests = &traffic_of(real, handle)->sent;
+    struct resp *requests = &get_traffic(real, handle)->sent;
     const struct bytes *argv;
     size_t argc;
 
@@ -84,13 +84,13 @@ static ssize_t watched_send(void *ctx, int handle, const void *bytes, size_t siz
         resp_feed(requests, bytes, (size_t)sent);
     while (resp_next(requests, &argv, &argc) == RESP_REQUEST)
         if (argc >= 3 && bytes_is_word(argv[0], "pause"))
-            add_request(real, (struct bytes[]){bytes_of("PAUSE"), argv[1], bytes_of("none")}, 3);
+            add_cleanup(real, (struct bytes[]){bytes_of("PAUSE"), argv[1], bytes_of("none")}, 3);
     return sent;
 }
 
-/* Notes which jobs were added: only ADDJOB replies with a job ID as a status. Returns the size of the whole
- * replies; or of all bytes, if they are not in the Redis protocol. */
-static size_t note_jobs(struct real *real, struct bytes replies)
+/* Adds a cleanup request for each ADDJOB reply, which is the only status reply that contains a job ID.
+ * Returns the number of bytes consumed: all complete replies, or the entire input if it is not valid RESP. */
+static size_t track_added_jobs(struct real_cluster *real, struct bytes replies)
 {
     struct arena arena = {0};
     struct value value;
@@ -102,7 +102,7 @@ static size_t note_jobs(struct real *real, struct bytes replies)
         done += (size_t)size;
         if (value.kind == VALUE_STATUS && value.text.size == DISQ_ID_SIZE &&
             bytes_has_prefix(value.text, "D-"))
-            add_request(real, (struct bytes[]){bytes_of("DELJOB"), value.text}, 2);
+            add_cleanup(real, (struct bytes[]){bytes_of("DELJOB"), value.text}, 2);
     }
     arena_fini(&arena);
     return size < 0 ? replies.size : done;
@@ -110,37 +110,37 @@ static size_t note_jobs(struct real *real, struct bytes replies)
 
 static ssize_t watched_recv(void *ctx, int handle, void *bytes, size_t size)
 {
-    struct real *real = ctx;
+    struct real_cluster *real = ctx;
     ssize_t got = real->env.recv(real->env.ctx, handle, bytes, size);
-    struct buffer *received = &traffic_of(real, handle)->received;
+    struct buffer *received = &get_traffic(real, handle)->received;
 
     if (got > 0) {
         buffer_add_bytes(received, (struct bytes){bytes, (size_t)got});
-        buffer_consume(received, note_jobs(real, buffer_bytes(received)));
+        buffer_consume(received, track_added_jobs(real, buffer_bytes(received)));
     }
     return got;
 }
 
-/* Returns early, as if a signal had interrupted it: the run then asks is_interrupted. */
+/* Waits for at most SIGNAL_US, so that the runner can check for pending signals regularly. */
 static int watched_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
-    const struct disq_env *env = &((const struct real *)ctx)->env;
-    int64_t look_at_us = env->now_us(env->ctx) + SIGNAL_US;
+    const struct disq_env *env = &((const struct real_cluster *)ctx)->env;
+    int64_t check_at_us = env->now_us(env->ctx) + SIGNAL_US;
 
-    return env->wait(env->ctx, ready, count, deadline_us < look_at_us ? deadline_us : look_at_us);
+    return env->wait(env->ctx, ready, count, deadline_us < check_at_us ? deadline_us : check_at_us);
 }
 
-static void forget_traffic(struct traffic *traffic)
+static void reset_traffic(struct traffic *traffic)
 {
     resp_fini(&traffic->sent);
     buffer_fini(&traffic->received);
     *traffic = (struct traffic){0};
 }
 
-/* Reads until the node has closed its end: a reply that is on its way may say that a job was added. */
+/* Reads until EOF before closing, because an in-flight reply may contain the ID of a job to delete. */
 static void watched_close(void *ctx, int handle)
 {
-    struct real *real = ctx;
+    struct real_cluster *real = ctx;
     const struct disq_env *env = &real->env;
     struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
     int64_t deadline_us = env->now_us(env->ctx) + CLOSE_US;
@@ -151,19 +151,19 @@ static void watched_close(void *ctx, int handle)
     do {
         got = watched_recv(ctx, handle, bytes, sizeof(bytes));
     } while (got > 0 || (got == DISQ_AGAIN && env->wait(env->ctx, &ready, 1, deadline_us) > 0));
-    forget_traffic(traffic_of(real, handle));
+    reset_traffic(get_traffic(real, handle));
     env->close(env->ctx, handle);
 }
 
 void signals_hold(sigset_t *held)
 {
-    static const int ending[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
+    static const int fatal_signals[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
     struct sigaction action;
 
     sigemptyset(held);
-    for (size_t i = 0; i < ARRAY_LEN(ending); i++)
-        if (sigaction(ending[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
-            sigaddset(held, ending[i]);
+    for (size_t i = 0; i < ARRAY_LEN(fatal_signals); i++)
+        if (sigaction(fatal_signals[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
+            sigaddset(held, fatal_signals[i]);
     sigprocmask(SIG_BLOCK, held, NULL);
 }
 
@@ -178,25 +178,24 @@ bool signals_have_come(const sigset_t *held)
 
 static bool is_interrupted(const struct target *target)
 {
-    return signals_have_come(&((const struct real *)target->impl)->held_signals);
+    return signals_have_come(&((const struct real_cluster *)target->impl)->held_signals);
 }
 
-/* Deletes the jobs on the node at this address, and ends the pauses. False if the node does not reply. */
-static bool undo_all(const struct real *real, const char *address)
+/* Sends the cleanup requests to the node at `address`. Returns false if the node does not reply. */
+static bool clean_up_node(const struct real_cluster *real, const char *address)
 {
     struct arena arena = {0};
     struct value reply;
     bool ok = real->request_count == 0 || conn_ask(&real->env, address, buffer_bytes(&real->requests),
-                                                   real->request_count, UNDO_US, &arena, &reply);
+                                                   real->request_count, CLEANUP_US, &arena, &reply);
 
     arena_fini(&arena);
     return ok;
 }
 
-/* ---- Addresses ---- */
+/* ---- Address parsing ---- */
 
-/* True for "host:port". */
-static bool is_address(struct bytes text)
+static bool is_host_port(struct bytes text)
 {
     const char *colon = text.size > 0 ? memrchr(text.data, ':', text.size) : NULL;
     int64_t port;
@@ -214,13 +213,13 @@ int target_count_addresses(const char *addresses)
 
     do {
         has_more = bytes_split(&rest, ',', &address);
-        is_valid = is_address(address);
+        is_valid = is_host_port(address);
         count++;
     } while (has_more && is_valid);
     return is_valid ? count : 0;
 }
 
-/* ---- The target ---- */
+/* ---- Target lifecycle and queries ---- */
 
 static bool is_running(pid_t pid)
 {
@@ -229,7 +228,7 @@ static bool is_running(pid_t pid)
     return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == 0;
 }
 
-static void end_command(const struct disq_env *env, pid_t pid)
+static void stop_command(const struct disq_env *env, pid_t pid)
 {
     int64_t deadline_us = env->now_us(env->ctx) + STOP_US;
 
@@ -242,15 +241,15 @@ static void end_command(const struct disq_env *env, pid_t pid)
 
 static void free_target(struct target *target)
 {
-    struct real *real = target->impl;
+    struct real_cluster *real = target->impl;
 
     for (int i = 0; i < target->node_count; i++)
-        undo_all(real, target->nodes[i].address);
+        clean_up_node(real, target->nodes[i].address);
     if (real->pid > 0)
-        end_command(&real->env, real->pid);
-    sigprocmask(SIG_UNBLOCK, &real->held_signals, NULL); /* may end scn */
+        stop_command(&real->env, real->pid);
+    sigprocmask(SIG_UNBLOCK, &real->held_signals, NULL); /* a pending signal terminates scn here */
     for (size_t i = 0; i < real->traffic_count; i++)
-        forget_traffic(&real->traffic[i]);
+        reset_traffic(&real->traffic[i]);
     free(real->traffic);
     buffer_fini(&real->requests);
     free(real);
@@ -258,11 +257,11 @@ static void free_target(struct target *target)
     free(target);
 }
 
-/* A target whose nodes have no ID yet. */
+/* Creates a target for the given addresses. The node IDs are filled in later by fetch_node_ids. */
 static struct target *new_target(const char *addresses)
 {
     struct target *target = xcalloc(1, sizeof(*target));
-    struct real *real = xcalloc(1, sizeof(*real));
+    struct real_cluster *real = xcalloc(1, sizeof(*real));
     struct bytes rest = bytes_of(addresses);
 
     disq_env_default(&target->env);
@@ -272,7 +271,7 @@ static struct target *new_target(const char *addresses)
     target->free = free_target;
     target->probe_us = PROBE_US;
     target->reply_timeout_us = TIMEOUT_US;
-    target->confuses_resets = true; /* TCP sends a reset if a socket is closed before everything was read */
+    target->confuses_resets = true; /* TCP sends a reset when a socket is closed with unread data */
     target->node_count = target_count_addresses(addresses);
     target->nodes = xcalloc((size_t)target->node_count, sizeof(*target->nodes));
     for (int i = 0; i < target->node_count; i++) {
@@ -283,8 +282,9 @@ static struct target *new_target(const char *addresses)
     return target;
 }
 
-/* Writes what is wrong with a reply: "does not reply as a Disque node", for instance. */
-static void blame(const char *address, const char *what, const struct value *reply, struct buffer *error)
+/* Sets `error` to a message with the node address, the problem and the (possibly truncated) reply. */
+static void reject_reply(const char *address, const char *what, const struct value *reply,
+                         struct buffer *error)
 {
     struct buffer shown = {0};
 
@@ -297,8 +297,8 @@ static void blame(const char *address, const char *what, const struct value *rep
     buffer_fini(&shown);
 }
 
-/* True for the reply of JSCAN and QSCAN: a cursor, and an array of job IDs or queues. */
-static bool is_page(const struct value *reply)
+/* Returns true for a well-formed JSCAN or QSCAN reply: a cursor and an array of job IDs or queue names. */
+static bool is_scan_reply(const struct value *reply)
 {
     int64_t cursor;
 
@@ -311,38 +311,39 @@ static bool is_page(const struct value *reply)
     return true;
 }
 
-/* Sends a command. Returns false, and an error unless that is NULL, if the reply is of another kind. An array
- * must be a page. */
-static bool ask(const struct disq_env *env, const char *address, const char *command, enum value_kind kind,
-                struct arena *arena, struct value *reply, struct buffer *error)
+/* Sends a command and checks that the reply has the given kind. An array must be a JSCAN or QSCAN reply. On
+ * failure, returns false and sets `error` unless it is NULL. */
+static bool query_node(const struct disq_env *env, const char *address, const char *command,
+                       enum value_kind kind, struct arena *arena, struct value *reply, struct buffer *error)
 {
-    bool ok = conn_ask(env, address, bytes_of(command), 1, ASK_US, arena, reply) && reply->kind == kind &&
-              (kind != VALUE_ARRAY || is_page(reply));
+    bool ok = conn_ask(env, address, bytes_of(command), 1, QUERY_US, arena, reply) && reply->kind == kind &&
+              (kind != VALUE_ARRAY || is_scan_reply(reply));
 
     if (!ok && error != NULL)
-        blame(address, "does not reply as a Disque node", reply, error);
+        reject_reply(address, "did not reply like a Disque node", reply, error);
     return ok;
 }
 
-/* Returns a number of CLUSTER INFO; or -1, and an error unless that is NULL. */
-static int ask_info(const struct disq_env *env, const char *address, const char *field, struct buffer *error)
+/* Returns a numeric field of CLUSTER INFO, or -1. If the query fails, sets `error` unless it is NULL. */
+static int query_info(const struct disq_env *env, const char *address, const char *field,
+                      struct buffer *error)
 {
     struct arena arena = {0};
     struct value reply;
     const char *at = NULL;
     int number;
 
-    if (ask(env, address, "CLUSTER INFO\r\n", VALUE_BULK, &arena, &reply, error))
+    if (query_node(env, address, "CLUSTER INFO\r\n", VALUE_BULK, &arena, &reply, error))
         at = strstr(reply.text.data, field);
     number = at != NULL ? atoi(at + strlen(field)) : -1;
     arena_fini(&arena);
     return number;
 }
 
-/* ---- Jobs and pauses that were there before ---- */
+/* ---- Preexisting jobs and paused queues ---- */
 
-/* Adds the IDs of all jobs of a node that are not acknowledged. */
-static void find_jobs(const struct disq_env *env, const char *address, struct buffer *ids,
+/* Appends the IDs of the node's unacknowledged jobs to `ids`. */
+static void scan_jobs(const struct disq_env *env, const char *address, struct buffer *ids,
                       struct buffer *error)
 {
     int64_t deadline_us = env->now_us(env->ctx) + SCAN_US, cursor = 0, last_cursor;
@@ -354,45 +355,45 @@ static void find_jobs(const struct disq_env *env, const char *address, struct bu
         last_cursor = cursor;
         snprintf(request, sizeof(request),
                  "JSCAN %" PRId64 " COUNT 1000 STATE wait-repl STATE active STATE queued\r\n", cursor);
-        if (!ask(env, address, request, VALUE_ARRAY, &arena, &reply, error))
+        if (!query_node(env, address, request, VALUE_ARRAY, &arena, &reply, error))
             break;
         for (size_t i = 0; i < reply.items[1].count && error->size == 0; i++)
             if (reply.items[1].items[i].text.size == DISQ_ID_SIZE)
                 buffer_add_bytes(ids, reply.items[1].items[i].text);
             else
-                blame(address, "replies to JSCAN with a job ID that is none", &reply, error);
+                reject_reply(address, "sent an invalid job ID in JSCAN", &reply, error);
         bytes_to_integer(reply.items[0].text, &cursor);
         if (error->size == 0 && cursor != 0 &&
             (cursor == last_cursor || env->now_us(env->ctx) >= deadline_us))
-            blame(address, "does not end JSCAN", &reply, error);
+            reject_reply(address, "did not finish the JSCAN iteration", &reply, error);
         arena_fini(&arena);
     } while (error->size == 0 && cursor != 0);
     arena_fini(&arena);
 }
 
-/* Writes an error if the node has a paused queue: scenarios would wait for its jobs in vain. */
-static void find_pause(const struct disq_env *env, const char *address, struct buffer *error)
+/* Sets `error` if the node has a paused queue, because a scenario that uses the queue would block. */
+static void check_paused_queues(const struct disq_env *env, const char *address, struct buffer *error)
 {
     struct arena arena = {0};
     struct value queues, stat;
 
-    ask(env, address, "QSCAN BUSYLOOP\r\n", VALUE_ARRAY, &arena, &queues, error);
+    query_node(env, address, "QSCAN BUSYLOOP\r\n", VALUE_ARRAY, &arena, &queues, error);
     for (size_t i = 0; error->size == 0 && i < queues.items[1].count; i++) {
         struct bytes queue = queues.items[1].items[i].text, pause;
         struct buffer request = {0};
 
         reply_bulks(&request, (struct bytes[]){bytes_of("QSTAT"), queue}, 2);
-        conn_ask(env, address, arena_take(&arena, &request), 1, ASK_US, &arena, &stat);
-        if (stat.kind == VALUE_NIL_ARRAY) /* the queue is gone */
+        conn_ask(env, address, arena_take(&arena, &request), 1, QUERY_US, &arena, &stat);
+        if (stat.kind == VALUE_NIL_ARRAY) /* the queue was deleted after QSCAN */
             continue;
         if (stat.kind != VALUE_ARRAY) {
-            blame(address, "does not reply to QSTAT as a Disque node", &stat, error);
+            reject_reply(address, "sent an invalid reply to QSTAT", &stat, error);
             break;
         }
         pause = value_field(&stat, "pause")->text;
         if (pause.size > 0 && !bytes_is(pause, "none"))
-            buffer_printf(error, "queue %.*s is paused on %s; PAUSE %.*s none ends that", BYTES_ARG(queue),
-                          address, BYTES_ARG(queue));
+            buffer_printf(error, "queue %.*s is paused on %s; resume it with PAUSE %.*s none",
+                          BYTES_ARG(queue), address, BYTES_ARG(queue));
     }
     arena_fini(&arena);
 }
@@ -402,53 +403,53 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, DISQ_ID_SIZE);
 }
 
-/* Adds each ID once: several nodes have copies of a job. */
-static void add_unique(struct real *real, struct buffer *ids)
+/* Adds one DELJOB request per distinct ID. A replicated job appears in `ids` once per holder. */
+static void add_delete_requests(struct real_cluster *real, struct buffer *ids)
 {
     if (ids->size > 0)
         qsort(ids->data, ids->size / DISQ_ID_SIZE, DISQ_ID_SIZE, compare_ids);
     for (size_t at = 0; at < ids->size; at += DISQ_ID_SIZE)
         if (at == 0 || compare_ids(ids->data + at, ids->data + at - DISQ_ID_SIZE) != 0)
-            add_request(real, (struct bytes[]){bytes_of("DELJOB"), {ids->data + at, DISQ_ID_SIZE}}, 2);
+            add_cleanup(real, (struct bytes[]){bytes_of("DELJOB"), {ids->data + at, DISQ_ID_SIZE}}, 2);
 }
 
-int64_t target_real_prepare(const char *addresses, bool deletes_jobs, struct buffer *error)
+int64_t target_real_prepare(const char *addresses, bool delete_jobs, struct buffer *error)
 {
     struct target *target = new_target(addresses);
-    struct real *real = target->impl;
+    struct real_cluster *real = target->impl;
     struct buffer ids = {0};
     size_t found;
 
     for (int i = 0; i < target->node_count && error->size == 0; i++) {
         const char *address = target->nodes[i].address;
-        int known = ask_info(&target->env, address, "cluster_known_nodes:", error);
+        int known = query_info(&target->env, address, "cluster_known_nodes:", error);
 
         if (known > target->node_count)
             buffer_printf(error, "the cluster has %d nodes, but --target names %d", known,
                           target->node_count);
         if (error->size == 0)
-            find_pause(&target->env, address, error);
+            check_paused_queues(&target->env, address, error);
         if (error->size == 0)
-            find_jobs(&target->env, address, &ids, error);
+            scan_jobs(&target->env, address, &ids, error);
     }
-    add_unique(real, &ids);
+    add_delete_requests(real, &ids);
     found = real->request_count;
-    if (error->size == 0 && found > 0 && !deletes_jobs)
-        buffer_printf(error, "the cluster holds %zu job%s; --delete-jobs deletes %s first", found,
+    if (error->size == 0 && found > 0 && !delete_jobs)
+        buffer_printf(error, "the cluster already has %zu job%s; use --delete-jobs to delete %s", found,
                       found == 1 ? "" : "s", found == 1 ? "it" : "them");
     for (int i = 0; i < target->node_count && error->size == 0; i++)
-        if (!undo_all(real, target->nodes[i].address))
-            buffer_printf(error, "%s does not delete its jobs", target->nodes[i].address);
+        if (!clean_up_node(real, target->nodes[i].address))
+            buffer_printf(error, "cannot delete the jobs on %s", target->nodes[i].address);
     buffer_fini(&ids);
     real->request_count = 0;
     target_free(target);
     return error->size == 0 ? (int64_t)found : -1;
 }
 
-/* ---- A cluster that runs already ---- */
+/* ---- Existing cluster (--target) ---- */
 
-/* Returns the target, or frees it and returns NULL if there is an error. */
-static struct target *learn_ids(struct target *target, struct buffer *error)
+/* Queries each node for its ID and returns the target. On error, frees the target and returns NULL. */
+static struct target *fetch_node_ids(struct target *target, struct buffer *error)
 {
     struct arena arena = {0};
     struct value reply;
@@ -456,10 +457,10 @@ static struct target *learn_ids(struct target *target, struct buffer *error)
     for (int i = 0; i < target->node_count && error->size == 0; i++) {
         struct target_node *node = &target->nodes[i];
 
-        if (!ask(&target->env, node->address, "CLUSTER MYID\r\n", VALUE_BULK, &arena, &reply, error))
+        if (!query_node(&target->env, node->address, "CLUSTER MYID\r\n", VALUE_BULK, &arena, &reply, error))
             break;
         if (reply.text.size != DISQ_ID_SIZE)
-            blame(node->address, "does not reply to CLUSTER MYID as a Disque node", &reply, error);
+            reject_reply(node->address, "sent an invalid reply to CLUSTER MYID", &reply, error);
         snprintf(node->id, sizeof(node->id), "%.*s", BYTES_ARG(reply.text));
     }
     arena_fini(&arena);
@@ -471,7 +472,7 @@ static struct target *learn_ids(struct target *target, struct buffer *error)
 
 struct target *target_real_new(const char *addresses, struct buffer *error)
 {
-    struct target *target = learn_ids(new_target(addresses), error);
+    struct target *target = fetch_node_ids(new_target(addresses), error);
 
     if (target == NULL)
         return NULL;
@@ -481,13 +482,13 @@ struct target *target_real_new(const char *addresses, struct buffer *error)
     target->env.close = watched_close;
     target->env.wait = watched_wait;
     target->is_interrupted = is_interrupted;
-    signals_hold(&((struct real *)target->impl)->held_signals);
+    signals_hold(&((struct real_cluster *)target->impl)->held_signals);
     return target;
 }
 
-/* ---- A cluster that a command starts ---- */
+/* ---- Spawned cluster (--spawn) ---- */
 
-/* Binds the port, or any free port if it is 0, and releases it again. Returns its number, or -1. */
+/* Briefly binds `port`, or any free port if `port` is 0. Returns the port number, or -1 if unavailable. */
 static int try_port(int port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
@@ -503,7 +504,7 @@ static int try_port(int port)
     return got;
 }
 
-/* Returns the first of `count` free ports in a row, whose bus ports are free too; or -1. */
+/* Finds `count` consecutive free ports whose cluster bus ports are also free. Returns the first, or -1. */
 static int find_ports(int count)
 {
     for (int i = 0; i < PORT_TRIES_MAX; i++) {
@@ -518,8 +519,8 @@ static int find_ports(int count)
     return -1;
 }
 
-/* Returns the process, or -1. It has no input, no output except for errors, and ends with scn. "exec"
- * replaces the shell by the program, so that signals reach it. */
+/* Starts the --spawn command and returns its PID, or -1. Its stdin and stdout are /dev/null, and it receives
+ * SIGTERM when scn exits. The "exec" prefix replaces the shell so that signals reach the program. */
 static pid_t start_command(const char *command, int nodes, int port)
 {
     struct buffer line = {0};
@@ -549,10 +550,10 @@ static pid_t start_command(const char *command, int nodes, int port)
     return pid;
 }
 
-/* Writes an error if the nodes do not form a cluster in time. */
+/* Waits until the nodes have formed a cluster. Sets `error` on timeout or if the command exits. */
 static void wait_until_joined(const struct target *target, struct buffer *error)
 {
-    const struct real *real = target->impl;
+    const struct real_cluster *real = target->impl;
     const struct disq_env *env = &target->env;
     int64_t deadline_us = env->now_us(env->ctx) + START_US;
     int joined = 0, count = target->node_count;
@@ -560,13 +561,13 @@ static void wait_until_joined(const struct target *target, struct buffer *error)
     while (joined < count && error->size == 0) {
         const char *address = target->nodes[joined].address;
 
-        if (ask_info(env, address, "cluster_known_nodes:", NULL) == count &&
-            ask_info(env, address, "cluster_reachable_nodes:", NULL) == count - 1)
+        if (query_info(env, address, "cluster_known_nodes:", NULL) == count &&
+            query_info(env, address, "cluster_reachable_nodes:", NULL) == count - 1)
             joined++;
         else if (!is_running(real->pid))
-            buffer_add_text(error, "the command of --spawn has ended");
+            buffer_add_text(error, "the --spawn command exited unexpectedly");
         else if (env->now_us(env->ctx) >= deadline_us)
-            buffer_printf(error, "the command of --spawn has not started a cluster of %d nodes at port %s",
+            buffer_printf(error, "timed out waiting for the --spawn command to start %d nodes at port %s",
                           count, strrchr(target->nodes[0].address, ':') + 1);
         else
             env->wait(env->ctx, NULL, 0, env->now_us(env->ctx) + POLL_US);
@@ -581,14 +582,14 @@ struct target *target_spawn_new(const char *command, int nodes, struct buffer *e
     struct target *target;
 
     if (pid < 0) {
-        buffer_add_text(error, "cannot start the command of --spawn: no free ports, or no new process");
+        buffer_add_text(error, "cannot start the --spawn command: no free ports, or fork failed");
         return NULL;
     }
     for (int i = 0; i < nodes; i++)
         buffer_printf(&addresses, "%s127.0.0.1:%d", i > 0 ? "," : "", port + i);
     target = new_target(addresses.data);
     buffer_fini(&addresses);
-    ((struct real *)target->impl)->pid = pid;
+    ((struct real_cluster *)target->impl)->pid = pid;
     wait_until_joined(target, error);
-    return learn_ids(target, error);
+    return fetch_node_ids(target, error);
 }

@@ -3,12 +3,12 @@
 
 #include <inttypes.h>
 
-/* The size of the UTF-8 character at p. 0 if it is invalid, or not allowed in XML. */
+/* Returns the size of the UTF-8 character at `p`, or 0 if it is invalid or not allowed in XML. */
 static size_t printable_size(const unsigned char *p, size_t size)
 {
     size_t length = p[0] < 0x80 ? 1 : p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
     uint32_t code = length == 1 ? p[0] : p[0] & (0x7fu >> length);
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
+    static const uint32_t min_code[] = {0, 0, 0x80, 0x800, 0x10000};
 
     if (p[0] < ' ' || p[0] == 0x7f)
         return p[0] == '\n' || p[0] == '\t' || (p[0] == '\r' && size > 1 && p[1] == '\n');
@@ -19,7 +19,7 @@ static size_t printable_size(const unsigned char *p, size_t size)
             return 0;
         code = code << 6 | (p[i] & 0x3f);
     }
-    if (code < least[length] || (code >= 0x80 && code < 0xa0) || code > 0x10ffff ||
+    if (code < min_code[length] || (code >= 0x80 && code < 0xa0) || code > 0x10ffff ||
         (code >= 0xd800 && code <= 0xdfff))
         return 0;
     return code == 0xfffe || code == 0xffff ? 0 : length;
@@ -81,7 +81,7 @@ void text_add_lines(struct buffer *out, struct bytes text, size_t max, const cha
     for (struct bytes rest = text; rest.size > 0; count++)
         bytes_cut(&rest, '\n');
     if (count > max)
-        buffer_printf(out, "%s... after %zu more line%s:", margin, count - max, count - max == 1 ? "" : "s");
+        buffer_printf(out, "%s... (%zu line%s omitted)", margin, count - max, count - max == 1 ? "" : "s");
     for (; count > 0; count--) {
         struct bytes line = bytes_cut(&text, '\n');
 

@@ -2,28 +2,28 @@
 #ifndef SCN_RUNNER_TEXT_H
 #define SCN_RUNNER_TEXT_H
 
-/* Text for people, reports and shells. */
+/* Text formatting for terminals, reports and shell commands. */
 
 #include "mockd/base/arena.h"
 
 #include <stdio.h>
 
-/* Adds the bytes as valid UTF-8, with \xHH for invalid bytes and for control characters except \n, \t and
- * \r\n. */
+/* Appends `bytes` as valid UTF-8. Invalid bytes and control characters other than LF, tab and CRLF are
+ * escaped as \xHH. */
 void text_add_printable(struct buffer *text, struct bytes bytes);
 
-/* Prints them so. What scenarios, paths and servers say must not reach a terminal in another way: it could
- * have commands for it. */
+/* Prints `bytes`, escaped as by text_add_printable. Use this for all text from scenarios, paths and servers,
+ * because such text may contain terminal escape sequences. */
 void text_print(struct bytes bytes, FILE *out);
 
-/* Adds a word as a shell reads it, in quotes if it needs them. */
+/* Appends `word` as a single shell argument, quoting it if necessary. */
 void text_add_shell_word(struct buffer *text, const char *word);
 
-/* Adds a duration for people to read: "1 h 2 min 3.500 s". */
+/* Appends a human-readable duration, such as "1 h 2 min 3.500 s". */
 void text_add_duration(struct buffer *text, int64_t duration_us);
 
-/* Appends the last `max` lines of a text, each with a margin: there a test says what is wrong. Before them it
- * says how many are left out. */
+/* Appends the last `max` lines of `text`, each prefixed with `margin`. Any earlier lines are replaced by a
+ * count. The tail is kept because tests usually print their errors last. */
 void text_add_lines(struct buffer *out, struct bytes text, size_t max, const char *margin);
 
 #endif
