@@ -9,7 +9,7 @@
 
 enum {
     OPTIONS_MAX = 32,
-    OPERAND = 1,     /* what getopt_long returns for an operand */
+    OPERAND = 1,     /* getopt_long's return value for an operand */
     FIRST_ROW = 256, /* getopt_long returns FIRST_ROW + i for row i */
 };
 
@@ -35,44 +35,45 @@ bool cli_set(const struct cli *cli, const struct cli_option *option, const char 
     if (option->value == NULL)
         return *(bool *)field = true;
     if (value == NULL)
-        fprintf(errors, "%s: %s needs %s\n", cli->program, option->name, option->expected);
+        fprintf(errors, "%s: %s: missing value, expected %s\n", cli->program, option->name, option->expected);
     else if (!option->parse(value, field))
-        fprintf(errors, "%s: %s needs %s, not '%s'\n", cli->program, option->name, option->expected, value);
+        fprintf(errors, "%s: %s: expected %s, got \"%s\"\n", cli->program, option->name, option->expected,
+                value);
     else
         return true;
     return false;
 }
 
-static bool reject(const struct cli *cli, const char *arg, FILE *errors)
+static bool reject_option(const struct cli *cli, const char *arg, FILE *errors)
 {
     fprintf(errors, "%s: unknown option: %s; see --help\n", cli->program, arg);
     return false;
 }
 
-/* Stores the option that getopt_long matched with `arg`. getopt_long also matches any unambiguous prefix,
- * which is rejected here: --del must not mean --delete-jobs. */
-static bool set_matched(const struct cli *cli, int code, const char *arg, const char *value, void *values,
-                        FILE *errors)
+/* Stores the option that getopt_long matched for `arg`. Rejects the abbreviations that getopt_long allows, so
+ * that --del cannot be mistaken for --delete-jobs. */
+static bool set_matched_option(const struct cli *cli, int code, const char *arg, const char *value,
+                               void *values, FILE *errors)
 {
     const struct cli_option *option = &cli->options[code - FIRST_ROW];
 
     if (strcspn(arg, "=") != strlen(option->name))
-        return reject(cli, arg, errors);
+        return reject_option(cli, arg, errors);
     return cli_set(cli, option, value, values, errors);
 }
 
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
 {
     /* With a leading + or -, getopt_long neither permutes argv nor consults POSIXLY_CORRECT. */
-    const char *shorts = cli->operands == CLI_OPERANDS ? "-:h" : "+:h";
-    struct option longs[OPTIONS_MAX + 1] = {0};
+    const char *short_options = cli->operands == CLI_OPERANDS ? "-:h" : "+:h";
+    struct option long_options[OPTIONS_MAX + 1] = {0};
     int argc = 1, count = 0, code;
     bool ok = true;
     char **argv;
 
     for (int i = 0; cli->options[i].name != NULL; i++) {
         assert(i < OPTIONS_MAX);
-        longs[i] =
+        long_options[i] =
             (struct option){cli->options[i].name + 2, cli->options[i].value != NULL, NULL, FIRST_ROW + i};
     }
     while (args[argc - 1] != NULL)
@@ -82,20 +83,21 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
     memcpy(argv + 1, args, (size_t)argc * sizeof(*argv));
 
     optind = 0; /* resets the parser in both glibc and musl */
-    for (int at = 1; ok && (code = getopt_long(argc, argv, shorts, longs, NULL)) != -1; at = optind) {
+    for (int arg_index = 1; ok && (code = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;
+         arg_index = optind) {
         if (code == OPERAND)
             args[count++] = optarg;
         else if (code == '?')
-            ok = reject(cli, argv[at], errors);
+            ok = reject_option(cli, argv[arg_index], errors);
         else if (code == ':')
-            ok = set_matched(cli, optopt, argv[at], NULL, values, errors);
+            ok = set_matched_option(cli, optopt, argv[arg_index], NULL, values, errors);
         else if (code == 'h')
             ok = cli_set(cli, cli_find(cli, "--help"), NULL, values, errors);
         else
-            ok = set_matched(cli, code, argv[at], optarg, values, errors);
+            ok = set_matched_option(cli, code, argv[arg_index], optarg, values, errors);
     }
     if (ok && cli->operands == CLI_NO_OPERANDS && optind < argc)
-        ok = reject(cli, argv[optind], errors);
+        ok = reject_option(cli, argv[optind], errors);
     if (ok && cli->operands != CLI_NO_OPERANDS) {
         while (optind < argc)
             args[count++] = argv[optind++];
@@ -107,17 +109,17 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
 
 void cli_print_options(const struct cli *cli, FILE *out)
 {
-    enum { HELP_AT = 28 };
+    enum { HELP_COLUMN = 28 };
     struct buffer text = {0};
 
     for (const struct cli_option *option = cli->options; option->name != NULL; option++) {
-        size_t begin = text.size, width;
+        size_t line_start = text.size, width;
 
         buffer_printf(&text, "  %s %s", option->name, option->value != NULL ? option->value : "");
-        width = text.size - begin;
-        assert(width < HELP_AT);
-        buffer_printf(&text, "%*s", (int)(HELP_AT - width), "");
-        buffer_add_wrapped(&text, option->help, HELP_AT, TEXT_WIDTH);
+        width = text.size - line_start;
+        assert(width < HELP_COLUMN);
+        buffer_printf(&text, "%*s", (int)(HELP_COLUMN - width), "");
+        buffer_add_wrapped(&text, option->help, HELP_COLUMN, TEXT_WIDTH);
         buffer_add_char(&text, '\n');
     }
     fputs(text.data, out);

@@ -8,44 +8,45 @@
 #include <stddef.h>
 #include <stdio.h>
 
-/* One row of an option table. A zeroed row ends the table. */
+/* An entry in an option table. The table is terminated by a zeroed entry. */
 struct cli_option {
-    const char *name;     /* including the leading "--" */
+    const char *name;     /* option name, including the leading "--" */
     const char *value;    /* placeholder shown in the help; NULL for a flag */
-    const char *expected; /* completes the error "--name needs ..." */
+    const char *expected; /* description of the valid values, for error messages */
     const char *help;
-    bool (*parse)(const char *value, void *field); /* false if invalid. NULL for a flag, which sets a bool */
-    size_t field;                                  /* offset into the caller's struct */
+    bool (*parse)(const char *value, void *field); /* returns false on invalid input; NULL for a flag */
+    size_t field;                                  /* offset of the destination field (a bool for a flag) */
 };
 
 enum cli_operands {
     CLI_NO_OPERANDS,
-    CLI_OPERANDS, /* may be mixed with options */
+    CLI_OPERANDS, /* operands may be mixed with options */
     CLI_COMMAND,  /* the first operand ends option parsing */
 };
 
 struct cli {
-    const char *program; /* prefix of error messages */
+    const char *program; /* program name, used as the prefix of error messages */
     const struct cli_option *options;
     enum cli_operands operands;
 };
 
-/* Parses the NULL-terminated `args`, which exclude the program name, into `values`. Accepts
- * "--name value", "--name=value" and -h for --help, but not abbreviations. Moves the operands to the front of
- * `args`, NULL-terminated, and returns their count. On failure, prints an error and returns -1. Not
+/* Parses the NULL-terminated `args`, excluding the program name, into `values`. Accepts "--name value",
+ * "--name=value" and -h for --help, but not abbreviations. Moves the operands to the front of `args`,
+ * terminates them with NULL and returns their count. On failure, prints an error and returns -1. Not
  * thread-safe. */
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors);
 
 /* Returns the option with exactly this name, or NULL. */
 const struct cli_option *cli_find(const struct cli *cli, const char *name);
 
-/* Stores one option in `values`. Prints an error and returns false if its value is NULL or invalid. */
+/* Parses `value` into the option's field of `values`. Prints an error and returns false if a required value
+ * is NULL or invalid. */
 bool cli_set(const struct cli *cli, const struct cli_option *option, const char *value, void *values,
              FILE *errors);
 
 void cli_print_options(const struct cli *cli, FILE *out);
 
-/* Reads a non-empty string into a const char *. */
+/* Stores `value` in a `const char *` field without copying it. Returns false if `value` is empty. */
 bool cli_read_text(const char *value, void *field);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The programs mockd and disque-server, from start to end: reading options, going to the background,
- * reporting that the cluster is ready, and serving it. */
+/* Entry point of mockd and disque-server. Parses the options, daemonizes if requested, reports readiness and
+ * serves the cluster. */
 #include "mockd/conn/loop.h"
 #include "mockd/server/disque_server.h"
 #include "mockd/server/host.h"
@@ -20,53 +20,53 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { PARENT_US = 200000 }; /* between two looks at whether the parent still runs */
+enum { PARENT_POLL_US = 200000 }; /* polling interval for --exit-with-parent */
 
 struct daemon {
     const struct settings *settings;
-    const struct disque_server *server; /* settings->server */
+    const struct disque_server *server; /* shorthand for settings->server */
     pid_t parent;
     struct service service;
     bool has_pidfile;
-    FILE *log; /* the log file of disque-server; or NULL */
+    FILE *log; /* disque-server's log, or NULL */
 };
 
-/* ---- The log of disque-server ----
+/* ---- disque-server logging ----
  *
- * It has the real server's format: scripts wait for some of its lines. */
+ * The log format matches real Disque because startup scripts wait for specific lines. */
 
-/* Without a file the log goes to standard output, which is closed in the background. */
+/* Opens the disque-server log. If no log file is configured, logs to stdout unless daemonized. */
 static bool open_log(struct daemon *daemon)
 {
-    const char *path, *problem = NULL;
+    const char *path, *error = NULL;
     struct output output;
 
     if (daemon->server == NULL)
         return true;
     path = disque_server_text(daemon->server, CONFIG_LOGFILE);
     if (path != NULL) {
-        problem = output_open(&output, path, NULL);
+        error = output_open(&output, path, NULL);
         daemon->log = output.file;
     } else if (!daemon->settings->is_background) {
         daemon->log = stdout;
     }
-    return problem == NULL || print_error("cannot write %s: %s", path, problem);
+    return error == NULL || print_error("cannot write %s: %s", path, error);
 }
 
-/* The sign is "#" in important lines, else "*". */
-static __attribute__((format(printf, 3, 4))) void write_log(const struct daemon *daemon, char sign,
+/* Writes a line to the disque-server log. `level` is '#' for a warning or '*' for a notice. */
+static __attribute__((format(printf, 3, 4))) void write_log(const struct daemon *daemon, char level,
                                                             const char *format, ...)
 {
     int64_t now_us = mockd_now_us(daemon->service.cluster);
     time_t now_s = now_us / 1000000;
-    char shown[64];
+    char timestamp[64];
     struct tm date;
     va_list args;
 
     if (daemon->log == NULL)
         return;
-    strftime(shown, sizeof(shown), "%d %b %H:%M:%S", localtime_r(&now_s, &date));
-    fprintf(daemon->log, "%d:P %s.%03d %c ", (int)getpid(), shown, (int)(now_us / 1000 % 1000), sign);
+    strftime(timestamp, sizeof(timestamp), "%d %b %H:%M:%S", localtime_r(&now_s, &date));
+    fprintf(daemon->log, "%d:P %s.%03d %c ", (int)getpid(), timestamp, (int)(now_us / 1000 % 1000), level);
     va_start(args, format);
     vfprintf(daemon->log, format, args);
     va_end(args);
@@ -74,28 +74,28 @@ static __attribute__((format(printf, 3, 4))) void write_log(const struct daemon 
     fflush(daemon->log);
 }
 
-/* ---- Starting ---- */
+/* ---- Startup ---- */
 
-/* disque-server ignores errors. */
-static bool write_pid(struct daemon *daemon)
+/* Writes the PID file, if configured. Errors are ignored when running as disque-server. */
+static bool write_pidfile(struct daemon *daemon)
 {
-    static const struct output_kind process_id = {"^[0-9]{1,7}\n$", "the file exists, and has no process ID"};
-    const char *path = daemon->settings->pidfile, *problem;
+    static const struct output_kind pidfile_kind = {"^[0-9]{1,7}\n$", "file exists and is not a PID file"};
+    const char *path = daemon->settings->pidfile, *error;
     struct output output;
 
     if (path == NULL)
         return true;
-    problem = output_open(&output, path, &process_id);
-    if (problem == NULL) {
+    error = output_open(&output, path, &pidfile_kind);
+    if (error == NULL) {
         fprintf(output.file, "%d\n", getpid());
-        problem = output_close(&output);
+        error = output_close(&output);
     }
-    daemon->has_pidfile = problem == NULL;
-    return problem == NULL || daemon->server != NULL || print_error("cannot write %s: %s", path, problem);
+    daemon->has_pidfile = error == NULL;
+    return error == NULL || daemon->server != NULL || print_error("cannot write %s: %s", path, error);
 }
 
-/* Each client needs a descriptor. */
-static void allow_many_clients(void)
+/* Raises the open file limit to the hard limit, because each client uses a file descriptor. */
+static void raise_open_file_limit(void)
 {
     struct rlimit limit;
 
@@ -105,30 +105,30 @@ static void allow_many_clients(void)
     setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-static void on_end(evutil_socket_t fd, short what, void *loop)
+static void on_shutdown(evutil_socket_t fd, short what, void *loop)
 {
-    host_enter(loop); /* the last line of the log has the present time */
+    host_enter(loop); /* update the clock so that the last log line has the current time */
     host_stop(loop);
 }
 
-/* PR_SET_PDEATHSIG would already signal the end of the thread that started this process (prctl(2)).
- * pidfd_open needs Linux 5.3. */
-static void look_for_parent(evutil_socket_t fd, short what, void *ctx)
+/* Polls for the exit of the parent process. PR_SET_PDEATHSIG is unsuitable because it fires when the parent
+ * thread exits (see prctl(2)), and pidfd_open requires Linux 5.3. */
+static void poll_parent(evutil_socket_t fd, short what, void *ctx)
 {
     struct daemon *daemon = ctx;
     struct loop *loop = daemon->service.loop;
-    bool has_ended = daemon->settings->is_background ? kill(daemon->parent, 0) != 0 && errno == ESRCH
-                                                     : getppid() != daemon->parent;
+    bool parent_exited = daemon->settings->is_background ? kill(daemon->parent, 0) != 0 && errno == ESRCH
+                                                         : getppid() != daemon->parent;
 
-    if (has_ended)
-        on_end(-1, 0, loop);
+    if (parent_exited)
+        on_shutdown(-1, 0, loop);
     else
-        event_base_once(host_base(loop), -1, EV_TIMEOUT, look_for_parent, daemon,
-                        &(struct timeval){.tv_usec = PARENT_US});
+        event_base_once(host_base(loop), -1, EV_TIMEOUT, poll_parent, daemon,
+                        &(struct timeval){.tv_usec = PARENT_POLL_US});
 }
 
-/* mockd ends when its terminal is closed, unless it was started by nohup. disque-server ignores SIGHUP. */
-static bool wait_for_end(struct daemon *daemon)
+/* Sets up shutdown on SIGTERM, SIGINT, SIGHUP or parent exit. nohup and disque-server ignore SIGHUP. */
+static bool install_shutdown_handlers(struct daemon *daemon)
 {
     struct loop *loop = daemon->service.loop;
     struct sigaction action;
@@ -140,82 +140,82 @@ static bool wait_for_end(struct daemon *daemon)
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     if (daemon->settings->is_bound_to_parent)
-        signal(SIGINT, SIG_IGN); /* Ctrl-C reaches the parent too, which may ask what has happened */
+        signal(SIGINT, SIG_IGN); /* the parent also receives Ctrl-C and may still query the cluster */
     else
         sigaddset(&signals, SIGINT);
     if (sigaction(SIGHUP, NULL, &action) == 0 && action.sa_handler != SIG_IGN)
         sigaddset(&signals, SIGHUP);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     if (daemon->settings->is_bound_to_parent)
-        look_for_parent(-1, 0, daemon);
+        poll_parent(-1, 0, daemon);
     fd = signalfd(-1, &signals, SFD_CLOEXEC);
     if (fd >= 0)
-        event_base_once(host_base(loop), fd, EV_READ, on_end, loop, NULL); /* it stays open until then */
-    return fd >= 0 || print_error("cannot wait for a signal: %s", strerror(errno));
+        event_base_once(host_base(loop), fd, EV_READ, on_shutdown, loop, NULL); /* fd stays open until exit */
+    return fd >= 0 || print_error("cannot set up signal handling: %s", strerror(errno));
 }
 
-/* ---- In the background ---- */
+/* ---- Daemonizing ---- */
 
-/* Returns in a new process, in a session of its own. The original process waits until background_begin is
- * called, or exits with the new one's exit code. Returns a descriptor for background_begin, or -1. */
-static int background_start(void)
+/* Forks, and returns in the child a descriptor for daemonize_finish, or -1 on error. The child starts a new
+ * session. The parent exits once the child is ready, or with the child's status if startup fails. */
+static int daemonize_start(void)
 {
-    int ends[2] = {-1, -1}, status = 0;
-    pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    int pipe_fds[2] = {-1, -1}, status = 0;
+    pid_t child = pipe2(pipe_fds, O_CLOEXEC) == 0 ? fork() : -1;
     char byte;
 
     if (child < 0)
-        print_error("cannot go to the background: %s", strerror(errno));
+        print_error("cannot daemonize: %s", strerror(errno));
     if (child > 0) {
-        close(ends[1]);
-        if (read(ends[0], &byte, 1) == 1)
+        close(pipe_fds[1]);
+        if (read(pipe_fds[0], &byte, 1) == 1)
             exit(EXIT_SUCCESS);
         waitpid(child, &status, 0);
         exit(WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILURE);
     }
-    close(ends[0]);
+    close(pipe_fds[0]);
     if (child == 0)
         setsid();
-    return child == 0 ? ends[1] : -1;
+    return child == 0 ? pipe_fds[1] : -1;
 }
 
-/* The daemon is ready: closes the standard streams and lets the original process exit with success. */
-static void background_begin(int fd)
+/* Redirects the standard streams to /dev/null and notifies the waiting parent that startup succeeded. */
+static void daemonize_finish(int fd)
 {
-    int nowhere = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
 
-    for (int stream = STDIN_FILENO; nowhere >= 0 && stream <= STDERR_FILENO; stream++)
-        dup2(nowhere, stream);
-    if (nowhere > STDERR_FILENO)
-        close(nowhere);
+    for (int stream = STDIN_FILENO; null_fd >= 0 && stream <= STDERR_FILENO; stream++)
+        dup2(null_fd, stream);
+    if (null_fd > STDERR_FILENO)
+        close(null_fd);
     if (write(fd, "", 1) < 0)
         perror("mockd");
     close(fd);
 }
 
-/* ---- Ready ---- */
+/* ---- Readiness and shutdown ---- */
 
-/* Writes where the daemon serves, as JSON. Scripts that start disque-server wait for the last line of its
- * log, and get the JSON only with --ready-fd.
+/* Reports readiness by writing the listening addresses as JSON. disque-server writes the JSON only with
+ * --ready-fd, because its startup scripts watch the log instead.
  *
- * Returns false if the daemon should end: the parent may have been killed before getppid was called, and then
- * only the closed end of its pipe says so. */
+ * Returns false if the write fails under --exit-with-parent. A broken pipe is the only way to detect a parent
+ * that was killed before the first getppid call. */
 static bool report_ready(struct daemon *daemon)
 {
     const struct settings *settings = daemon->settings;
     struct mockd *cluster = daemon->service.cluster;
     int fd = settings->ready_fd;
     struct buffer line = {0};
-    bool is_read = true;
+    bool written = true;
 
     if (daemon->server == NULL || fd >= 0) {
         service_describe(&daemon->service, &line);
-        is_read = host_file_write(fd >= 0 ? fd : STDOUT_FILENO, buffer_bytes(&line)) == 0;
+        written = host_file_write(fd >= 0 ? fd : STDOUT_FILENO, buffer_bytes(&line)) == 0;
         buffer_fini(&line);
     }
     if (fd > STDERR_FILENO)
         close(fd);
-    if (!is_read && settings->is_bound_to_parent)
+    if (!written && settings->is_bound_to_parent)
         return false;
     write_log(daemon, '*', "I'm %s", mockd_node_id(cluster, 0));
     write_log(daemon, '#', "Server started, Disque version 1.0-rc1");
@@ -224,61 +224,62 @@ static bool report_ready(struct daemon *daemon)
     return true;
 }
 
-/* Returns false if the event log could not be written. */
-static bool finish_daemon(struct daemon *daemon)
+/* Removes the PID file and shuts down the service. Returns false if writing the event log failed. */
+static bool shutdown_daemon(struct daemon *daemon)
 {
     const char *pidfile = daemon->settings->pidfile;
     struct stat status;
-    bool is_logged;
+    bool log_ok;
 
-    if (daemon->has_pidfile && lstat(pidfile, &status) == 0 && S_ISREG(status.st_mode)) /* no device */
+    if (daemon->has_pidfile && lstat(pidfile, &status) == 0 &&
+        S_ISREG(status.st_mode)) /* never unlink a device */
         unlink(pidfile);
-    is_logged = service_end(&daemon->service);
+    log_ok = service_stop(&daemon->service);
     if (daemon->log != NULL && daemon->log != stdout)
         fclose(daemon->log);
-    return is_logged;
+    return log_ok;
 }
 
-/* Logs why nodes could not go on. Returns false if there are such nodes. */
-static bool tell_problems(const struct daemon *daemon)
+/* Logs the error of each node that stopped on a fatal error. Returns false if any node did. */
+static bool log_node_errors(const struct daemon *daemon)
 {
     const struct mockd *cluster = daemon->service.cluster;
-    bool is_good = true;
+    bool ok = true;
 
     for (int i = 0; i < cluster->process_count; i++) {
-        const char *problem = cluster->processes[i].error;
+        const char *error = cluster->processes[i].error;
 
-        if (problem != NULL)
-            write_log(daemon, '#', "Node %s is down: %s", mockd_node_name(cluster, i), problem);
-        is_good = is_good && problem == NULL;
+        if (error != NULL)
+            write_log(daemon, '#', "Node %s is down: %s", mockd_node_name(cluster, i), error);
+        ok = ok && error == NULL;
     }
-    return is_good;
+    return ok;
 }
 
-/* Serves a cluster until a signal ends it. Returns an exit code. */
-static int serve_until_signal(const struct settings *settings)
+/* Serves the cluster until shutdown. Returns the process exit status. */
+static int run_daemon(const struct settings *settings)
 {
     struct daemon daemon = {.settings = settings, .server = settings->server, .parent = getppid()};
-    int background = settings->is_background ? background_start() : -1;
+    int notify_fd = settings->is_background ? daemonize_start() : -1;
     int code = EXIT_FAILURE;
 
-    if (settings->is_background && background < 0)
+    if (settings->is_background && notify_fd < 0)
         return code;
-    allow_many_clients();
-    if (open_log(&daemon) && service_start(&daemon.service, settings) && wait_for_end(&daemon) &&
-        write_pid(&daemon) && report_ready(&daemon)) {
+    raise_open_file_limit();
+    if (open_log(&daemon) && service_start(&daemon.service, settings) && install_shutdown_handlers(&daemon) &&
+        write_pidfile(&daemon) && report_ready(&daemon)) {
         if (settings->is_background)
-            background_begin(background);
+            daemonize_finish(notify_fd);
         host_serve(daemon.service.loop);
-        code = tell_problems(&daemon) ? EXIT_SUCCESS : EXIT_FAILURE;
+        code = log_node_errors(&daemon) ? EXIT_SUCCESS : EXIT_FAILURE;
         write_log(&daemon, '#', "Disque is now ready to exit, bye bye...");
         if (!service_save(&daemon.service))
             code = EXIT_FAILURE;
     }
-    return finish_daemon(&daemon) ? code : EXIT_FAILURE;
+    return shutdown_daemon(&daemon) ? code : EXIT_FAILURE;
 }
 
-/* ---- main ---- */
+/* ---- Entry point ---- */
 
 enum { EXIT_USAGE = 2 };
 
@@ -288,7 +289,7 @@ int main(int argc, char **argv)
     struct settings settings;
     int code = -1;
 
-    /* Writing to a closed pipe, or beyond the size limit of files, then returns an error. */
+    /* Make writes to a closed pipe or past the file size limit fail instead of killing the process. */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);
     settings_init(&settings);
@@ -297,7 +298,7 @@ int main(int argc, char **argv)
     else if (argc > 0 && !settings_read_options(&settings, argv + 1))
         code = EXIT_USAGE;
     if (code < 0)
-        code = settings_show(&settings) ? EXIT_SUCCESS : serve_until_signal(&settings);
+        code = settings_print_info(&settings) ? EXIT_SUCCESS : run_daemon(&settings);
     disque_server_fini(&server);
     return code;
 }

@@ -17,7 +17,7 @@ bool disque_server_is(const char *program)
     return strcmp(slash != NULL ? slash + 1 : program, "disque-server") == 0;
 }
 
-static void show_usage(void)
+static void print_usage(void)
 {
     fputs("Usage: ./disque-server [/path/to/disque.conf] [options]\n"
           "       ./disque-server - (read config from stdin)\n"
@@ -30,41 +30,41 @@ static void show_usage(void)
           "       ./disque-server --port 7777\n"
           "       ./disque-server /etc/mydisque.conf --loglevel verbose\n"
           "\n"
-          "This is mockd. It also takes --nodes, --control, --clock and the other options of mockd --help.\n",
+          "This is mockd, which also accepts --nodes, --control, --clock and more; see mockd --help.\n",
           stderr);
 }
 
-static bool is_option(const char *word)
+static bool is_option(const char *arg)
 {
-    return word[0] == '-' && word[1] == '-';
+    return arg[0] == '-' && arg[1] == '-';
 }
 
-/* True for an option of mockd that disque-server does not have. */
-static bool is_ours(const char *word)
+/* Returns true if `arg` is a mockd option and not a Disque configuration parameter. */
+static bool is_mockd_option(const char *arg)
 {
-    return is_option(word) && config_find(bytes_of(word + 2)) < 0 && settings_have_option(word);
+    return is_option(arg) && config_find(bytes_of(arg + 2)) < 0 && settings_is_option(arg);
 }
 
-static bool read_words(struct disque_server *server, struct settings *settings, char **words)
+static bool parse_args(struct disque_server *server, struct settings *settings, char **args)
 {
     struct buffer *lines = &server->words;
     int count = 1;
 
-    for (; *words != NULL && count > 0; words += count) {
-        count = is_ours(*words) ? settings_read_option(settings, words) : 1;
-        if (is_ours(*words))
+    for (; *args != NULL && count > 0; args += count) {
+        count = is_mockd_option(*args) ? settings_parse_option(settings, args) : 1;
+        if (is_mockd_option(*args))
             continue;
-        if (is_option(*words))
-            buffer_printf(lines, "%s%s", lines->size > 0 ? "\n" : "", *words + 2);
+        if (is_option(*args))
+            buffer_printf(lines, "%s%s", lines->size > 0 ? "\n" : "", *args + 2);
         else
-            buffer_add_quoted(lines, bytes_of(*words), SIZE_MAX);
+            buffer_add_quoted(lines, bytes_of(*args), SIZE_MAX);
         buffer_add_text(lines, " ");
     }
     return count > 0;
 }
 
-/* "-" is standard input. The text ends at its first NUL. CONFIG REWRITE needs a regular file. */
-static bool read_file(struct disque_server *server, const char *name)
+/* Reads the config file ("-" for stdin) up to the first NUL. CONFIG REWRITE supports only regular files. */
+static bool read_config_file(struct disque_server *server, const char *name)
 {
     struct stat status;
 
@@ -81,16 +81,16 @@ static bool read_file(struct disque_server *server, const char *name)
     return true;
 }
 
-static bool read_config(struct disque_server *server)
+static bool parse_config(struct disque_server *server)
 {
-    struct bytes bad = config_read(&server->config, buffer_bytes(&server->file));
+    struct bytes bad_line = config_read(&server->config, buffer_bytes(&server->file));
 
-    if (bad.data == NULL)
-        bad = config_read(&server->config, buffer_bytes(&server->words));
-    if (bad.data != NULL)
+    if (bad_line.data == NULL)
+        bad_line = config_read(&server->config, buffer_bytes(&server->words));
+    if (bad_line.data != NULL)
         fprintf(stderr, "Unsupported parameter or invalid value in the configuration: %.*s\n",
-                BYTES_ARG(bad));
-    return bad.data == NULL;
+                BYTES_ARG(bad_line));
+    return bad_line.data == NULL;
 }
 
 const char *disque_server_text(const struct disque_server *server, enum config_name name)
@@ -100,12 +100,12 @@ const char *disque_server_text(const struct disque_server *server, enum config_n
     return text.size > 0 ? text.data : NULL;
 }
 
-/* On an error it prints the reason and returns false. */
-static bool apply(const struct disque_server *server, struct settings *settings)
+/* Applies the Disque configuration to `settings`. Prints an error and returns false on failure. */
+static bool apply_config(const struct disque_server *server, struct settings *settings)
 {
     const char *hosts = disque_server_text(server, CONFIG_BIND);
     const char *nodes_conf = disque_server_text(server, CONFIG_CLUSTER_CONFIG_FILE);
-    const char *jobs = disque_server_text(server, CONFIG_APPENDFILENAME);
+    const char *aof_name = disque_server_text(server, CONFIG_APPENDFILENAME);
     const char *directory = disque_server_text(server, CONFIG_DIR);
 
     settings->server = server;
@@ -115,10 +115,10 @@ static bool apply(const struct disque_server *server, struct settings *settings)
     settings->directory = ".";
     if (nodes_conf != NULL)
         settings->nodes_conf_name = nodes_conf;
-    if (jobs != NULL)
-        settings->jobs_name = jobs;
+    if (aof_name != NULL)
+        settings->jobs_name = aof_name;
     settings->is_background = config_number(&server->config, CONFIG_DAEMONIZE) != 0;
-    if (settings->is_background) /* otherwise it writes none */
+    if (settings->is_background) /* Disque writes a PID file only when daemonized */
         settings->pidfile = disque_server_text(server, CONFIG_PIDFILE);
     if (directory != NULL && chdir(directory) != 0) {
         fprintf(stderr, "Can't chdir to '%s': %s\n", directory, strerror(errno));
@@ -127,21 +127,21 @@ static bool apply(const struct disque_server *server, struct settings *settings)
     return settings_finish(settings);
 }
 
-int disque_server_read(struct disque_server *server, struct settings *settings, char **words)
+int disque_server_read(struct disque_server *server, struct settings *settings, char **args)
 {
     *server = (struct disque_server){0};
     config_init(&server->config);
-    if (words[0] != NULL && (strcmp(words[0], "-v") == 0 || strcmp(words[0], "--version") == 0)) {
+    if (args[0] != NULL && (strcmp(args[0], "-v") == 0 || strcmp(args[0], "--version") == 0)) {
         puts("Disque server v=1.0-rc1 sha=00000000:0 malloc=libc bits=64 build=0000000000000000");
         return EXIT_SUCCESS;
     }
-    if (words[0] != NULL && (strcmp(words[0], "-h") == 0 || strcmp(words[0], "--help") == 0)) {
-        show_usage();
+    if (args[0] != NULL && (strcmp(args[0], "-h") == 0 || strcmp(args[0], "--help") == 0)) {
+        print_usage();
         return EXIT_FAILURE;
     }
-    if (words[0] != NULL && !is_option(words[0]) && !read_file(server, *words++))
+    if (args[0] != NULL && !is_option(args[0]) && !read_config_file(server, *args++))
         return EXIT_FAILURE;
-    return read_words(server, settings, words) && read_config(server) && apply(server, settings)
+    return parse_args(server, settings, args) && parse_config(server) && apply_config(server, settings)
                ? -1
                : EXIT_FAILURE;
 }

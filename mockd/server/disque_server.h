@@ -2,31 +2,31 @@
 #ifndef MOCKD_SERVER_DISQUE_SERVER_H
 #define MOCKD_SERVER_DISQUE_SERVER_H
 
-/* The command line and the configuration file of disque-server. Each option is a line of that file, so both
- * are read as one text. */
+/* Parses the disque-server command line and configuration file. As in Disque, each command-line option is
+ * treated as an additional line of the file. */
 
 #include "mockd/node/config.h"
 #include "mockd/server/settings.h"
 
-/* What the command line and the configuration file of disque-server say. */
+/* The parsed command line and configuration file of disque-server. */
 struct disque_server {
     struct config config;
-    char *path;          /* absolute path of the file; NULL: CONFIG REWRITE cannot write it */
-    struct buffer file;  /* the text of the file */
-    struct buffer words; /* the options, as lines of that file */
+    char *path;          /* absolute path of the config file, or NULL if it cannot be rewritten */
+    struct buffer file;  /* contents of the config file */
+    struct buffer words; /* command-line options, converted to config file lines */
 };
 
-/* True if the program was called as disque-server. */
+/* Returns true if the basename of `program` is "disque-server". */
 bool disque_server_is(const char *program);
 
-/* Reads the words behind the program's name, up to a NULL, and changes to the server's directory. The
- * settings borrow `server`. Returns -1, or an exit code if the process should end; then the reason was
- * printed. */
-int disque_server_read(struct disque_server *server, struct settings *settings, char **words);
+/* Parses the NULL-terminated `args`, excluding the program name, and changes to the configured directory.
+ * `settings` keeps pointers into `server`. Returns -1 if startup should continue. Otherwise prints the help,
+ * the version or an error, and returns the exit status. */
+int disque_server_read(struct disque_server *server, struct settings *settings, char **args);
 
 void disque_server_fini(struct disque_server *server);
 
-/* Returns a parameter as a C string that lives as long as `server`, or NULL if it is empty. */
+/* Returns the value of a configuration parameter, or NULL if it is empty. `server` owns the string. */
 const char *disque_server_text(const struct disque_server *server, enum config_name name);
 
 #endif

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { READ_SIZE = 65536, MODE = 0644 };
+enum { READ_SIZE = 65536, FILE_MODE = 0644 };
 
 static bool is_regular(int fd)
 {
@@ -21,7 +21,7 @@ static bool is_regular(int fd)
     return fstat(fd, &status) == 0 && S_ISREG(status.st_mode);
 }
 
-bool host_file_is_at(const char *path, int fd)
+bool host_file_matches_fd(const char *path, int fd)
 {
     struct stat opened, named;
 
@@ -38,18 +38,18 @@ int host_file_check_dir(const char *path)
     return rc;
 }
 
-/* Opens and locks a file, and creates it if it does not exist. With the flag O_EXCL it must not exist.
- * Returns EWOULDBLOCK if another process has locked it. */
+/* Opens and locks a file, creating it if necessary. `flag` is 0, or O_EXCL to require a new file. Returns
+ * EWOULDBLOCK if another process holds the lock. */
 static int open_locked(const char *path, int flag, int *fd)
 {
     for (;;) {
         int rc;
 
-        *fd = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK | flag, MODE);
+        *fd = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK | flag, FILE_MODE);
         if (*fd < 0)
             return errno;
         rc = flock(*fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
-        if (rc == 0 && host_file_is_at(path, *fd)) /* else it was deleted or replaced before flock */
+        if (rc == 0 && host_file_matches_fd(path, *fd)) /* retry if the file was deleted or replaced */
             return 0;
         close(*fd);
         if (rc != 0)
@@ -57,12 +57,12 @@ static int open_locked(const char *path, int flag, int *fd)
     }
 }
 
-/* Closes the descriptor of a node's file, and keeps this one, or none: -1. */
-static void keep_open(struct disk_backend *place, int fd)
+/* Closes the backend's current descriptor and takes ownership of `fd`, which may be -1. */
+static void set_backend_fd(struct disk_backend *backend, int fd)
 {
-    if (place->fd >= 0)
-        close(place->fd);
-    place->fd = fd;
+    if (backend->fd >= 0)
+        close(backend->fd);
+    backend->fd = fd;
 }
 
 int host_file_write(int fd, struct bytes bytes)
@@ -77,89 +77,89 @@ int host_file_write(int fd, struct bytes bytes)
     return 0;
 }
 
-/* Writes the new file beside the old one, so that the one at the path is always whole. It keeps the mode. A
- * symbolic link goes on to lead to it. */
-static int replace_file(struct disk_backend *place, struct bytes bytes)
+/* Replaces the file atomically by writing a temporary file and renaming it. Preserves the file mode and
+ * follows symbolic links. */
+static int replace_file(struct disk_backend *backend, struct bytes bytes)
 {
-    char *real = realpath(place->path, NULL);
-    const char *path = real != NULL ? real : place->path;
-    struct buffer draft = {0};
+    char *real_path = realpath(backend->path, NULL);
+    const char *path = real_path != NULL ? real_path : backend->path;
+    struct buffer temp_path = {0};
     struct stat old;
     int fd, rc;
 
-    buffer_printf(&draft, "%s.mockd-tmp", path);
-    unlink(draft.data); /* that of a process which was killed */
-    rc = open_locked(draft.data, O_EXCL, &fd);
+    buffer_printf(&temp_path, "%s.mockd-tmp", path);
+    unlink(temp_path.data); /* remove any temporary file left by a killed process */
+    rc = open_locked(temp_path.data, O_EXCL, &fd);
     if (rc == 0) {
         rc = stat(path, &old) == 0 && fchmod(fd, old.st_mode & 07777) != 0 ? errno
                                                                            : host_file_write(fd, bytes);
-        if (rc == 0 && rename(draft.data, path) != 0)
+        if (rc == 0 && rename(temp_path.data, path) != 0)
             rc = errno;
         if (rc != 0) {
-            unlink(draft.data);
+            unlink(temp_path.data);
             close(fd);
         }
     }
     if (rc == 0) {
-        keep_open(place, fd);
-        place->size = bytes.size;
+        set_backend_fd(backend, fd);
+        backend->size = bytes.size;
     }
-    buffer_fini(&draft);
-    free(real);
+    buffer_fini(&temp_path);
+    free(real_path);
     return rc;
 }
 
-/* After a failed write, removes what was written of it, so that the next try does not write it twice. */
-static int append_to_file(struct disk_backend *place, struct bytes bytes)
+/* Appends to the file. Rolls back a partial write, so that a retry does not duplicate data. */
+static int append_to_file(struct disk_backend *backend, struct bytes bytes)
 {
-    int rc = host_file_write(place->fd, bytes);
+    int rc = host_file_write(backend->fd, bytes);
 
     if (rc == 0)
-        place->size += bytes.size;
-    else if (ftruncate(place->fd, (off_t)place->size) != 0)
-        keep_open(place, -1);
+        backend->size += bytes.size;
+    else if (ftruncate(backend->fd, (off_t)backend->size) != 0)
+        set_backend_fd(backend, -1);
     return rc;
 }
 
-/* If that fails, the next write replaces the file. */
-static void truncate_file(struct disk_backend *place, size_t size)
+/* Truncates the file. On failure, closes the descriptor so that the next write replaces the whole file. */
+static void truncate_file(struct disk_backend *backend, size_t size)
 {
-    place->size = size;
-    if (ftruncate(place->fd, (off_t)size) != 0)
-        keep_open(place, -1);
+    backend->size = size;
+    if (ftruncate(backend->fd, (off_t)size) != 0)
+        set_backend_fd(backend, -1);
 }
 
-/* Somebody may have deleted or replaced the file since it was opened. */
-static bool claim_file(struct disk_backend *place)
+/* Locks the file, reopening it if it was deleted or replaced. Returns false if it is locked elsewhere. */
+static bool claim_file(struct disk_backend *backend)
 {
     int fd, rc;
 
-    if (place->fd >= 0 && host_file_is_at(place->path, place->fd))
-        return flock(place->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
-    rc = open_locked(place->path, 0, &fd);
+    if (backend->fd >= 0 && host_file_matches_fd(backend->path, backend->fd))
+        return flock(backend->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
+    rc = open_locked(backend->path, 0, &fd);
     if (rc == 0)
-        keep_open(place, fd);
+        set_backend_fd(backend, fd);
     return rc != EWOULDBLOCK;
 }
 
-static void free_place(struct disk_backend *place)
+static void free_backend(struct disk_backend *backend)
 {
-    keep_open(place, -1);
-    free(place->path);
-    free(place);
+    set_backend_fd(backend, -1);
+    free(backend->path);
+    free(backend);
 }
 
-static void make_place(struct stored_file *file, const char *path)
+static void attach_backend(struct stored_file *file, const char *path)
 {
-    const struct disk_backend place = {.path = xmemdup(path, strlen(path) + 1),
-                                       .fd = -1,
-                                       .append = append_to_file,
-                                       .replace = replace_file,
-                                       .truncate = truncate_file,
-                                       .claim = claim_file,
-                                       .free = free_place};
+    const struct disk_backend backend = {.path = xmemdup(path, strlen(path) + 1),
+                                         .fd = -1,
+                                         .append = append_to_file,
+                                         .replace = replace_file,
+                                         .truncate = truncate_file,
+                                         .claim = claim_file,
+                                         .free = free_backend};
 
-    file->place = xmemdup(&place, sizeof(place));
+    file->place = xmemdup(&backend, sizeof(backend));
 }
 
 int host_file_read_all(int fd, struct buffer *bytes)
@@ -171,8 +171,8 @@ int host_file_read_all(int fd, struct buffer *bytes)
     return size < 0 ? errno : 0;
 }
 
-/* The configuration is only replaced, so it may be read-only. Without O_NONBLOCK, opening a FIFO would wait
- * for a writer. */
+/* The config file is opened read-only because it is only ever replaced, never appended to. O_NONBLOCK
+ * prevents open from blocking on a FIFO. */
 int host_file_load(struct disk *disk, enum disk_file name, const char *path)
 {
     struct stored_file *file = &disk->files[name];
@@ -186,7 +186,7 @@ int host_file_load(struct disk *disk, enum disk_file name, const char *path)
     }
     if (rc != 0)
         return rc;
-    make_place(file, path);
+    attach_backend(file, path);
     if (fd < 0)
         return 0;
     rc = is_regular(fd) ? host_file_read_all(fd, &file->bytes) : EINVAL;
@@ -198,8 +198,6 @@ int host_file_load(struct disk *disk, enum disk_file name, const char *path)
         file->place->fd = fd;
     return rc;
 }
-
-/* ---- For the configuration ---- */
 
 int host_file_read(const char *path, struct buffer *text)
 {

@@ -4,28 +4,28 @@
 
 #include "mockd/node/disk.h"
 
-/* The files of this machine. Functions that return an int return 0 or an errno. */
+/* Access to the host file system. Functions that return int return 0 on success or an errno value. */
 
-/* Reads a node's file from this path, if it exists, and writes later changes there. EINVAL: it is not a
- * regular file.
+/* Loads a node's file from `path`, if it exists, and persists later changes there. Returns EINVAL if `path`
+ * is not a regular file.
  *
- * nodes.conf is created and locked, so that two servers cannot use the same directory: then EWOULDBLOCK. If
- * it is empty, it counts as missing. */
+ * nodes.conf is created and locked so that two servers cannot share a directory. Returns EWOULDBLOCK if
+ * another server holds the lock. An empty nodes.conf is treated as missing. */
 int host_file_load(struct disk *disk, enum disk_file file, const char *path);
 
-/* Appends a file to `text`. */
+/* Appends the contents of the file at `path` to `text`. */
 int host_file_read(const char *path, struct buffer *text);
 
-/* Appends what can be read from a descriptor, up to its end. */
+/* Reads from `fd` until EOF and appends the data to `bytes`. */
 int host_file_read_all(int fd, struct buffer *bytes);
 
-/* Writes all of the bytes to a descriptor. */
+/* Writes all of `bytes` to `fd`, retrying after short writes and EINTR. */
 int host_file_write(int fd, struct bytes bytes);
 
-/* Checks that files can be created in the folder of this path. */
+/* Checks that files can be created in the parent directory of `path`. */
 int host_file_check_dir(const char *path);
 
-/* True if the path leads to this open file. */
-bool host_file_is_at(const char *path, int fd);
+/* Returns true if `path` and `fd` refer to the same file. */
+bool host_file_matches_fd(const char *path, int fd);
 
 #endif

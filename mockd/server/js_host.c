@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The host of mockd as WebAssembly, in place of daemon.c, host.c, listener.c, socket.c and http.c. JavaScript
- * carries the bytes, and calls at the right time: see host.js of the npm package, which defines the functions
- * js_* and calls the functions on_*. */
+/* Host layer for the WebAssembly build, replacing daemon.c, host.c, listener.c, socket.c and http.c.
+ * JavaScript performs the I/O and drives the timers. host.js in the npm package implements the js_* functions
+ * and calls the on_* functions. */
 #include "mockd/conn/loop.h"
 #include "mockd/conn/session.h"
 #include "mockd/server/host.h"
@@ -18,23 +18,23 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* ---- What JavaScript offers. `fd` is its number for a connection ---- */
+/* ---- Functions imported from JavaScript (`fd` is a connection ID assigned by host.js) ---- */
 
 int js_listen(struct listener *listener, const char *host, int port); /* returns the port, or -errno */
 void js_close_port(struct listener *listener);
 void js_accept(struct listener *listener, bool is_accepting);
-bool js_hears(const struct listener *listener, const char *host);
+bool js_is_bound_to(const struct listener *listener, const char *host);
 
-/* From now on, gives the socket what arrives. Writes the address of the client. */
+/* Starts delivering the connection's events to `socket`, and writes the peer address to `address`. */
 void js_open(int fd, struct socket *socket, char *address, size_t size);
-size_t js_send(int fd, const char *bytes, size_t size); /* returns how many bytes it has taken */
+size_t js_send(int fd, const char *bytes, size_t size); /* returns the number of bytes accepted */
 void js_set_reading(int fd, bool is_reading);
 void js_close(int fd, bool is_reset);
 
-void js_serve_browser(struct http_server *server, int fd);
-void js_begin_answer(int request, int code, const char *headers);
-void js_add_answer(int request, const char *bytes, size_t size);
-void js_end_answer(int request);
+void js_serve_http(struct http_server *server, int fd);
+void js_start_response(int request, int code, const char *headers);
+void js_write_response(int request, const char *bytes, size_t size);
+void js_end_response(int request);
 
 void js_stop(void);
 int js_pid(void);
@@ -51,31 +51,31 @@ void host_stop(struct loop *loop)
     js_stop();
 }
 
-/* INFO shows this process ID, and scripts may use it to end mockd. */
+/* Overrides libc's stub so that INFO reports the real process ID, which scripts may use to kill mockd. */
 pid_t getpid(void)
 {
     return js_pid();
 }
 
-/* ---- Ports ---- */
+/* ---- Listeners ---- */
 
 struct listener *listener_new(struct loop *loop, listener_fn *serve)
 {
     return xmemdup(&(struct listener){.loop = loop, .serve = serve}, sizeof(struct listener));
 }
 
-/* Node cannot look up a name at once. */
-int listener_add_host(struct listener *listener, const char *host, int port, const char **problem)
+/* Accepts only IP addresses, because Node.js cannot resolve host names synchronously. */
+int listener_add_host(struct listener *listener, const char *host, int port, const char **reason)
 {
     int result;
 
     if (!listener_is_address(host)) {
-        *problem = "expected an IP address; only the native program takes names";
+        *reason = "expected an IP address; host names require the native build";
         return EADDRNOTAVAIL;
     }
     result = js_listen(listener, host, port);
     if (result < 0) {
-        *problem = strerror(-result);
+        *reason = strerror(-result);
         return -result;
     }
     if (listener->port == 0)
@@ -102,7 +102,7 @@ void listener_free(struct listener *listener)
 
 bool listener_hears(const struct listener *listener, const char *host)
 {
-    return js_hears(listener, host);
+    return js_is_bound_to(listener, host);
 }
 
 void listener_open(struct listener *listener, void *ctx)
@@ -112,7 +112,7 @@ void listener_open(struct listener *listener, void *ctx)
     listener->ctx = ctx;
 }
 
-/* Node accepts all clients of a port that is open. */
+/* Does nothing, because Node.js always accepts connections on a listening port. */
 void listener_ignore(struct listener *listener)
 {
 }
@@ -126,7 +126,7 @@ EMSCRIPTEN_KEEPALIVE void on_client(struct listener *listener, int fd)
         js_close(fd, true);
 }
 
-/* ---- Clients ---- */
+/* ---- Client connections ---- */
 
 struct socket {
     struct session session;
@@ -179,26 +179,26 @@ EMSCRIPTEN_KEEPALIVE void on_input_end(struct socket *socket)
     session_end_input(&socket->session);
 }
 
-EMSCRIPTEN_KEEPALIVE void on_lost(struct socket *socket)
+EMSCRIPTEN_KEEPALIVE void on_disconnect(struct socket *socket)
 {
     host_enter(socket->session.loop);
     session_lose(&socket->session);
 }
 
-/* More can be sent. */
+/* Called when the socket can accept more output. */
 EMSCRIPTEN_KEEPALIVE void on_writable(struct socket *socket)
 {
     host_enter(socket->session.loop);
     loop_wake(socket->session.loop, &socket->session);
 }
 
-/* ---- The web page ---- */
+/* ---- Web UI ---- */
 
 struct http_server {
     struct loop *loop;
     struct listener *listener;
     struct http_site site;
-    struct list_node answers;
+    struct list_node responses;
 };
 
 struct http_answer {
@@ -208,22 +208,22 @@ struct http_answer {
     void *ctx;
 };
 
-static void serve_browser(struct loop *loop, void *server, int fd)
+static void accept_http_client(struct loop *loop, void *server, int fd)
 {
-    js_serve_browser(server, fd);
+    js_serve_http(server, fd);
 }
 
 struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
                              char *error, size_t error_size)
 {
-    struct listener *listener = listener_at_port(loop, hosts, port, serve_browser, error, error_size);
+    struct listener *listener = listener_at_port(loop, hosts, port, accept_http_client, error, error_size);
     struct http_server *server;
 
     if (listener == NULL)
         return NULL;
     server = xcalloc(1, sizeof(*server));
     *server = (struct http_server){loop, listener, *site, {0}};
-    list_init(&server->answers);
+    list_init(&server->responses);
     listener_open(listener, server);
     return server;
 }
@@ -233,76 +233,76 @@ int http_port(const struct http_server *server)
     return server->listener->port;
 }
 
-struct http_answer *http_answer_new(struct http_server *server, void *number, int code, const char *type)
+struct http_answer *http_answer_new(struct http_server *server, void *request_id, int code, const char *type)
 {
-    struct http_answer *answer = xcalloc(1, sizeof(*answer));
+    struct http_answer *response = xcalloc(1, sizeof(*response));
     struct buffer headers = {0};
 
-    answer->request = *(int *)number;
-    list_append(&server->answers, &answer->in_server);
+    response->request = *(int *)request_id;
+    list_append(&server->responses, &response->in_server);
     buffer_printf(&headers, "Content-Type: %s", type);
     for (size_t i = 0; http_headers[i][0] != NULL; i++)
         buffer_printf(&headers, "\n%s: %s", http_headers[i][0], http_headers[i][1]);
-    js_begin_answer(answer->request, code, headers.data);
+    js_start_response(response->request, code, headers.data);
     buffer_fini(&headers);
-    return answer;
+    return response;
 }
 
-void http_answer_add(struct http_answer *answer, struct bytes part)
+void http_answer_add(struct http_answer *response, struct bytes part)
 {
-    js_add_answer(answer->request, part.data, part.size);
+    js_write_response(response->request, part.data, part.size);
 }
 
-void http_answer_end(struct http_answer *answer)
+void http_answer_end(struct http_answer *response)
 {
-    list_remove(&answer->in_server);
-    js_end_answer(answer->request);
-    free(answer);
+    list_remove(&response->in_server);
+    js_end_response(response->request);
+    free(response);
 }
 
-void http_answer_watch(struct http_answer *answer, void (*on_gone)(void *ctx), void *ctx)
+void http_answer_watch(struct http_answer *response, void (*on_gone)(void *ctx), void *ctx)
 {
-    answer->on_gone = on_gone;
-    answer->ctx = ctx;
+    response->on_gone = on_gone;
+    response->ctx = ctx;
 }
 
-static void lose_answer(struct http_answer *answer)
+static void abort_response(struct http_answer *response)
 {
-    if (answer->on_gone != NULL)
-        answer->on_gone(answer->ctx);
-    http_answer_end(answer);
+    if (response->on_gone != NULL)
+        response->on_gone(response->ctx);
+    http_answer_end(response);
 }
 
 void http_free(struct http_server *server)
 {
     if (server == NULL)
         return;
-    LIST_FOR_EACH_SAFE (struct http_answer, answer, &server->answers, in_server)
-        lose_answer(answer);
+    LIST_FOR_EACH_SAFE (struct http_answer, response, &server->responses, in_server)
+        abort_response(response);
     listener_free(server->listener);
     free(server);
 }
 
-/* Headers that the request lacks are NULL. */
-EMSCRIPTEN_KEEPALIVE void on_request(struct http_server *server, int number, bool is_post, const char *path,
-                                     const char *host, const char *origin, const char *content_type,
-                                     const char *posted, size_t size)
+/* Handles an HTTP request. `host`, `origin` and `content_type` are NULL if the header is absent. */
+EMSCRIPTEN_KEEPALIVE void on_request(struct http_server *server, int request_id, bool is_post,
+                                     const char *path, const char *host, const char *origin,
+                                     const char *content_type, const char *body, size_t size)
 {
-    const struct http_request request = {is_post, path, host, origin, content_type, {posted, size}};
+    const struct http_request request = {is_post, path, host, origin, content_type, {body, size}};
 
     host_enter(server->loop);
-    http_answer_request(&server->site, &request, server, &number);
+    http_answer_request(&server->site, &request, server, &request_id);
 }
 
-/* The browser has closed its connection. */
-EMSCRIPTEN_KEEPALIVE void on_answer_lost(struct http_server *server, int request)
+/* Called when the browser closes the connection before the response is complete. */
+EMSCRIPTEN_KEEPALIVE void on_response_aborted(struct http_server *server, int request)
 {
-    LIST_FOR_EACH_SAFE (struct http_answer, answer, &server->answers, in_server)
-        if (answer->request == request)
-            lose_answer(answer);
+    LIST_FOR_EACH_SAFE (struct http_answer, response, &server->responses, in_server)
+        if (response->request == request)
+            abort_response(response);
 }
 
-/* ---- From start to end ---- */
+/* ---- Startup and shutdown ---- */
 
 struct js_host {
     struct settings settings;
@@ -310,17 +310,17 @@ struct js_host {
     struct buffer ready;
 };
 
-enum { SERVES = -1, EXIT_USAGE = 2 };
+enum { RUNNING = -1, EXIT_USAGE = 2 };
 
-/* --dir: Node cannot lock the files. */
+/* Options that require the native build. --dir is included because Node.js cannot lock files. */
 #define NATIVE_OPTIONS "--dir --ready-fd --daemonize --pidfile"
 
-static bool read_options(struct settings *settings, char **words)
+static bool parse_options(struct settings *settings, char **args)
 {
     const char *native;
 
     settings->bus = "no";
-    if (!settings_read_options(settings, words))
+    if (!settings_read_options(settings, args))
         return false;
     native = settings->directory != NULL   ? "--dir"
              : settings->ready_fd >= 0     ? "--ready-fd"
@@ -328,16 +328,16 @@ static bool read_options(struct settings *settings, char **words)
              : settings->pidfile != NULL   ? "--pidfile"
              : settings->listening.has_bus ? "--bus yes"
                                            : NULL;
-    return native == NULL || print_error("%s needs the native program", native);
+    return native == NULL || print_error("%s requires the native build", native);
 }
 
-static bool show(const struct settings *settings)
+static bool print_info(const struct settings *settings)
 {
-    if (!settings_show(settings))
+    if (!settings_print_info(settings))
         return false;
     if (settings->shows_help)
-        puts("\nOnly the native program has: " NATIVE_OPTIONS
-             " --bus yes, and names at --bind and --control-bind");
+        puts("\nThe native build is required for " NATIVE_OPTIONS
+             " --bus yes, and for host names in --bind and --control-bind.");
     fflush(stdout);
     return true;
 }
@@ -347,46 +347,47 @@ EMSCRIPTEN_KEEPALIVE struct js_host *on_load(void)
     return xcalloc(1, sizeof(struct js_host));
 }
 
-/* Takes the words of the command line, up to a NULL, which must stay. Returns SERVES, or an exit code. */
-EMSCRIPTEN_KEEPALIVE int on_start(struct js_host *host, char **words)
+/* Starts mockd with the NULL-terminated `args`, which must outlive `host`. Returns RUNNING or an exit
+ * status. */
+EMSCRIPTEN_KEEPALIVE int on_start(struct js_host *host, char **args)
 {
     settings_init(&host->settings);
-    if (!read_options(&host->settings, words))
+    if (!parse_options(&host->settings, args))
         return EXIT_USAGE;
-    if (show(&host->settings))
+    if (print_info(&host->settings))
         return EXIT_SUCCESS;
     if (!service_start(&host->service, &host->settings)) {
-        service_end(&host->service);
+        service_stop(&host->service);
         return EXIT_FAILURE;
     }
     service_describe(&host->service, &host->ready);
-    return SERVES;
+    return RUNNING;
 }
 
-/* The line of JSON. */
+/* Returns the startup JSON line. */
 EMSCRIPTEN_KEEPALIVE const char *ready_line(const struct js_host *host)
 {
     return host->ready.data;
 }
 
-EMSCRIPTEN_KEEPALIVE bool ends_with_parent(const struct js_host *host)
+EMSCRIPTEN_KEEPALIVE bool exits_with_parent(const struct js_host *host)
 {
     return host->settings.is_bound_to_parent;
 }
 
-/* Serves the cluster. Returns after how many milliseconds to call it again. Call it earlier after any other
- * function. */
-EMSCRIPTEN_KEEPALIVE double on_time(struct js_host *host)
+/* Runs the cluster and returns the delay in milliseconds until the next call. JavaScript must also call this
+ * function after delivering any other event. */
+EMSCRIPTEN_KEEPALIVE double on_tick(struct js_host *host)
 {
-    int64_t again_at_us = host_serve_now(host->service.loop);
+    int64_t wakeup_at_us = host_serve_now(host->service.loop);
 
-    return (double)(again_at_us - host_real_us()) / 1000;
+    return (double)(wakeup_at_us - host_real_us()) / 1000;
 }
 
-/* Returns an exit code. */
+/* Saves the recording and stops the service. Returns the process exit status. */
 EMSCRIPTEN_KEEPALIVE int on_end(struct js_host *host)
 {
     int code = service_save(&host->service) ? EXIT_SUCCESS : EXIT_FAILURE;
 
-    return service_end(&host->service) ? code : EXIT_FAILURE;
+    return service_stop(&host->service) ? code : EXIT_FAILURE;
 }

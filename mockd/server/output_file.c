@@ -9,13 +9,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* `scn run --log` writes the paths of scenarios between the events. The first event is that of the cluster.
- */
+/* An event log starts with a `cluster` event, which `scn run --log` precedes with a comment line naming the
+ * scenario. */
 const struct output_kind output_event_log = {"^(# [^\n]*\n)*[0-9]+\\.[0-9]{6} cluster [0-9]+\n",
-                                             "the file exists, and is no event log"};
+                                             "file exists and is not an event log"};
 
-/* Reads the beginning of the file. All outputs are text, and text has no NUL. */
-static bool is_of_kind(const char *path, const struct output_kind *kind)
+/* Returns true if the start of the file is text (has no NUL bytes) and matches `kind`. */
+static bool file_matches_kind(const char *path, const struct output_kind *kind)
 {
     char start[4096 + 1], error[REGEX_ERROR_SIZE];
     FILE *file = fopen(path, "re");
@@ -30,12 +30,12 @@ static bool is_of_kind(const char *path, const struct output_kind *kind)
 
 int output_find_stream(const char *path)
 {
-    return host_file_is_at(path, STDOUT_FILENO)   ? STDOUT_FILENO
-           : host_file_is_at(path, STDERR_FILENO) ? STDERR_FILENO
-                                                  : -1;
+    return host_file_matches_fd(path, STDOUT_FILENO)   ? STDOUT_FILENO
+           : host_file_matches_fd(path, STDERR_FILENO) ? STDERR_FILENO
+                                                       : -1;
 }
 
-/* root may write to read-only files, but they are meant to stay. */
+/* Checks the mode bits in addition to access(2), so that even root does not overwrite a read-only file. */
 const char *output_check(const char *path, const struct output_kind *kind)
 {
     struct stat status;
@@ -50,28 +50,28 @@ const char *output_check(const char *path, const struct output_kind *kind)
     if (!S_ISREG(status.st_mode) || output_find_stream(path) >= 0)
         return NULL;
     if ((status.st_mode & 0222) == 0 || access(path, W_OK) != 0)
-        return "the file is read-only";
-    return status.st_size == 0 || is_of_kind(path, kind) ? NULL : kind->refusal;
+        return "file is read-only";
+    return status.st_size == 0 || file_matches_kind(path, kind) ? NULL : kind->refusal;
 }
 
-/* Standard output goes on where it is: opened a second time, its file would lose what it has written. */
+/* Duplicates stdout or stderr instead of reopening the same file, which would overwrite earlier output. */
 const char *output_open(struct output *output, const char *path, const struct output_kind *kind)
 {
-    const char *problem = kind != NULL ? output_check(path, kind) : NULL;
+    const char *error = kind != NULL ? output_check(path, kind) : NULL;
     int stream = output_find_stream(path);
 
     output->file = NULL;
-    if (problem != NULL)
-        return problem;
+    if (error != NULL)
+        return error;
     output->file = stream >= 0 ? fdopen(dup(stream), "w") : fopen(path, kind != NULL ? "we" : "ae");
     return output->file != NULL ? NULL : strerror(errno);
 }
 
 const char *output_close(struct output *output)
 {
-    bool is_whole = !ferror(output->file);
+    bool writes_ok = !ferror(output->file);
     int rc = fclose(output->file);
 
     output->file = NULL;
-    return rc != 0 ? strerror(errno) : is_whole ? NULL : "a part of it could not be written";
+    return rc != 0 ? strerror(errno) : writes_ok ? NULL : "incomplete write";
 }

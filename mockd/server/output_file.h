@@ -4,32 +4,32 @@
 
 #include <stdio.h>
 
-/* The files that options of mockd and scn name for their output. Such a file replaces an older output of the
- * same kind, but no other file: a wrong word on the command line must not cost anybody's work. */
+/* Output files named on the mockd or scn command line. An existing file is overwritten only if it contains
+ * the same kind of output, so that a mistyped argument cannot destroy the user's work. */
 
 struct output_kind {
-    const char *begins;  /* an extended regular expression for how such a file begins */
-    const char *refusal; /* why another file is not replaced: "the file exists, and is no event log" */
+    const char *begins;  /* extended regular expression that matches the start of such a file */
+    const char *refusal; /* error for other files, e.g. "file exists and is not an event log" */
 };
 
 extern const struct output_kind output_event_log;
 
-/* Returns why an output of this kind must not be written to this path, or NULL. It may be written if there is
- * no file, or an empty one, or something else than a file, such as a pipe. Changes nothing. */
+/* Checks whether output of this kind may be written to `path`, without modifying anything. Missing files,
+ * empty files and special files such as pipes are allowed. Returns an error message, or NULL on success. */
 const char *output_check(const char *path, const struct output_kind *kind);
 
-/* Returns the descriptor of standard output or standard error if the path leads to the same file, as
- * /dev/stdout does; otherwise -1. Opened a second time, such a file would lose what the other one writes. */
+/* Returns STDOUT_FILENO or STDERR_FILENO if `path` refers to the same file as that stream (e.g. /dev/stdout),
+ * or -1 otherwise. Reopening such a file would overwrite the stream's output. */
 int output_find_stream(const char *path);
 
 struct output {
-    FILE *file; /* NULL: not open */
+    FILE *file; /* NULL if not open */
 };
 
-/* Opens an output. Without a kind, opens any file and appends to it. Returns NULL, or why that fails. */
+/* Opens `path` for writing, or for appending to any file if `kind` is NULL. Returns an error or NULL. */
 const char *output_open(struct output *output, const char *path, const struct output_kind *kind);
 
-/* Closes an output. Returns NULL, or why not all of it could be written. */
+/* Closes the file. Returns an error message if any write failed, or NULL on success. */
 const char *output_close(struct output *output);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* mockd_save of serve.h. */
+/* Implements mockd_save, which is declared in serve.h. */
 #include "mockd/server/save_file.h"
 
 #include "mockd/cluster/cluster.h"
@@ -7,7 +7,7 @@
 #include "mockd/server/output_file.h"
 #include "mockd/steps/save.h"
 
-static const struct output_kind recording = {"^" SAVE_TITLE, "the file exists, and is not a recording"};
+static const struct output_kind recording = {"^" SAVE_TITLE, "file exists and is not a recording"};
 
 const char *save_file_check(const char *path)
 {
@@ -16,20 +16,20 @@ const char *save_file_check(const char *path)
 
 int mockd_save(struct mockd *cluster, const char *path)
 {
-    const char *problem = "the cluster is not recorded";
+    const char *error = "recording is not enabled for this cluster";
     struct output output;
     struct buffer text = {0};
 
     cluster->outcome = (struct mockd_outcome){0};
     if (cluster->recording != NULL)
-        problem = output_open(&output, path, &recording);
-    if (problem == NULL) {
+        error = output_open(&output, path, &recording);
+    if (error == NULL) {
         save_write(cluster, &text);
         fwrite(text.data, 1, text.size, output.file);
-        problem = output_close(&output);
+        error = output_close(&output);
         buffer_fini(&text);
     }
-    if (problem != NULL)
-        snprintf(cluster->outcome.text, sizeof(cluster->outcome.text), "cannot save %s: %s", path, problem);
-    return problem == NULL ? 0 : MOCKD_FAILED;
+    if (error != NULL)
+        snprintf(cluster->outcome.text, sizeof(cluster->outcome.text), "cannot save %s: %s", path, error);
+    return error == NULL ? 0 : MOCKD_FAILED;
 }

@@ -2,11 +2,11 @@
 #ifndef MOCKD_SERVER_SAVE_FILE_H
 #define MOCKD_SERVER_SAVE_FILE_H
 
-/* Which files a recording can be written to. */
+/* Validates the destination path of a recording. */
 
 #include "mockd/base/bytes.h"
 
-/* Returns why mockd_save cannot write to this path, or NULL. Changes no file. */
+/* Checks that mockd_save can write to `path`, without modifying it. Returns an error message or NULL. */
 const char *save_file_check(const char *path);
 
 #endif

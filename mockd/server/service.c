@@ -22,12 +22,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* ---- The nodes' files on disk ---- */
+/* ---- Node files on disk ---- */
 
 static bool print_file_error(const char *path, int error)
 {
-    const char *reason = error == EWOULDBLOCK ? "another server uses it; give each server its own --dir"
-                         : error == EINVAL    ? "it is not a regular file"
+    const char *reason = error == EWOULDBLOCK ? "locked by another server; give each server its own --dir"
+                         : error == EINVAL    ? "not a regular file"
                                               : strerror(error);
 
     return print_error("cannot use %s: %s", path, reason);
@@ -38,7 +38,7 @@ static bool make_directory(const char *path)
     return mkdir(path, 0777) == 0 || errno == EEXIST || print_file_error(path, errno);
 }
 
-/* `name` may be an absolute path. */
+/* Loads a node's file. `name` is relative to `directory` unless it is an absolute path. */
 static bool load_file(struct disk *disk, enum disk_file file, const char *directory, const char *name)
 {
     struct buffer path = {0};
@@ -54,8 +54,8 @@ static bool load_file(struct disk *disk, enum disk_file file, const char *direct
     return error == 0;
 }
 
-/* disque-server rewrites the configuration file that it was started with. Each of several nodes gets a copy
- * in memory, and the file stays as it is. */
+/* Loads a node's config file. A single disque-server node uses the original file, so CONFIG REWRITE updates
+ * it. With multiple nodes, each node gets an in-memory copy. */
 static bool load_config(const struct settings *settings, struct disk *disk, const char *directory)
 {
     const struct disque_server *server = settings->server;
@@ -69,40 +69,40 @@ static bool load_config(const struct settings *settings, struct disk *disk, cons
     return true;
 }
 
-/* Creates the directories and reads the files that exist. A single node has them in settings->directory. Of
- * several nodes, each has its own directory in there. */
+/* Creates the node directories and loads any existing files. A single node uses settings->directory itself,
+ * whereas multiple nodes each use a subdirectory. */
 static bool load_disks(struct service *service)
 {
     const struct settings *settings = service->settings;
     int count = settings->cluster.nodes;
-    bool is_loaded;
+    bool ok;
 
     if (settings->directory == NULL)
         return true;
     service->disks = xcalloc((size_t)count, sizeof(*service->disks));
-    is_loaded = make_directory(settings->directory);
-    for (int i = 0; i < count && is_loaded; i++) {
+    ok = make_directory(settings->directory);
+    for (int i = 0; i < count && ok; i++) {
         struct disk *disk = &service->disks[i];
         struct buffer directory = {0};
         char name[NODE_NAME_SIZE];
 
         node_name_format(i, name);
         buffer_printf(&directory, count > 1 ? "%s/%s" : "%s", settings->directory, name);
-        is_loaded = make_directory(directory.data) && load_config(settings, disk, directory.data) &&
-                    load_file(disk, DISK_NODES_CONF, directory.data, settings->nodes_conf_name) &&
-                    load_file(disk, DISK_JOBS, directory.data, settings->jobs_name);
+        ok = make_directory(directory.data) && load_config(settings, disk, directory.data) &&
+             load_file(disk, DISK_NODES_CONF, directory.data, settings->nodes_conf_name) &&
+             load_file(disk, DISK_JOBS, directory.data, settings->jobs_name);
         buffer_fini(&directory);
-        service->has_older_jobs |= disk_bytes(disk, DISK_JOBS).size > 0;
-        service->has_older_nodes |= disk_bytes(disk, DISK_NODES_CONF).size > 0;
+        service->has_preexisting_jobs |= disk_bytes(disk, DISK_JOBS).size > 0;
+        service->has_preexisting_nodes_conf |= disk_bytes(disk, DISK_NODES_CONF).size > 0;
     }
-    return is_loaded;
+    return ok;
 }
 
-/* ---- The cluster ---- */
+/* ---- Cluster startup ---- */
 
-/* A cluster with another number of nodes than the first one keeps its files in memory, and starts with the
- * same configuration. */
-static void give_files(struct service *service, struct cluster_options *all)
+/* Sets the configuration and disks for a new cluster. If the node count differs from the initial cluster's,
+ * the new cluster keeps its files in memory. */
+static void configure_storage(struct service *service, struct cluster_options *cluster_options)
 {
     const struct disque_server *server = service->settings->server;
     char *directory = server != NULL ? getcwd(NULL, 0) : NULL;
@@ -110,15 +110,15 @@ static void give_files(struct service *service, struct cluster_options *all)
     if (server != NULL) {
         service->config_words.size = 0;
         buffer_printf(&service->config_words, "%s\n%s\ndir ", buffer_bytes(&server->words).data,
-                      all->options.config != NULL ? all->options.config : "");
-        /* CONFIG GET shows its full path, which `scn sweep` looks at. */
+                      cluster_options->options.config != NULL ? cluster_options->options.config : "");
+        /* Use the absolute path, because `scn sweep` checks it with CONFIG GET dir. */
         buffer_add_quoted(&service->config_words, bytes_of(directory != NULL ? directory : "."), SIZE_MAX);
-        all->config_words = service->config_words.data;
-        all->options.config = server->file.data;
+        cluster_options->config_words = service->config_words.data;
+        cluster_options->options.config = server->file.data;
     }
     free(directory);
-    if (all->options.nodes == service->settings->cluster.nodes)
-        all->disks = service->disks;
+    if (cluster_options->options.nodes == service->settings->cluster.nodes)
+        cluster_options->disks = service->disks;
 }
 
 static void on_event(void *ctx, const char *line)
@@ -130,30 +130,30 @@ static void on_event(void *ctx, const char *line)
     web_publish(service, line);
 }
 
-static void begin_cluster(struct service *service, const struct mockd_options *options)
+static void init_cluster(struct service *service, const struct mockd_options *options)
 {
     const struct settings *settings = service->settings;
-    struct cluster_options all = {.options = *options};
+    struct cluster_options cluster_options = {.options = *options};
 
     if (options->clock == MOCKD_WALL) {
-        all.time = host_time(settings->speed != 0 ? settings->speed : 1);
-        /* INFO shows the real process ID, which scripts may kill. In virtual time it would differ from run to
-         * run. */
-        all.pid = (int)getpid();
+        cluster_options.time = host_time(settings->speed != 0 ? settings->speed : 1);
+        /* Report the real PID in INFO so that scripts can kill the process. This is skipped with a virtual
+         * clock, where runs must be reproducible. */
+        cluster_options.pid = (int)getpid();
     }
     if (options->seed == settings->cluster.seed)
-        all.salt = service->salt;
+        cluster_options.salt = service->salt;
     if (service->log.file != NULL || settings->takes_steps) {
-        all.options.on_event = on_event;
-        all.options.event_ctx = service;
+        cluster_options.options.on_event = on_event;
+        cluster_options.options.event_ctx = service;
     }
-    give_files(service, &all);
-    node_ports_describe(service->listeners, &all);
-    cluster_begin(service->cluster, &all);
+    configure_storage(service, &cluster_options);
+    node_ports_describe(service->listeners, &cluster_options);
+    cluster_begin(service->cluster, &cluster_options);
 }
 
-/* A number above 0 that differs from process to process, whatever the seed is. */
-static uint64_t make_salt(void)
+/* Returns a nonzero random value that does not depend on the seed. Falls back to the process ID. */
+static uint64_t generate_salt(void)
 {
     uint64_t salt = 0;
 
@@ -161,21 +161,21 @@ static uint64_t make_salt(void)
                                                                                       : (uint64_t)getpid();
 }
 
-static void report_stuck(void)
+static void report_livelock(void)
 {
-    print_error("a timer was due again and again: it is postponed by a second, so that time goes on");
+    print_error("livelock detected: postponing a repeatedly firing timer by 1s so that time can advance");
 }
 
-/* One write per line, so that the file can be followed. */
+/* Opens the event log, if configured. The log is line-buffered so that `tail -f` can follow it. */
 static bool open_log(struct service *service)
 {
-    const char *path = service->settings->log_path, *problem;
+    const char *path = service->settings->log_path, *reason;
 
     if (path == NULL)
         return true;
-    problem = output_open(&service->log, path, &output_event_log);
-    if (problem != NULL)
-        return print_error("cannot write %s: %s", path, problem);
+    reason = output_open(&service->log, path, &output_event_log);
+    if (reason != NULL)
+        return print_error("cannot write %s: %s", path, reason);
     setvbuf(service->log.file, NULL, _IOLBF, 0);
     return true;
 }
@@ -188,18 +188,18 @@ static bool start_cluster(struct service *service)
     if (!load_disks(service))
         return false;
     service->loop = loop_new();
-    service->loop->on_livelock = report_stuck;
+    service->loop->on_livelock = report_livelock;
     service->listeners = node_ports_new(&settings->listening, &settings->cluster, service->loop);
     if (!node_ports_reserve(service->listeners, settings->cluster.nodes, error))
         return print_error("%s", error);
-    /* An older log is lost now, so whatever else can fail comes first. */
+    /* Open the log only after reserving the ports, because opening it truncates any previous log. */
     if (!open_log(service))
         return false;
-    /* Nodes of other processes can join, and may have the same default seed. */
+    /* Salt the IDs, because remote nodes that join the cluster may use the same default seed. */
     if (settings->listening.has_bus && !settings->is_seed_given)
-        service->salt = make_salt();
+        service->salt = generate_salt();
     service->cluster = xcalloc(1, sizeof(*service->cluster));
-    begin_cluster(service, &settings->cluster);
+    init_cluster(service, &settings->cluster);
     for (int i = 0; i < settings->cluster.nodes; i++)
         if (service->cluster->processes[i].error != NULL)
             return print_error("node %s cannot start: %s", mockd_node_name(service->cluster, i),
@@ -218,30 +218,30 @@ static bool has_requests(const struct recording *recording)
     return recording->dropped_requests > 0;
 }
 
-/* With --record, saves "shop.scn" for the first cluster, "shop.2.scn" for the second. A cluster that nobody
- * has used does not replace an older recording. On an error it writes the reason to `error` and returns
+/* Saves the recording if --record was given. Later clusters get numbered files: shop.scn, shop.2.scn and so
+ * on. A recording without requests never overwrites an existing file. On failure, sets `error` and returns
  * false. */
 static bool save_recording(struct service *service, char error[NODE_PORTS_ERROR_SIZE])
 {
-    const char *given = service->settings->record_path, *dot;
+    const char *record_path = service->settings->record_path, *dot;
     struct buffer path = {0};
-    bool is_saved;
+    bool ok;
 
-    if (given == NULL)
+    if (record_path == NULL)
         return true;
-    dot = strrchr(given, '.');
+    dot = strrchr(record_path, '.');
     if (dot == NULL || strchr(dot, '/') != NULL)
-        dot = given + strlen(given);
-    buffer_add(&path, given, (size_t)(dot - given));
-    if (service->replaced > 0)
-        buffer_printf(&path, ".%zu", service->replaced + 1);
+        dot = record_path + strlen(record_path);
+    buffer_add(&path, record_path, (size_t)(dot - record_path));
+    if (service->replace_count > 0)
+        buffer_printf(&path, ".%zu", service->replace_count + 1);
     buffer_add_text(&path, dot);
-    is_saved = (access(path.data, F_OK) == 0 && !has_requests(service->cluster->recording)) ||
-               mockd_save(service->cluster, path.data) == 0;
-    if (!is_saved)
+    ok = (access(path.data, F_OK) == 0 && !has_requests(service->cluster->recording)) ||
+         mockd_save(service->cluster, path.data) == 0;
+    if (!ok)
         snprintf(error, NODE_PORTS_ERROR_SIZE, "--record: %s", mockd_last_message(service->cluster));
     buffer_fini(&path);
-    return is_saved;
+    return ok;
 }
 
 bool service_save(struct service *service)
@@ -251,96 +251,94 @@ bool service_save(struct service *service)
     return save_recording(service, error) || print_error("%s", error);
 }
 
-/* ---- The control port and the web page ---- */
+/* ---- Control port and web UI ---- */
 
-/* Returns why another cluster cannot take the place of this one, or NULL. Test suites start disque-server in
- * any directory, so only files that this process has written may be deleted. */
-static const char *why_cluster_stays(const struct service *service, const struct mockd_options *options)
+/* Returns an error message if the cluster cannot be replaced, or NULL. Only files written by this process may
+ * be deleted, because test suites start disque-server in arbitrary directories. */
+static const char *check_replace_allowed(const struct service *service, const struct mockd_options *options)
 {
     const struct disque_server *server = service->settings->server;
 
     if (options->clock != MOCKD_WALL && service->settings->listening.has_bus)
-        return "nodes of other processes need the wall clock; start mockd with --bus no";
+        return "the cluster bus requires the wall clock; start mockd with --bus no";
     if (service->disks != NULL && (server == NULL || config_text(&server->config, CONFIG_DIR).size > 0))
         return "`new` would delete the files in --dir";
-    if (service->has_older_nodes)
-        return "nodes.conf is that of an earlier server: remove it, and start again";
+    if (service->has_preexisting_nodes_conf)
+        return "nodes.conf belongs to a previous server; remove the file and restart";
     if (service->disks != NULL && config_number(&server->config, CONFIG_APPENDONLY) != 0 &&
-        service->has_older_jobs)
-        return "the append-only file has jobs of an earlier server: remove it, and start again";
+        service->has_preexisting_jobs)
+        return "the append-only file contains jobs from a previous server; remove the file and restart";
     return NULL;
 }
 
-/* A cluster that is elsewhere gets its ports before the old one leaves its own, so they differ. */
-static bool replace_cluster(void *ctx, const struct mockd_options *options, bool is_elsewhere,
+/* Implements the `new` command. Fresh ports are bound before the old ones are released, so they differ. */
+static bool replace_cluster(void *ctx, const struct mockd_options *options, bool fresh_ports,
                             char error[CONTROL_ERROR_SIZE])
 {
     struct service *service = ctx;
     const struct settings *settings = service->settings;
     struct node_ports *listeners = service->listeners;
-    const char *problem = why_cluster_stays(service, options);
+    const char *reason = check_replace_allowed(service, options);
 
     assert(mockd_options_check(options) == NULL);
-    if (problem == NULL && is_elsewhere && settings->cluster.base_port != 0)
-        problem = "`new fresh-ports` needs --port 0";
-    if (problem != NULL)
-        snprintf(error, CONTROL_ERROR_SIZE, "%s", problem);
-    if (problem != NULL || !save_recording(service, error))
+    if (reason == NULL && fresh_ports && settings->cluster.base_port != 0)
+        reason = "`new fresh-ports` requires --port 0";
+    if (reason != NULL)
+        snprintf(error, CONTROL_ERROR_SIZE, "%s", reason);
+    if (reason != NULL || !save_recording(service, error))
         return false;
-    if (is_elsewhere)
+    if (fresh_ports)
         listeners = node_ports_new(&settings->listening, &settings->cluster, service->loop);
     if (!node_ports_reserve(listeners, options->nodes, error)) {
-        if (is_elsewhere)
+        if (fresh_ports)
             node_ports_free(listeners);
         return false;
     }
-    service->replaced++;
+    service->replace_count++;
     mockd_end_log(service->cluster);
     cluster_end(service->cluster);
-    /* Deletes what the nodes have written. Jobs of an earlier process stay. */
+    /* Delete the old cluster's files, but keep an append-only file that has jobs from a previous process. */
     for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++) {
         disk_delete(&service->disks[i], DISK_NODES_CONF);
-        if (!service->has_older_jobs)
+        if (!service->has_preexisting_jobs)
             disk_delete(&service->disks[i], DISK_JOBS);
     }
-    if (is_elsewhere) {
+    if (fresh_ports) {
         node_ports_free(service->listeners);
         service->listeners = listeners;
         memset(service->cluster->announced, 0, CLUSTER_NODES_MAX * sizeof(struct address));
     }
     web_publish(service, NULL);
-    begin_cluster(service, options);
+    init_cluster(service, options);
     node_ports_open(service->listeners, service->cluster);
     return true;
 }
 
-/* Whoever reaches the control port could otherwise write to a file that a shell runs. */
-static bool save_as(void *ctx, const char *path, struct buffer *answer)
+/* Implements the `save` command. Restricts the path so that clients cannot write files that a shell runs. */
+static bool save_as(void *ctx, const char *path, struct buffer *reply)
 {
     const struct service *service = ctx;
-    char *dir = getcwd(NULL, 0), *real;
-    size_t size = strlen(path), folder_size = dir != NULL ? strlen(dir) : 0;
-    bool is_below = path[0] != '/' || (dir != NULL && strncmp(path, dir, folder_size) == 0 &&
-                                       (folder_size == 1 || path[folder_size] == '/'));
+    char *dir = getcwd(NULL, 0), *real_path;
+    size_t size = strlen(path), dir_size = dir != NULL ? strlen(dir) : 0;
+    bool is_under_cwd = path[0] != '/' || (dir != NULL && strncmp(path, dir, dir_size) == 0 &&
+                                           (dir_size == 1 || path[dir_size] == '/'));
 
     free(dir);
-    if (size < 5 || strcmp(path + size - 4, ".scn") != 0 || !is_below || strstr(path, "..") != NULL) {
-        buffer_printf(answer,
-                      "cannot save %s: expected a file *.scn in the folder in which mockd runs, or below",
-                      path);
+    if (size < 5 || strcmp(path + size - 4, ".scn") != 0 || !is_under_cwd || strstr(path, "..") != NULL) {
+        buffer_printf(reply, "cannot save %s: expected a *.scn file under mockd's working directory", path);
         return false;
     }
     if (mockd_save(service->cluster, path) != 0) {
-        buffer_add_text(answer, mockd_last_message(service->cluster));
+        buffer_add_text(reply, mockd_last_message(service->cluster));
         return false;
     }
-    real = realpath(path, NULL);
-    buffer_add_text(answer, real != NULL ? real : path);
-    free(real);
+    real_path = realpath(path, NULL);
+    buffer_add_text(reply, real_path != NULL ? real_path : path);
+    free(real_path);
     return true;
 }
 
-static void serve_control(struct loop *loop, void *control, int fd)
+static void accept_control_client(struct loop *loop, void *control, int fd)
 {
     socket_start_session(loop, NULL, fd, "")->handler = control_handler(control);
 }
@@ -355,8 +353,9 @@ static bool start_control(struct service *service)
     service->control_host = (struct control_host){service, replace_cluster, save_as};
     service->control = control_new(service->cluster, &settings->cluster, &service->control_host);
     if (settings->control_port >= 0) {
-        service->control_port = listener_at_port(service->loop, settings->control_hosts,
-                                                 settings->control_port, serve_control, error, sizeof(error));
+        service->control_port =
+            listener_at_port(service->loop, settings->control_hosts, settings->control_port,
+                             accept_control_client, error, sizeof(error));
         if (service->control_port == NULL)
             return print_error("--control: %s", error);
         listener_open(service->control_port, service->control);
@@ -364,7 +363,7 @@ static bool start_control(struct service *service)
     return settings->web_port < 0 || web_start(service, error) || print_error("--web: %s", error);
 }
 
-/* ---- The whole ---- */
+/* ---- Service lifecycle ---- */
 
 void service_describe(const struct service *service, struct buffer *line)
 {
@@ -382,26 +381,26 @@ void service_describe(const struct service *service, struct buffer *line)
         buffer_printf(line, ", \"web\": %d", http_port(service->web));
     if (service->salt == 0)
         buffer_printf(line, ", \"seed\": %" PRIu64 "}\n", service->settings->cluster.seed);
-    else /* no seed repeats this run */
+    else /* a salted run cannot be reproduced from a seed */
         buffer_add_text(line, ", \"seed\": null}\n");
 }
 
 bool service_start(struct service *service, const struct settings *settings)
 {
-    const char *path = settings->record_path, *obstacle;
+    const char *path = settings->record_path, *error;
 
     *service = (struct service){.settings = settings};
     list_init(&service->viewers);
     if (!start_cluster(service) || !start_control(service))
         return false;
-    /* A path that is wrong must not cost the recording of a long session. */
-    obstacle = path != NULL ? save_file_check(path) : NULL;
-    return obstacle == NULL || print_error("--record: cannot save %s: %s", path, obstacle);
+    /* Check the --record path at startup, so that a typo does not lose the recording of a long session. */
+    error = path != NULL ? save_file_check(path) : NULL;
+    return error == NULL || print_error("--record: cannot save %s: %s", path, error);
 }
 
-bool service_end(struct service *service)
+bool service_stop(struct service *service)
 {
-    const char *problem = NULL;
+    const char *reason = NULL;
 
     http_free(service->web);
     listener_free(service->control_port);
@@ -417,6 +416,6 @@ bool service_end(struct service *service)
     free(service->disks);
     buffer_fini(&service->config_words);
     if (service->log.file != NULL)
-        problem = output_close(&service->log);
-    return problem == NULL || print_error("cannot write %s: %s", service->settings->log_path, problem);
+        reason = output_close(&service->log);
+    return reason == NULL || print_error("cannot write %s: %s", service->settings->log_path, reason);
 }

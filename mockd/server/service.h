@@ -8,41 +8,41 @@
 
 #include <stdio.h>
 
-/* All that mockd serves: the cluster, its control port and its web page. Whoever runs the loop carries the
- * bytes: daemon.c, or js_host.c where mockd is WebAssembly. All but the cluster stays when `new` at the
- * control port replaces that. */
+/* The cluster together with its control port and web UI. The host (daemon.c, or js_host.c in WebAssembly
+ * builds) runs the event loop and performs the I/O. The `new` command replaces only the cluster, so the other
+ * members persist. */
 struct service {
     const struct settings *settings;
     struct mockd *cluster;
-    uint64_t salt;   /* the salt of clusters with the seed of the settings; see struct node */
-    size_t replaced; /* how many clusters came before this one */
+    uint64_t salt;        /* ID salt for clusters that use the initial seed; see struct node */
+    size_t replace_count; /* number of times the cluster has been replaced */
     struct loop *loop;
     struct node_ports *listeners;
-    struct output log;    /* the event log, if there is one */
-    struct disk *disks;   /* the nodes' disks; NULL: their files are in memory */
-    bool has_older_jobs;  /* the disks have jobs of an earlier process */
-    bool has_older_nodes; /* the disks have a nodes.conf, with the ID of a node, of an earlier process */
-    /* The command line of disque-server, as lines that follow its configuration file. */
+    struct output log;               /* event log; log.file is NULL without --log */
+    struct disk *disks;              /* one disk per node, or NULL if files are kept in memory */
+    bool has_preexisting_jobs;       /* an append-only file from a previous process was loaded */
+    bool has_preexisting_nodes_conf; /* a nodes.conf from a previous process was loaded */
+    /* disque-server's command-line options, as config lines that are applied after the config file. */
     struct buffer config_words;
 
     struct control_host control_host;
-    struct control *control;       /* NULL: there is neither a control port nor a web page */
-    struct listener *control_port; /* accepts connections to the control port; or NULL */
-    struct http_server *web;       /* serves the web page; or NULL */
-    struct list_node viewers;      /* the pages that are open */
+    struct control *control;       /* NULL if the control port and web UI are both disabled */
+    struct listener *control_port; /* control port listener, or NULL */
+    struct http_server *web;       /* HTTP server for the web UI, or NULL */
+    struct list_node viewers;      /* clients subscribed to the web UI's event stream */
 };
 
-/* Starts what the settings describe, and borrows them. On an error it prints the reason and returns false.
- * Call service_end in any case. */
+/* Starts the cluster, control port and web UI. `settings` must outlive the service. Prints an error and
+ * returns false on failure. The caller must call service_stop even after a failure. */
 bool service_start(struct service *service, const struct settings *settings);
 
-/* If the event log could not be written, prints the reason and returns false. */
-bool service_end(struct service *service);
+/* Stops the service and frees its resources. Prints an error and returns false if writing the log failed. */
+bool service_stop(struct service *service);
 
-/* Appends one line of JSON: the addresses of the nodes, the control port and the web page. */
+/* Appends the startup JSON line, which lists the node addresses, the control and web ports, and the seed. */
 void service_describe(const struct service *service, struct buffer *line);
 
-/* With --record, writes the recording. On an error it prints the reason and returns false. */
+/* Saves the recording if --record was given. Prints an error and returns false on failure. */
 bool service_save(struct service *service);
 
 #endif

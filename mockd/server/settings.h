@@ -7,55 +7,54 @@
 
 struct disque_server;
 
-/* The options of the daemon, Texts are borrowed from the command line or from a struct
- * disque_server. */
+/* Daemon settings. Strings are borrowed from argv or from a struct disque_server. */
 struct settings {
     struct mockd_options cluster;
     bool is_seed_given;
     struct listen_options listening;
-    bool takes_steps;      /* somebody can send steps, to the control port or from the web page */
-    int control_port;      /* 0: any free port; -1: none */
-    int web_port;          /* the port of the web page; 0: any free port; -1: none */
-    const char *web_hosts; /* host names of the web page, with commas between them; or NULL */
-    const char *bus;       /* --bus: "yes" or "no"; NULL: yes, unless time is virtual */
-    double speed;          /* how much faster than real time the cluster's time passes; 0: as fast */
-    const char *directory; /* the directory of the nodes' files; NULL: keep them in memory */
-    const char *log_path;  /* where the event log is written; or NULL */
+    bool takes_steps;      /* true if the control port or the web UI is enabled */
+    int control_port;      /* 0 picks a free port; -1 disables the control port */
+    int web_port;          /* 0 picks a free port; -1 disables the web UI */
+    const char *web_hosts; /* comma-separated extra host names for the web UI, or NULL */
+    const char *bus;       /* --bus: "yes", "no", or NULL to enable it with the wall clock */
+    double speed;          /* ratio of cluster time to real time; 0 means 1 */
+    const char *directory; /* directory for node files, or NULL to keep them in memory */
+    const char *log_path;  /* path of the event log, or NULL */
     const char *nodes_conf_name;
     const char *jobs_name;
-    const char *record_path; /* where the recording is saved when mockd ends; NULL: nowhere */
-    int ready_fd;            /* receives the line of JSON; -1: standard output */
+    const char *record_path; /* path of the recording saved on exit, or NULL */
+    int ready_fd;            /* descriptor for the startup JSON, or -1 for stdout */
     bool is_background;
-    const char *pidfile;       /* where the process ID is written; or NULL */
-    const char *control_hosts; /* where control port and web page listen; see listener_at_port */
-    bool is_bound_to_parent;   /* end when the parent process ends */
+    const char *pidfile;       /* path of the PID file, or NULL */
+    const char *control_hosts; /* bind addresses of the control port and web UI */
+    bool is_bound_to_parent;   /* exit when the parent process exits */
     bool shows_help;
     bool shows_version;
-    const struct disque_server *server; /* NULL: mockd was not called as disque-server */
+    const struct disque_server *server; /* NULL unless invoked as disque-server */
 };
 
-/* Prints an error of mockd. Returns false. */
+/* Prints an error to stderr with the prefix "mockd: ". Always returns false. */
 bool print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Sets all defaults. */
+/* Initializes `settings` with the default values. */
 void settings_init(struct settings *settings);
 
-/* Reads the words behind the program's name, up to a NULL. On an error it prints the reason and returns
- * false. */
-bool settings_read_options(struct settings *settings, char **words);
+/* Parses and validates the NULL-terminated `args`, excluding the program name. Prints an error and returns
+ * false on failure. */
+bool settings_read_options(struct settings *settings, char **args);
 
 /* Prints the help or the version if requested. Returns true if it printed either. */
-bool settings_show(const struct settings *settings);
+bool settings_print_info(const struct settings *settings);
 
-/* True if this word is an option of mockd. */
-bool settings_have_option(const char *word);
+/* Returns true if `arg` is the name of a mockd option. */
+bool settings_is_option(const char *arg);
 
-/* Reads one option that settings_have_option accepts. Returns the number of words consumed, or prints an
- * error and returns 0. */
-int settings_read_option(struct settings *settings, char **words);
+/* Parses the option at args[0], which must satisfy settings_is_option. Returns the number of arguments
+ * consumed, or prints an error and returns 0. */
+int settings_parse_option(struct settings *settings, char **args);
 
-/* Call it after the last option: sets what depends on several options. If options exclude each other, it
- * prints the reason and returns false. */
+/* Computes the derived settings once all options have been parsed. Prints an error and returns false if the
+ * options conflict. */
 bool settings_finish(struct settings *settings);
 
 #endif

@@ -100,9 +100,9 @@ printf 'cluster 1\nA> ADDJOB q b 0\n  $job\nA> DELJOB $job\n' >"$folder/deleted.
 expect 2 'lost without a fault' "$folder/deleted.scn"
 expect 2 'one file at a time' a.scn b.scn
 expect 2 'expected a scenario' --max-faults 2
-expect 2 "needs kinds of faults such as crash-restart,freeze, not 'fire'" --only fire a.scn
-expect 2 "needs durations such as 500ms,3s, not '1s,,2s'" --durations 1s,,2s a.scn
-expect 2 "needs durations such as 500ms,3s, not '0s'" --durations 0s a.scn
+expect 2 '--only: .*"fire"' --only fire a.scn
+expect 2 '--durations: .*"1s,,2s"' --durations 1s,,2s a.scn
+expect 2 '--durations: .*"0s"' --durations 0s a.scn
 mkdir "$folder/here"
 (cd "$folder/here" && "$scn" survive --only crash-stop "$OLDPWD/scenarios/guarantees/replicate-2.scn") >"$folder/said"
 grep -q -e '--output-dir DIR' "$folder/said" || fail "scn survive does not say how to get a case"

@@ -114,7 +114,7 @@ static void two_servers_cannot_use_one_directory(void **state)
     start_process(world, (const char *const[]){"--port", "0", "--dir", world->dir, NULL});
 
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
-    assert_has(err, "nodes.conf: another server");
+    assert_has(err, "nodes.conf: locked");
     assert_has(err, "--dir");
 }
 
@@ -135,7 +135,7 @@ static void two_servers_cannot_use_one_empty_directory(void **state)
         kill(world->pid, SIGTERM);
         kill(other.pid, SIGTERM);
         assert_int_equal(end_of(world, err[0], sizeof(err[0])) + end_of(&other, err[1], sizeof(err[1])), 1);
-        assert_has(ready[0][0] != '\0' ? err[1] : err[0], "nodes.conf: another server");
+        assert_has(ready[0][0] != '\0' ? err[1] : err[0], "nodes.conf: locked");
     }
     close_streams(&other);
 }
@@ -166,7 +166,7 @@ static void an_unusable_file_is_named(void **state)
     assert_int_equal(mkfifo(path_in(world, "disque.aof", path, sizeof(path)), 0600), 0);
     start_process(world, (const char *const[]){"--port", "0", "--dir", world->dir, NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
-    assert_has(err, "disque.aof: it is not a regular file");
+    assert_has(err, "disque.aof: not a regular file");
 }
 
 static void the_daemon_ends_when_clients_have_shut_down_all_nodes(void **state)

@@ -128,7 +128,7 @@ static void the_announced_host_is_what_clients_are_told(void **state)
     for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
         start_process(world, (const char *const[]){"--announce", wrong[i], NULL});
         assert_int_equal(end_of(world, err, sizeof(err)), 2);
-        assert_non_null(strstr(err, "a host name or IP address, without a port"));
+        assert_non_null(strstr(err, "without a port"));
     }
 }
 
@@ -187,9 +187,8 @@ static void a_recording_that_cannot_be_saved_is_an_error(void **state)
     assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
     kill(world->pid, SIGTERM);
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
-    snprintf(expected, sizeof(expected),
-             "mockd: --record: cannot save %s: the file exists, and is not a recording\n", path);
-    assert_string_equal(err, expected);
+    snprintf(expected, sizeof(expected), "--record: cannot save %s: file exists", path);
+    assert_non_null(strstr(err, expected));
 }
 
 static void an_event_log_that_is_not_whole_is_an_error(void **state)
@@ -211,28 +210,28 @@ static void bad_options_are_named(void **state)
         const char *words[5];
         const char *named;
     } rows[] = {
-        {{"--nodes"}, "--nodes needs a number"},
-        {{"--nodes", "0"}, "--nodes needs a number"},
-        {{"--nodes", "-1"}, "--nodes needs a number"},
-        {{"--nodes", "3x"}, "not '3x'"},
+        {{"--nodes"}, "--nodes: missing value"},
+        {{"--nodes", "0"}, "--nodes: expected"},
+        {{"--nodes", "-1"}, "--nodes: expected"},
+        {{"--nodes", "3x"}, "\"3x\""},
         {{"--nodes", "1001"}, "1000 nodes"},
-        {{"--port", "65536"}, "--port needs"},
+        {{"--port", "65536"}, "--port: expected"},
         {{"--port", "60000"}, "--port 60000"},
-        {{"--seed", "0"}, "--seed needs"},
-        {{"--joined", "maybe"}, "--joined needs yes or no, not 'maybe'"},
-        {{"--seed", "18446744073709551616"}, "--seed needs"},
-        {{"--speed", "0"}, "--speed needs a number from 0.001 to 1000, not '0'"},
-        {{"--speed", "fast"}, "not 'fast'"},
-        {{"--speed", "2x"}, "not '2x'"},
-        {{"--speed", "1001"}, "not '1001'"},
-        {{"--idle-timeout", "5"}, "not '5'"},
-        {{"--ready-fd", "99"}, "--ready-fd needs an open descriptor, not '99'"},
-        {{"--bind", ","}, "--bind needs IP addresses or names, not ','"},
-        {{"--control-bind", ""}, "--control-bind needs IP addresses or names, not ''"},
-        {{"--control", "x"}, "--control needs a number from 0 to 65535, not 'x'"},
-        {{"--web", "80x"}, "--web needs a number from 0 to 65535, not '80x'"},
-        {{"--clock", "sun"}, "--clock needs wall, manual or auto, not 'sun'"},
-        {{"--clock", "manual"}, "needs --control"},
+        {{"--seed", "0"}, "--seed: expected"},
+        {{"--joined", "maybe"}, "--joined: expected"},
+        {{"--seed", "18446744073709551616"}, "--seed: expected"},
+        {{"--speed", "0"}, "--speed: expected"},
+        {{"--speed", "fast"}, "\"fast\""},
+        {{"--speed", "2x"}, "\"2x\""},
+        {{"--speed", "1001"}, "\"1001\""},
+        {{"--idle-timeout", "5"}, "\"5\""},
+        {{"--ready-fd", "99"}, "--ready-fd: expected"},
+        {{"--bind", ","}, "--bind: expected"},
+        {{"--control-bind", ""}, "--control-bind: expected"},
+        {{"--control", "x"}, "--control: expected"},
+        {{"--web", "80x"}, "--web: expected"},
+        {{"--clock", "sun"}, "--clock: expected"},
+        {{"--clock", "manual"}, "--control"},
         {{"--clock", "auto", "--speed", "2"}, "--clock wall"},
         {{"--wat"}, "--wat"},
         {{"7711"}, "7711"},

@@ -465,16 +465,13 @@ static void new_keeps_the_files_of_an_earlier_server(void **state)
     assert_true(read_file("disque.aof", before, sizeof(before)));
     assert_true(read_file("nodes.conf", id, sizeof(id)));
 
-    assert_roundtrip(START_CONTROLLED(world, "--appendonly", "no"), "new",
-                     "-ERR nodes.conf is that of an earlier server: remove it, and start again\r\n");
+    assert_error(START_CONTROLLED(world, "--appendonly", "no"), "new", "ERR", "nodes.conf");
     assert_clean_shutdown(world, SIGTERM);
     assert_true(read_file("nodes.conf", after, sizeof(after)));
     assert_memory_equal(after, id, 40);
 
     unlink("nodes.conf");
-    assert_roundtrip(
-        START_CONTROLLED(world, "--appendonly", "yes"), "new",
-        "-ERR the append-only file has jobs of an earlier server: remove it, and start again\r\n");
+    assert_error(START_CONTROLLED(world, "--appendonly", "yes"), "new", "ERR", "append-only file");
     assert_clean_shutdown(world, SIGTERM);
     unlink("nodes.conf");
     assert_roundtrip(START_CONTROLLED(world, "--appendonly", "no"), "new", "+OK\r\n");

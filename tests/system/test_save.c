@@ -317,7 +317,7 @@ static void the_control_port_writes_scenarios_below_its_folder_only(void **state
 
     assert_int_equal(mkdir(path_in(world, "sub", path, sizeof(path)), 0700), 0);
     for (size_t i = 0; i < ARRAY_LEN(refused); i++)
-        assert_error(control, refused[i], "ERR", "in the folder in which mockd runs, or below");
+        assert_error(control, refused[i], "ERR", "working directory");
     snprintf(reply, sizeof(reply), "save %s\r\n", path_in(world, "sub/x.scn", path, sizeof(path)));
     say(control, reply);
     read_until(control, "/sub/x.scn\r\n", reply, sizeof(reply));
@@ -412,7 +412,7 @@ static void record_writes_a_file_for_each_cluster(void **state)
     assert_roundtrip(control, "new", "+OK\r\n");
     assert_roundtrip(new_client(world, 0), "QLEN two", ":0\r\n");
     write_own(path_in(world, "session.2.scn", second, sizeof(second)));
-    assert_error(control, "new", "ERR", "session.2.scn: the file exists");
+    assert_error(control, "new", "ERR", "session.2.scn: file exists");
     assert_int_equal(unlink(second), 0);
     assert_roundtrip(control, "new", "+OK\r\n");
     assert_roundtrip(new_client(world, 0), "QLEN three", ":0\r\n");

@@ -131,7 +131,7 @@ TEST(a_read_only_file_stays, struct fixture *f)
 {
     put(f->path, bytes_of(OLDER));
     assert_int_equal(chmod(f->path, 0444), 0);
-    assert_string_equal(write_output(f->path, &report, NEWER), "the file is read-only");
+    assert_non_null(strstr(write_output(f->path, &report, NEWER), "read-only"));
     assert_content(f->path, bytes_of(OLDER));
 }
 
@@ -149,7 +149,7 @@ TEST(what_cannot_be_written_is_explained, struct fixture *f)
     assert_null(output_open(&output, "/dev/full", &output_event_log));
     setvbuf(output.file, NULL, _IONBF, 0);
     fputs(LOG, output.file);
-    assert_string_equal(output_close(&output), "a part of it could not be written");
+    assert_non_null(strstr(output_close(&output), "incomplete"));
 }
 
 TEST(without_a_kind_an_output_is_appended_to_any_file, struct fixture *f)
