@@ -74,7 +74,7 @@ counts=$(sed -n 's/^crash-stop and disconnect  *[0-9]*  *//p' "$folder/said" | s
 grep -qF "crashes and stays down, and a client's connection breaks\", \"counts\": [$counts]" "$folder/report.html" ||
     fail "the page has not the same table"
 grep -q '"A job is delivered after its ACKJOB", "isBad": false' "$folder/report.html" || fail "the page calls a result bad that is accepted"
-[ "$(cd "$folder/cases" && echo short-*)" = "short-lost-crash-stop.scn short-duplicate-disconnect.scn" ] ||
+[ "$(cd "$folder/cases" && echo short-*)" = "short-duplicate-disconnect.scn short-lost-crash-stop.scn" ] ||
     fail "two faults get a case though one of them alone does the same, or a fault gets none"
 expect 1 '/late-fetch-duplicate.scn$' --only crash-stop scenarios/guarantees/late-fetch.scn
 [ ! -e "$folder/cases/late-fetch-duplicate-crash-stop.scn" ] || fail "a fault gets a case for what happens without it too"
