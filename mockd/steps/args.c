@@ -25,28 +25,28 @@ int args_split(const char *line, struct arena *arena, const char *const **argv, 
 
 const char *args_peek(const struct args *args)
 {
-    return args->at < args->argc ? args->argv[args->at] + args->value_at : NULL;
+    return args->index < args->argc ? args->argv[args->index] + args->value_offset : NULL;
 }
 
-/* The next word, or "" at the end. */
-static struct bytes next_word(const struct args *args)
+/* Returns the next argument without consuming it, or an empty string if there are no more. */
+static struct bytes peek_bytes(const struct args *args)
 {
     return bytes_of(args_peek(args) != NULL ? args_peek(args) : "");
 }
 
-bool args_advance(struct args *args, bool is_read)
+bool args_advance_if(struct args *args, bool ok)
 {
-    if (is_read)
-        args->value_at = 0;
-    args->at += is_read;
-    return is_read;
+    if (ok)
+        args->value_offset = 0;
+    args->index += ok;
+    return ok;
 }
 
 bool args_fail(const struct args *args, const char *format, ...)
 {
     va_list rest;
 
-    args->outcome->word = args->at;
+    args->outcome->word = args->index;
     va_start(rest, format);
     vsnprintf(args->outcome->text, sizeof(args->outcome->text), format, rest);
     va_end(rest);
@@ -55,14 +55,14 @@ bool args_fail(const struct args *args, const char *format, ...)
 
 bool args_expected(const struct args *args, const char *what)
 {
-    if (args->at == args->argc)
+    if (args->index == args->argc)
         return args_fail(args, "expected %s", what);
-    return args_fail(args, "expected %s, got \"%s\"", what, args->argv[args->at]);
+    return args_fail(args, "expected %s, got \"%s\"", what, args->argv[args->index]);
 }
 
 bool args_unknown(const struct args *args, const char *what, const char *(*usage)(int index))
 {
-    struct bytes word = next_word(args);
+    struct bytes word = peek_bytes(args);
 
     args_expected(args, what);
     error_add_similar(args->outcome->text, sizeof(args->outcome->text), bytes_cut(&word, '='), usage);
@@ -74,57 +74,57 @@ bool args_is_next(const struct args *args, const char *word)
     return args_peek(args) != NULL && strcasecmp(args_peek(args), word) == 0;
 }
 
-bool args_take(struct args *args, const char *word)
+bool args_accept(struct args *args, const char *word)
 {
-    return args_advance(args, args_is_next(args, word));
+    return args_advance_if(args, args_is_next(args, word));
 }
 
-bool args_take_key(struct args *args, const char *key)
+bool args_accept_key(struct args *args, const char *key)
 {
     const char *next = args_peek(args);
     size_t size = strlen(key);
 
     if (next == NULL || strncasecmp(next, key, size) != 0 || next[size] != '=')
         return false;
-    args->value_at = size + 1;
+    args->value_offset = size + 1;
     return true;
 }
 
-const char *args_take_any(struct args *args)
+const char *args_next(struct args *args)
 {
     const char *word = args_peek(args);
 
-    args_advance(args, true);
+    args_advance_if(args, true);
     return word;
 }
 
-bool args_take_text(struct args *args, const char **text)
+bool args_parse_text(struct args *args, const char **text)
 {
-    *text = arena_copy(args->arena, bytes_of(args_take_any(args))).data;
+    *text = arena_copy(args->arena, bytes_of(args_next(args))).data;
     return true;
 }
 
-bool args_cut(struct args *args, const char *word, struct args *rest)
+bool args_split_at(struct args *args, const char *word, struct args *rest)
 {
-    int at = args->at;
+    int at = args->index;
 
     while (at < args->argc && strcasecmp(args->argv[at], word) != 0)
         at++;
     *rest = *args;
-    rest->at = at < args->argc ? at + 1 : at;
+    rest->index = at < args->argc ? at + 1 : at;
     if (at == args->argc)
         return false;
     args->argc = at;
     return true;
 }
 
-bool args_end(const struct args *args)
+bool args_expect_end(const struct args *args)
 {
-    return args_peek(args) == NULL || args_expected(args, "no more words");
+    return args_peek(args) == NULL || args_expected(args, "no more arguments");
 }
 
-/* Reads the digits that a text begins with. Returns how many; 0 if there are none, or more than 15. */
-static size_t read_digits(struct bytes text, uint64_t *number)
+/* Parses the leading digits of `text`. Returns the digit count, or 0 if there are none or more than 15. */
+static size_t parse_digits(struct bytes text, uint64_t *number)
 {
     size_t size = 0;
 
@@ -133,45 +133,45 @@ static size_t read_digits(struct bytes text, uint64_t *number)
     return size <= 15 ? size : 0;
 }
 
-/* Splits a text at the first occurrence of a sign. Returns false if there is none. */
-static bool split(struct bytes text, const char *sign, struct bytes *left, struct bytes *right)
+/* Splits `text` at the first occurrence of `separator`. Returns false if the separator is not found. */
+static bool split_once(struct bytes text, const char *separator, struct bytes *left, struct bytes *right)
 {
-    const char *at = memmem(text.data, text.size, sign, strlen(sign));
+    const char *at = memmem(text.data, text.size, separator, strlen(separator));
 
     if (at == NULL)
         return false;
     *left = (struct bytes){text.data, (size_t)(at - text.data)};
-    *right = bytes_after(text, left->size + strlen(sign));
+    *right = bytes_after(text, left->size + strlen(separator));
     return true;
 }
 
 /* ---- Nodes and links ---- */
 
-bool args_read_node(const struct args *args, struct bytes name, int *node)
+bool args_convert_node(const struct args *args, struct bytes name, int *node)
 {
     *node = node_name_parse(name);
     if (*node < 0)
-        return args_expected(args, "the name of a node, such as A");
+        return args_expected(args, "a node name such as A");
     return *node < args->nodes ||
-           args_fail(args, "there is no node '%.*s' in a cluster of %d", BYTES_ARG(name), args->nodes);
+           args_fail(args, "no node '%.*s' in a %d-node cluster", BYTES_ARG(name), args->nodes);
 }
 
-bool args_take_node(struct args *args, int *node)
+bool args_parse_node(struct args *args, int *node)
 {
-    return args_advance(args, args_read_node(args, next_word(args), node));
+    return args_advance_if(args, args_convert_node(args, peek_bytes(args), node));
 }
 
-bool args_check_once(struct args *args, int first)
+bool args_check_unique(struct args *args, int first)
 {
-    const char *name = args->argv[args->at - 1];
+    const char *name = args->argv[args->index - 1];
 
-    for (int i = first; i < args->at - 1; i++)
+    for (int i = first; i < args->index - 1; i++)
         if (strcasecmp(args->argv[i], name) == 0)
-            return args_fail(args_back(args), "node %s is named twice", name);
+            return args_fail(args_unget(args), "node %s is listed twice", name);
     return true;
 }
 
-/* Splits HOST:PORT or [HOST]:PORT. */
+/* Splits HOST:PORT or [HOST]:PORT into its host and port. Returns false if the port is not a number. */
 static bool split_address(struct bytes text, struct bytes *host, int64_t *port)
 {
     const char *colon = text.size > 0 ? memrchr(text.data, ':', text.size) : NULL;
@@ -184,35 +184,35 @@ static bool split_address(struct bytes text, struct bytes *host, int64_t *port)
     return bytes_to_integer((struct bytes){colon + 1, (size_t)(text.data + text.size - colon - 1)}, port);
 }
 
-bool args_take_announced(struct args *args, struct address *address)
+bool args_parse_address(struct args *args, struct address *address)
 {
     struct bytes host;
     int64_t port;
 
-    if (!split_address(next_word(args), &host, &port) || !address_is_host(host) || port < 1 ||
+    if (!split_address(peek_bytes(args), &host, &port) || !address_is_host(host) || port < 1 ||
         port > UINT16_MAX)
-        return args_expected(args, "where clients reach the node, such as 127.0.0.1:32768");
+        return args_expected(args, "an address such as 127.0.0.1:32768");
     *address = (struct address){.port = (int)port};
     memcpy(address->host, host.data, host.size);
-    return args_advance(args, true);
+    return args_advance_if(args, true);
 }
 
-/* `*` gives -1. */
-static bool read_end(const struct args *args, struct bytes name, int *node)
+/* Parses one endpoint of a link. The wildcard `*` yields the node index -1. */
+static bool parse_endpoint(const struct args *args, struct bytes name, int *node)
 {
     *node = -1;
-    return bytes_is(name, "*") || args_read_node(args, name, node);
+    return bytes_is(name, "*") || args_convert_node(args, name, node);
 }
 
-bool args_take_link(struct args *args, int *from, int *to, bool *is_both_ways)
+bool args_parse_link(struct args *args, int *from, int *to, bool *is_bidirectional)
 {
-    struct bytes text = next_word(args), left, right;
+    struct bytes text = peek_bytes(args), left, right;
 
-    *is_both_ways = split(text, "<->", &left, &right);
-    if (!*is_both_ways && !split(text, "->", &left, &right))
-        return args_expected(args, "a link, such as A->B, A<->B or *->B");
-    return read_end(args, left, from) && read_end(args, right, to) &&
-           (args_advance(args, *from != *to || *from < 0) || args_expected(args, "a link between two nodes"));
+    *is_bidirectional = split_once(text, "<->", &left, &right);
+    if (!*is_bidirectional && !split_once(text, "->", &left, &right))
+        return args_expected(args, "a link such as A->B, A<->B or *->B");
+    return parse_endpoint(args, left, from) && parse_endpoint(args, right, to) &&
+           (args_advance_if(args, *from != *to || *from < 0) || args_expected(args, "two different nodes"));
 }
 
 /* ---- Names ---- */
@@ -230,114 +230,114 @@ bool args_is_conn_name(const char *text)
     return args_is_name(text) || (*number != '\0' && number[strspn(number, "0123456789")] == '\0');
 }
 
-bool args_take_name(struct args *args, const char **name)
+bool args_parse_name(struct args *args, const char **name)
 {
     const char *next = args_peek(args);
 
     if (next == NULL || !args_is_name(next))
-        return args_expected(args, "a name of lower case letters, digits, _ and -");
-    return args_take_text(args, name);
+        return args_expected(args, "a name consisting of lowercase letters, digits, _ and -");
+    return args_parse_text(args, name);
 }
 
-bool args_take_label(struct args *args, const char **name)
+bool args_parse_label(struct args *args, const char **name)
 {
-    if (args->at + 1 >= args->argc || strcmp(args->argv[args->at + 1], "=") != 0)
+    if (args->index + 1 >= args->argc || strcmp(args->argv[args->index + 1], "=") != 0)
         return true;
-    return args_take_name(args, name) && args_advance(args, true);
+    return args_parse_name(args, name) && args_advance_if(args, true);
 }
 
 /* ---- Numbers ---- */
 
-static bool number_read(struct bytes text, uint64_t *number)
+static bool parse_number(struct bytes text, uint64_t *number)
 {
-    return text.size > 0 && read_digits(text, number) == text.size;
+    return text.size > 0 && parse_digits(text, number) == text.size;
 }
 
-bool args_read_number(const struct args *args, struct bytes text, uint64_t *number)
+bool args_convert_number(const struct args *args, struct bytes text, uint64_t *number)
 {
-    return number_read(text, number) || args_expected(args, "a number");
+    return parse_number(text, number) || args_expected(args, "a number");
 }
 
-bool args_take_number(struct args *args, uint64_t *number)
+bool args_parse_number(struct args *args, uint64_t *number)
 {
-    return args_advance(args, args_read_number(args, next_word(args), number));
+    return args_advance_if(args, args_convert_number(args, peek_bytes(args), number));
 }
 
-bool args_take_times(struct args *args, uint64_t min, uint64_t *times)
+bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times)
 {
-    struct bytes text = next_word(args);
+    struct bytes text = peek_bytes(args);
 
     *times = 1;
     if (text.size == 0 || (text.data[0] != 'x' && text.data[0] != 'X'))
         return true;
-    if (!number_read((struct bytes){text.data + 1, text.size - 1}, times))
-        return args_expected(args, "how often, such as x2");
-    return args_advance(args, *times >= min) || args_expected(args, "x1 or more");
+    if (!parse_number((struct bytes){text.data + 1, text.size - 1}, times))
+        return args_expected(args, "a repeat count such as x2");
+    return args_advance_if(args, *times >= min) || args_expected(args, "x1 or more");
 }
 
 bool range_parse(struct bytes text, struct range *range)
 {
     struct bytes low = text, high = text;
 
-    split(text, "..", &low, &high);
-    return number_read(low, &range->min) && number_read(high, &range->max) && range->min <= range->max;
+    split_once(text, "..", &low, &high);
+    return parse_number(low, &range->min) && parse_number(high, &range->max) && range->min <= range->max;
 }
 
-bool args_take_range(struct args *args, struct range *range)
+bool args_parse_range(struct args *args, struct range *range)
 {
-    return args_advance(args, range_parse(next_word(args), range)) ||
-           args_expected(args, "a number or a range, such as 3 or 3..5");
+    return args_advance_if(args, range_parse(peek_bytes(args), range)) ||
+           args_expected(args, "a number or range such as 3 or 3..5");
 }
 
-bool args_take_probability(struct args *args, uint32_t *chance)
+bool args_parse_probability(struct args *args, uint32_t *probability)
 {
-    struct bytes text = next_word(args);
+    struct bytes text = peek_bytes(args);
     uint64_t whole, part = 0;
-    size_t size = read_digits(text, &whole), part_size = 0;
+    size_t size = parse_digits(text, &whole), part_size = 0;
 
     if (size > 0 && size < text.size && text.data[size] == '.') {
-        part_size = read_digits((struct bytes){text.data + size + 1, text.size - size - 1}, &part);
+        part_size = parse_digits((struct bytes){text.data + size + 1, text.size - size - 1}, &part);
         size = part_size > 0 && part_size <= 4 ? size + 1 + part_size : 0;
     }
     for (; part_size < 4; part_size++)
         part *= 10;
-    *chance = (uint32_t)(whole * 10000 + part);
-    return args_advance(args, size > 0 && size + 1 == text.size && text.data[size] == '%' && whole <= 100 &&
-                                  *chance <= 1000000) ||
-           args_expected(args, "a chance from 0% to 100%, such as 0.5%");
+    *probability = (uint32_t)(whole * 10000 + part);
+    return args_advance_if(args, size > 0 && size + 1 == text.size && text.data[size] == '%' &&
+                                     whole <= 100 && *probability <= 1000000) ||
+           args_expected(args, "a probability from 0% to 100%, such as 0.5%");
 }
 
-bool args_take_yes(struct args *args, bool *yes)
+bool args_parse_bool(struct args *args, bool *yes)
 {
-    *yes = args_take(args, "yes");
-    return *yes || args_take(args, "no") || args_expected(args, "yes or no");
+    *yes = args_accept(args, "yes");
+    return *yes || args_accept(args, "no") || args_expected(args, "yes or no");
 }
 
 /* ---- Durations ---- */
 
-bool args_read_duration(const struct args *args, struct bytes text, int64_t *duration_us)
+bool args_convert_duration(const struct args *args, struct bytes text, int64_t *duration_us)
 {
     return duration_parse(text, duration_us) ||
-           args_expected(args, "a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d");
+           args_expected(args, "a duration such as 50ms, 10s, 5m, 2h or 1d");
 }
 
-bool args_take_duration(struct args *args, int64_t *duration_us)
+bool args_parse_duration(struct args *args, int64_t *duration_us)
 {
-    return args_advance(args, args_read_duration(args, next_word(args), duration_us));
+    return args_advance_if(args, args_convert_duration(args, peek_bytes(args), duration_us));
 }
 
-bool args_take_positive_duration(struct args *args, int64_t *duration_us)
+bool args_parse_positive_duration(struct args *args, int64_t *duration_us)
 {
-    return args_read_duration(args, next_word(args), duration_us) &&
-           (args_advance(args, *duration_us > 0) || args_expected(args, "a duration above 0"));
+    return args_convert_duration(args, peek_bytes(args), duration_us) &&
+           (args_advance_if(args, *duration_us > 0) || args_expected(args, "a positive duration"));
 }
 
-bool args_take_durations(struct args *args, int64_t *min_us, int64_t *max_us)
+bool args_parse_duration_range(struct args *args, int64_t *min_us, int64_t *max_us)
 {
-    struct bytes low = next_word(args), high = low;
+    struct bytes low = peek_bytes(args), high = low;
 
-    split(low, "..", &low, &high);
-    return args_read_duration(args, low, min_us) && args_read_duration(args, high, max_us) &&
-           (args_advance(args, *min_us <= *max_us) ||
-            args_expected(args, "the shorter duration first, such as 1ms..5ms"));
+    split_once(low, "..", &low, &high);
+    return args_convert_duration(args, low, min_us) && args_convert_duration(args, high, max_us) &&
+           (args_advance_if(args, *min_us <= *max_us) ||
+            args_expected(args, "an ascending range such as 1ms..5ms"));
 }

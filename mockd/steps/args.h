@@ -6,128 +6,128 @@
 #include "mockd/mockd.h"
 #include "mockd/node/peer.h"
 
-/* The words of a step, and a place in them. args_take_... read the next word and go on to the one after it.
- * If it is wrong they return false, and have written into the outcome which word it is, and why. */
+/* A cursor over the arguments of a step. Each args_parse_* function consumes the next argument. On invalid
+ * input, it stores the argument's index and an error message in `outcome` and returns false. */
 struct args {
-    int nodes; /* how many nodes the cluster has */
+    int nodes; /* number of nodes in the cluster */
     int argc;
     const char *const *argv;
-    int at;          /* the index of the next word */
-    size_t value_at; /* where its value begins, after args_take_key */
+    int index;           /* index of the next argument */
+    size_t value_offset; /* offset of the value in a KEY=VALUE argument; set by args_accept_key */
     struct mockd_outcome *outcome;
-    struct arena *arena; /* has what outlives the words: texts and names */
+    struct arena *arena; /* owns strings that must outlive `argv` */
 };
 
-/* Splits a line by words_take_step. Returns the number of words, which are in the arena; or -1 if a quote is
- * wrong: outcome->text says how. */
+/* Splits a line into arguments, which are allocated in `arena`. Returns the argument count. If the quoting is
+ * malformed, stores an error message in outcome->text and returns -1. */
 int args_split(const char *line, struct arena *arena, const char *const **argv,
                struct mockd_outcome *outcome);
 
-/* ---- Any words ---- */
+/* ---- Generic arguments ---- */
 
-/* The next word, or NULL at the end. */
+/* Returns the next argument without consuming it, or NULL if there are no more. */
 const char *args_peek(const struct args *args);
 
-/* True if the next word is this one, in upper or lower case. */
+/* Returns true if the next argument equals `word`, ignoring case. */
 bool args_is_next(const struct args *args, const char *word);
 
-/* Takes the next word if it is this one. Writes no error. */
-bool args_take(struct args *args, const char *word);
+/* Consumes the next argument and returns true if it equals `word`, ignoring case. Never reports an error. */
+bool args_accept(struct args *args, const char *word);
 
-/* If the next word is KEY=VALUE with this key, takes the key: the value is then the next word. Writes no
- * error. */
-bool args_take_key(struct args *args, const char *key);
+/* Consumes the `KEY=` prefix of the next argument if it matches `key`, leaving the value as the next
+ * argument. Otherwise returns false without reporting an error. */
+bool args_accept_key(struct args *args, const char *key);
 
-/* Takes any word, which must not be missing. */
-const char *args_take_any(struct args *args);
+/* Consumes and returns the next argument, which must exist. */
+const char *args_next(struct args *args);
 
-/* Likewise. Gives a copy in the arena. */
-bool args_take_text(struct args *args, const char **text);
+/* Consumes the next argument, which must exist, and sets *text to a copy allocated in the arena. */
+bool args_parse_text(struct args *args, const char **text);
 
-/* Goes on to the next word if this one was read. Returns is_read. */
-bool args_advance(struct args *args, bool is_read);
+/* Advances to the next argument if `ok` is true. Returns `ok`. */
+bool args_advance_if(struct args *args, bool ok);
 
-/* If this word follows later, ends *args before it and sets *rest to the words after it. */
-bool args_cut(struct args *args, const char *word, struct args *rest);
+/* Truncates *args at `word` and sets *rest to the arguments after it. Returns false if `word` is absent. */
+bool args_split_at(struct args *args, const char *word, struct args *rest);
 
-/* Fails unless all words were taken. */
-bool args_end(const struct args *args);
+/* Reports an error and returns false if any arguments remain. */
+bool args_expect_end(const struct args *args);
 
-/* ---- Errors. They return false. ---- */
+/* ---- Error reporting ---- */
 
-/* Writes `expected WHAT, got "WORD"`. */
+/* Reports the error `expected WHAT, got "ARG"` for the next argument and returns false. */
 bool args_expected(const struct args *args, const char *what);
 
-/* Likewise. Adds the name that the word may be a misspelling of: see error_add_similar. */
+/* Reports an error like args_expected, and suggests a similar name from `usage` (see error_add_similar). */
 bool args_unknown(const struct args *args, const char *what, const char *(*usage)(int index));
 
-/* Goes back to the word that was taken last, for an error about it. Returns `args`. */
-static inline struct args *args_back(struct args *args)
+/* Moves the cursor back by one argument so that an error can refer to that argument. Returns `args`. */
+static inline struct args *args_unget(struct args *args)
 {
-    args->at--;
+    args->index--;
     return args;
 }
 
-/* Writes another message about the next word. */
+/* Reports a printf-style error for the next argument and returns false. */
 bool args_fail(const struct args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* ---- Nodes and links ---- */
 
-bool args_take_node(struct args *args, int *node);
-bool args_read_node(const struct args *args, struct bytes name, int *node);
+bool args_parse_node(struct args *args, int *node);
+bool args_convert_node(const struct args *args, struct bytes name, int *node);
 
-/* Fails if the node that was taken last was named before, from the word with this index on. */
-bool args_check_once(struct args *args, int first);
+/* Reports an error and returns false if the last parsed node duplicates one at index `first` or later. */
+bool args_check_unique(struct args *args, int first);
 
-/* Takes HOST:PORT or [HOST]:PORT, where clients reach a node. The host can be a name. */
-bool args_take_announced(struct args *args, struct address *address);
+/* Parses a node's announced address as HOST:PORT or [HOST]:PORT. HOST may be a host name. */
+bool args_parse_address(struct args *args, struct address *address);
 
-/* Takes A->B or A<->B. In place of a node, `*` gives -1. */
-bool args_take_link(struct args *args, int *from, int *to, bool *is_both_ways);
+/* Parses a link of the form A->B or A<->B. The wildcard `*` yields the node index -1. */
+bool args_parse_link(struct args *args, int *from, int *to, bool *is_bidirectional);
 
 /* ---- Names ---- */
 
-/* True for a lower-case letter, followed by lower-case letters, digits, _ and -. */
+/* Returns true if `text` is a valid client or fault name, meaning that it matches [a-z][a-z0-9_-]*. */
 bool args_is_name(const char *text);
 
-/* True for `worker`, `3` and `worker.3`, as scenarios and the event log call a client of a node. */
+/* Returns true if `text` is a connection name as used in scenarios and logs: `worker`, `3` or `worker.3`. */
 bool args_is_conn_name(const char *text);
 
-/* Takes such a name. Gives a copy in the arena. */
-bool args_take_name(struct args *args, const char **name);
+/* Parses a client or fault name and sets *name to a copy allocated in the arena. */
+bool args_parse_name(struct args *args, const char **name);
 
-/* Takes `NAME =` if that is next. */
-bool args_take_label(struct args *args, const char **name);
+/* Parses an optional `NAME =` label. Leaves *name unchanged if there is no label. */
+bool args_parse_label(struct args *args, const char **name);
 
 /* ---- Numbers ---- */
 
-bool args_take_number(struct args *args, uint64_t *number);
-bool args_read_number(const struct args *args, struct bytes text, uint64_t *number);
+bool args_parse_number(struct args *args, uint64_t *number);
+bool args_convert_number(const struct args *args, struct bytes text, uint64_t *number);
 
-/* Takes "x2" if that is next, else gives 1. */
-bool args_take_times(struct args *args, uint64_t min, uint64_t *times);
+/* Parses an optional repeat count such as "x2", which must be at least `min`. The default is 1. */
+bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times);
 
-/* "3" or "3..5". Both ends are included. */
+/* An inclusive range, written as "3" or "3..5". */
 struct range {
     uint64_t min;
     uint64_t max;
 };
 bool range_parse(struct bytes text, struct range *range);
-bool args_take_range(struct args *args, struct range *range);
+bool args_parse_range(struct args *args, struct range *range);
 
-/* "0.5%", in units of a millionth: see PROBABILITY_ONE. */
-bool args_take_probability(struct args *args, uint32_t *chance);
+/* Parses a percentage such as "0.5%" into parts per million (see PROBABILITY_ONE). */
+bool args_parse_probability(struct args *args, uint32_t *probability);
 
-/* "yes" or "no". */
-bool args_take_yes(struct args *args, bool *yes);
+/* Parses "yes" or "no" as a boolean. */
+bool args_parse_bool(struct args *args, bool *yes);
 
 /* ---- Durations ---- */
 
-bool args_take_duration(struct args *args, int64_t *duration_us);
-bool args_take_positive_duration(struct args *args, int64_t *duration_us);
-bool args_read_duration(const struct args *args, struct bytes text, int64_t *duration_us);
+bool args_parse_duration(struct args *args, int64_t *duration_us);
+bool args_parse_positive_duration(struct args *args, int64_t *duration_us);
+bool args_convert_duration(const struct args *args, struct bytes text, int64_t *duration_us);
 
-/* "50ms" or "5ms..50ms". */
-bool args_take_durations(struct args *args, int64_t *min_us, int64_t *max_us);
+/* Parses a single duration such as "50ms" or a range such as "5ms..50ms". */
+bool args_parse_duration_range(struct args *args, int64_t *min_us, int64_t *max_us);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The step `check`, which checks what has happened. */
+/* The `check` step, which makes assertions about the state and history of the cluster. */
 #include "mockd/cluster/delivery_check.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/why.h"
@@ -9,34 +9,34 @@
 
 struct check_step {
     step_run_fn *run;
-    /* For `check delivery`: how often each finding is allowed. */
+    /* Allowed number of occurrences of each finding, for `check delivery`. */
     struct range allowed[DELIVERY_FINDING_COUNT];
-    const char *why; /* for `check why`: the end of the event log's line */
+    const char *diagnosis; /* diagnosis expected by `check why`, in event log format */
 };
 
-/* ---- check delivery: jobs were delivered as Disque promises ---- */
+/* ---- check delivery: verifies Disque's delivery guarantees ---- */
 
 static const struct {
     const char *name;
-    uint64_t max; /* how often it is accepted by default */
+    uint64_t max; /* number of occurrences allowed by default */
 } findings[] = {
 #define FINDING(finding, word, max) {word, max},
     DELIVERY_FINDINGS(FINDING)
 #undef FINDING
 };
 
-static bool read_delivery(struct args *args, struct range *allowed)
+static bool parse_check_delivery(struct args *args, struct range *allowed)
 {
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         allowed[i].max = findings[i].max;
     while (args_peek(args) != NULL) {
         int i = 0;
 
-        while (i < DELIVERY_FINDING_COUNT && !args_take_key(args, findings[i].name))
+        while (i < DELIVERY_FINDING_COUNT && !args_accept_key(args, findings[i].name))
             i++;
         if (i == DELIVERY_FINDING_COUNT)
             return args_expected(args, "FINDING=N, where FINDING is one of" DELIVERY_WORDS);
-        if (!args_take_range(args, &allowed[i]))
+        if (!args_parse_range(args, &allowed[i]))
             return false;
     }
     return true;
@@ -56,14 +56,14 @@ static int fail_delivery(const struct delivery_report *report, int finding, cons
     return MOCKD_FAILED;
 }
 
-static int run_delivery(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_check_delivery(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct range *allowed = ((const struct check_step *)step->data)->allowed;
     struct delivery_report report;
     struct buffer summary = {0};
 
     if (cluster->delivery_check == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "check delivery needs a cluster with check_delivery=yes");
+        return step_fail(outcome, MOCKD_INVALID, "check delivery requires a cluster with check_delivery=yes");
     delivery_check_report(cluster->delivery_check, mockd_now_us(cluster), &report);
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         if (report.found[i] < allowed[i].min || report.found[i] > allowed[i].max)
@@ -79,44 +79,45 @@ static int run_delivery(struct mockd *cluster, struct mockd_step *step, struct m
     return 0;
 }
 
-/* ---- check why: a job was delivered twice, lost or left over for this reason ---- */
+/* ---- check why: verifies the diagnosis of a duplicate, lost or leftover job ---- */
 
-static bool read_why(struct args *args, const char **why)
+static bool parse_check_why(struct args *args, const char **diagnosis)
 {
-    const char *const *words = args->argv + args->at;
+    const char *const *words = args->argv + args->index;
     struct buffer text = {0};
 
-    if (args->argc - args->at != 3)
-        return args_expected(args, "JOB KIND SENTENCE, as at the end of the event log");
+    if (args->argc - args->index != 3)
+        return args_expected(args, "JOB KIND DIAGNOSIS, as shown at the end of the event log");
     buffer_printf(&text, "%s %s: %s", words[1], words[0], words[2]);
-    *why = arena_take(args->arena, &text).data;
-    args->at = args->argc;
+    *diagnosis = arena_take(args->arena, &text).data;
+    args->index = args->argc;
     return true;
 }
 
-static int run_why(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_check_why(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    const char *expected = ((const struct check_step *)step->data)->why, *id = strchr(expected, ' ') + 1;
-    struct buffer why = {0};
+    const char *expected = ((const struct check_step *)step->data)->diagnosis,
+               *id = strchr(expected, ' ') + 1;
+    struct buffer diagnosis = {0};
     struct bytes rest, got;
     int rc = 0;
 
     if (!log_is_on(&cluster->log))
-        return step_fail(outcome, MOCKD_FAILED, "check why needs an event log (on_event)");
-    why_explain(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &why);
-    rest = buffer_bytes(&why);
+        return step_fail(outcome, MOCKD_FAILED, "check why requires an event log (set on_event)");
+    why_explain(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &diagnosis);
+    rest = buffer_bytes(&diagnosis);
     got = bytes_cut(&rest, '\n');
     if (!bytes_is(got, expected)) {
         rc = step_fail(outcome, MOCKD_FAILED, "%s", expected);
         snprintf(outcome->got, sizeof(outcome->got), "%.*s", BYTES_ARG(got));
     }
-    buffer_fini(&why);
+    buffer_fini(&diagnosis);
     return rc;
 }
 
-/* ---- check finished: the end-of-run check, on demand ---- */
+/* ---- check finished: verifies that no step is left unfinished ---- */
 
-static int run_finished(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_check_finished(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const char *reason, *unfinished = cluster_unfinished(cluster, &reason);
 
@@ -131,22 +132,22 @@ bool step_check_parse(struct args *args, struct mockd_step *step)
 {
     struct check_step *data = step_data_new(step, sizeof(*data));
 
-    if (args_take(args, "delivery")) {
-        data->run = run_delivery;
-        return read_delivery(args, data->allowed);
+    if (args_accept(args, "delivery")) {
+        data->run = run_check_delivery;
+        return parse_check_delivery(args, data->allowed);
     }
-    if (args_take(args, "converged")) {
+    if (args_accept(args, "converged")) {
         data->run = step_converged_run;
         return true;
     }
-    if (args_take(args, "finished")) {
-        data->run = run_finished;
+    if (args_accept(args, "finished")) {
+        data->run = run_check_finished;
         return true;
     }
-    data->run = run_why;
+    data->run = run_check_why;
     step->is_unlogged = true;
-    return args_take(args, "why") ? read_why(args, &data->why)
-                                  : args_expected(args, "delivery, converged, finished or why");
+    return args_accept(args, "why") ? parse_check_why(args, &data->diagnosis)
+                                    : args_expected(args, "delivery, converged, finished or why");
 }
 
 int step_check_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

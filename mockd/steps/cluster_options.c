@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The options of a cluster as text: "3 seed=7 link_delay=5ms". */
+/* Parser for cluster options such as "3 seed=7 link_delay=5ms". */
 #include "mockd/steps/args.h"
 
 #include <ctype.h>
@@ -8,50 +8,51 @@
 
 #define CONFIG_PREFIX "config."
 
-static bool take_seed(struct args *args, uint64_t *seed)
+static bool parse_seed(struct args *args, uint64_t *seed)
 {
     const char *text = args_peek(args);
     char *end;
 
     errno = 0;
     *seed = strtoull(text, &end, 10);
-    return args_advance(args, isdigit((unsigned char)text[0]) && *end == '\0' && errno == 0 && *seed > 0) ||
+    return args_advance_if(args,
+                           isdigit((unsigned char)text[0]) && *end == '\0' && errno == 0 && *seed > 0) ||
            args_fail(args, "seed must be a number from 1 to 2^64 - 1, got \"%s\"", text);
 }
 
-/* In struct mockd_options, 0 is the default. */
-static bool take_duration(struct args *args, int64_t *duration_us)
+/* Parses a duration. Zero is stored as -1, because 0 selects the default in struct mockd_options. */
+static bool parse_duration_option(struct args *args, int64_t *duration_us)
 {
-    if (!args_take_duration(args, duration_us))
+    if (!args_parse_duration(args, duration_us))
         return false;
     if (*duration_us == 0)
         *duration_us = -1;
     return true;
 }
 
-static bool take_clock(struct args *args, enum mockd_clock *clock)
+static bool parse_clock(struct args *args, enum mockd_clock *clock)
 {
     static const char *const clocks[] = {
         [MOCKD_WALL] = "wall", [MOCKD_MANUAL] = "manual", [MOCKD_AUTO] = "auto"};
 
     for (*clock = MOCKD_WALL; *clock <= MOCKD_AUTO; ++*clock)
-        if (args_take(args, clocks[*clock]))
+        if (args_accept(args, clocks[*clock]))
             return true;
     return args_fail(args, "expected wall, manual or auto, got \"%s\"", args_peek(args));
 }
 
-/* Takes one of two words. `field` becomes what the first stands for, or the opposite. */
-static bool take_switch(struct args *args, const char *yes, const char *no, bool *field, bool is_set_by_yes)
+/* Parses a two-valued option. Sets *field to `yes_value` for `yes`, and to the opposite for `no`. */
+static bool parse_bool_option(struct args *args, const char *yes, const char *no, bool *field, bool yes_value)
 {
-    bool is_yes = args_take(args, yes);
+    bool is_yes = args_accept(args, yes);
 
-    *field = is_yes == is_set_by_yes;
-    return is_yes || args_take(args, no) ||
+    *field = is_yes == yes_value;
+    return is_yes || args_accept(args, no) ||
            args_fail(args, "expected %s or %s, got \"%s\"", yes, no, args_peek(args));
 }
 
-/* Appends the line "NAME VALUE" for the word "config.NAME=VALUE". */
-static bool take_config(struct args *args, struct buffer *config)
+/* Parses a "config.NAME=VALUE" argument and appends the line "NAME VALUE" to `config`. */
+static bool parse_config(struct args *args, struct buffer *config)
 {
     const char *word = args_peek(args), *name = word + strlen(CONFIG_PREFIX), *equals = strchr(word, '=');
     size_t old_size = config->size;
@@ -60,11 +61,11 @@ static bool take_config(struct args *args, struct buffer *config)
         return args_fail(args, "expected config.NAME=VALUE, got \"%s\"", word);
     buffer_printf(config, "%.*s %s\n", (int)(equals - name), name, equals + 1);
     if (mockd_options_check(&(struct mockd_options){.config = config->data + old_size}) != NULL)
-        return args_fail(args, "CONFIG SET does not accept %.*s %s", (int)(equals - name), name, equals + 1);
-    return args_advance(args, true);
+        return args_fail(args, "invalid CONFIG SET setting: %.*s %s", (int)(equals - name), name, equals + 1);
+    return args_advance_if(args, true);
 }
 
-/* The usage from each option on. */
+/* Returns the usage string starting at the option with this index, or NULL if the index is out of range. */
 static const char *option_usage(int index)
 {
     const char *at = strchr(MOCKD_SERVED_OPTIONS_USAGE, '[');
@@ -74,37 +75,37 @@ static const char *option_usage(int index)
     return at != NULL ? at + 1 : NULL;
 }
 
-static bool take_option(struct args *args, struct mockd_options *options, struct buffer *config)
+static bool parse_option(struct args *args, struct mockd_options *options, struct buffer *config)
 {
     if (strncmp(args_peek(args), CONFIG_PREFIX, strlen(CONFIG_PREFIX)) == 0)
-        return take_config(args, config);
-    if (args_take_key(args, "seed"))
-        return take_seed(args, &options->seed);
-    if (args_take_key(args, "clock"))
-        return take_clock(args, &options->clock);
-    if (args_take_key(args, "link_delay"))
-        return take_duration(args, &options->link_delay_us);
-    if (args_take_key(args, "idle_timeout"))
-        return take_duration(args, &options->idle_timeout_us);
-    if (args_take_key(args, "jitter"))
-        return take_switch(args, "on", "off", &options->no_jitter, false);
-    if (args_take_key(args, "joined"))
-        return take_switch(args, "yes", "no", &options->no_join, false);
-    if (args_take_key(args, "check_delivery"))
-        return take_switch(args, "yes", "no", &options->check_delivery, true);
+        return parse_config(args, config);
+    if (args_accept_key(args, "seed"))
+        return parse_seed(args, &options->seed);
+    if (args_accept_key(args, "clock"))
+        return parse_clock(args, &options->clock);
+    if (args_accept_key(args, "link_delay"))
+        return parse_duration_option(args, &options->link_delay_us);
+    if (args_accept_key(args, "idle_timeout"))
+        return parse_duration_option(args, &options->idle_timeout_us);
+    if (args_accept_key(args, "jitter"))
+        return parse_bool_option(args, "on", "off", &options->no_jitter, false);
+    if (args_accept_key(args, "joined"))
+        return parse_bool_option(args, "yes", "no", &options->no_join, false);
+    if (args_accept_key(args, "check_delivery"))
+        return parse_bool_option(args, "yes", "no", &options->check_delivery, true);
     return args_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, option_usage);
 }
 
-static bool take_nodes(struct args *args, struct mockd_options *options)
+static bool parse_node_count(struct args *args, struct mockd_options *options)
 {
-    const char *problem;
+    const char *error;
     uint64_t nodes;
 
-    if (!args_take_number(args, &nodes))
-        return args_expected(args, "the number of nodes first, such as 3");
+    if (!args_parse_number(args, &nodes))
+        return args_expected(args, "the number of nodes as the first argument");
     options->nodes = nodes > 0 && nodes < INT_MAX ? (int)nodes : -1;
-    problem = mockd_options_check(options);
-    return problem == NULL || args_fail(args_back(args), "%s", problem);
+    error = mockd_options_check(options);
+    return error == NULL || args_fail(args_unget(args), "%s", error);
 }
 
 int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
@@ -112,14 +113,14 @@ int mockd_options_parse(struct mockd_options *options, char **config, int argc, 
 {
     struct args args = {.argc = argc, .argv = argv, .outcome = outcome};
     struct buffer lines = {0};
-    bool is_read;
+    bool ok;
 
     *outcome = (struct mockd_outcome){0};
-    is_read = take_nodes(&args, options);
-    while (is_read && args_peek(&args) != NULL)
-        is_read = take_option(&args, options, &lines);
+    ok = parse_node_count(&args, options);
+    while (ok && args_peek(&args) != NULL)
+        ok = parse_option(&args, options, &lines);
     *config = lines.data;
     if (lines.data != NULL)
         options->config = lines.data;
-    return is_read ? 0 : MOCKD_INVALID;
+    return ok ? 0 : MOCKD_INVALID;
 }

@@ -14,24 +14,24 @@ struct control {
     struct mockd *cluster;
     const struct control_host *host;
     struct request_handler handler;
-    struct list_node waiting; /* requests that take time, the oldest first */
+    struct list_node pending; /* pending requests, oldest first */
     struct mockd_options defaults;
-    struct mockd_options options; /* the options of the current cluster */
-    char *config;                 /* options.config, if `new` gave one */
+    struct mockd_options options; /* options of the current cluster */
+    char *config;                 /* storage for options.config if it was set by `new` */
 };
 
-/* ---- Requests that take time ---- */
+/* ---- Blocking requests ---- */
 
-/* The client is blocked until it gets its reply. */
-struct waiting_request {
+/* A request whose steps are still running. The client is blocked until they finish. */
+struct pending_request {
     struct task task;
     struct list_node in_list;
     struct control *control;
     struct client *client;
-    struct wait_kind wait; /* what the client waits for */
+    struct wait_kind wait; /* registered with client_block */
 
     struct mockd_step *steps;
-    struct mockd_step *step; /* the one that runs now */
+    struct mockd_step *step; /* step currently running */
 };
 
 static void reply_outcome(struct buffer *out, int rc, const struct mockd_outcome *outcome)
@@ -52,7 +52,7 @@ static void reply_outcome(struct buffer *out, int rc, const struct mockd_outcome
         reply_error(out, "FAILED %s", outcome->text);
 }
 
-static void free_request(struct waiting_request *request)
+static void free_request(struct pending_request *request)
 {
     list_remove(&request->task.in_loop);
     list_remove(&request->in_list);
@@ -60,11 +60,11 @@ static void free_request(struct waiting_request *request)
     free(request);
 }
 
-/* Runs the steps in order, and stops at the first that fails. Replies with the result of the last one that
- * ran, or returns when to go on. */
+/* Runs the request's steps in order until one fails, then replies with the last result. If a step has to
+ * wait, returns the time at which to resume. */
 static int64_t run_request(struct task *task)
 {
-    struct waiting_request *request = container_of(task, struct waiting_request, task);
+    struct pending_request *request = container_of(task, struct pending_request, task);
     struct mockd *cluster = request->control->cluster;
     struct mockd_outcome outcome;
     int rc;
@@ -79,37 +79,37 @@ static int64_t run_request(struct task *task)
     return TASK_OVER;
 }
 
-static void abandon(struct client *client)
+static void abandon_request(struct client *client)
 {
-    free_request(container_of(client->wait, struct waiting_request, wait));
+    free_request(container_of(client->wait, struct pending_request, wait));
 }
 
 static void start_steps(struct control *control, struct client *client, struct mockd_step *steps)
 {
-    struct waiting_request *request = xcalloc(1, sizeof(*request));
+    struct pending_request *request = xcalloc(1, sizeof(*request));
 
-    *request = (struct waiting_request){.task.run = run_request,
+    *request = (struct pending_request){.task.run = run_request,
                                         .control = control,
                                         .client = client,
-                                        .wait.abandon = abandon,
+                                        .wait.abandon = abandon_request,
                                         .steps = steps,
                                         .step = steps};
     list_init(&request->task.in_loop);
-    list_append(&control->waiting, &request->in_list);
+    list_append(&control->pending, &request->in_list);
     client_block(client, &request->wait, 0);
     loop_start_task(control->cluster->loop, &request->task);
 }
 
-/* Reads steps with `then` between them. Returns the first, or NULL if one is invalid. */
-static struct mockd_step *read_steps(struct args args)
+/* Parses a sequence of steps separated by `then`. Returns the head of the list, or NULL if any is invalid. */
+static struct mockd_step *parse_steps(struct args args)
 {
     struct mockd_step *first = NULL, **next = &first;
     struct args rest;
     bool has_more;
 
     do {
-        has_more = args_cut(&args, "then", &rest);
-        *next = mockd_step_new(args.nodes, args.argc - args.at, args.argv + args.at, args.outcome);
+        has_more = args_split_at(&args, "then", &rest);
+        *next = mockd_step_new(args.nodes, args.argc - args.index, args.argv + args.index, args.outcome);
         if (*next == NULL) {
             mockd_step_free(first);
             return NULL;
@@ -120,57 +120,56 @@ static struct mockd_step *read_steps(struct args args)
     return first;
 }
 
-/* ---- Commands that are no steps. They return false if their words are wrong; see args.h ---- */
+/* ---- Control commands. Each handler returns false on invalid arguments (see args.h). ---- */
 
-static bool save(struct control *control, struct client *client, struct args *args)
+static bool cmd_save(struct control *control, struct client *client, struct args *args)
 {
-    struct buffer answer = {0};
+    struct buffer result = {0};
     const char *path;
     bool is_saved;
 
     if (args_peek(args) == NULL)
-        return args_expected(args, "a file");
-    path = args_take_any(args);
-    if (!args_end(args))
+        return args_expected(args, "a file name");
+    path = args_next(args);
+    if (!args_expect_end(args))
         return false;
-    is_saved = control->host->save(control->host->ctx, path, &answer) || args_fail(args, "%s", answer.data);
+    is_saved = control->host->save(control->host->ctx, path, &result) || args_fail(args, "%s", result.data);
     if (is_saved)
-        reply_text(&client->out, answer.data);
-    buffer_fini(&answer);
+        reply_text(&client->out, result.data);
+    buffer_fini(&result);
     return is_saved;
 }
 
-/* Reads `[OPTIONS] [then STEP ...]`. Options that are not given are those of the command line. Without any
- * option they are those of the current cluster. The steps are for the new cluster; without `then`, *steps is
- * NULL. */
-static bool read_new(const struct control *control, struct args *args, struct mockd_options *options,
-                     char **config, struct mockd_step **steps)
+/* Parses `[OPTIONS] [then STEP ...]` for the `new` command. Omitted options take their command-line values,
+ * but if no options are given, the current cluster's are reused. Sets *steps only if `then` is present. */
+static bool parse_new_args(const struct control *control, struct args *args, struct mockd_options *options,
+                           char **config, struct mockd_step **steps)
 {
     struct args rest;
-    bool has_steps = args_cut(args, "then", &rest), has_options = args_peek(args) != NULL;
+    bool has_steps = args_split_at(args, "then", &rest), has_options = args_peek(args) != NULL;
 
     *options = has_options ? control->defaults : control->options;
-    if (has_options && mockd_options_parse(options, config, args->argc - args->at, args->argv + args->at,
-                                           args->outcome) != 0)
+    if (has_options && mockd_options_parse(options, config, args->argc - args->index,
+                                           args->argv + args->index, args->outcome) != 0)
         return false;
     if (!has_steps)
         return true;
     rest.nodes = options->nodes;
-    *steps = read_steps(rest);
+    *steps = parse_steps(rest);
     return *steps != NULL;
 }
 
-/* The steps run before any client can reach the new cluster. Requests that still wait get an error. */
-static bool make_new_cluster(struct control *control, struct client *client, struct args *args)
+/* Implements `new`. Its steps run before any client can reach the new cluster, and pending requests fail. */
+static bool cmd_new(struct control *control, struct client *client, struct args *args)
 {
     char *config = NULL, error[CONTROL_ERROR_SIZE];
     struct mockd_step *steps = NULL;
     struct mockd_options options;
     struct list_node dropped;
-    bool is_elsewhere = args_take(args, "fresh-ports");
+    bool fresh_ports = args_accept(args, "fresh-ports");
 
-    if (!read_new(control, args, &options, &config, &steps) ||
-        (!control->host->renew(control->host->ctx, &options, is_elsewhere, error) &&
+    if (!parse_new_args(control, args, &options, &config, &steps) ||
+        (!control->host->replace_cluster(control->host->ctx, &options, fresh_ports, error) &&
          !args_fail(args, "%s", error))) {
         mockd_step_free(steps);
         free(config);
@@ -181,63 +180,63 @@ static bool make_new_cluster(struct control *control, struct client *client, str
         control->config = config;
     }
     control->options = options;
-    list_take(&dropped, &control->waiting);
+    list_take(&dropped, &control->pending);
     if (steps != NULL)
         start_steps(control, client, steps);
     else
         reply_status(&client->out, "OK");
-    LIST_FOR_EACH_SAFE (struct waiting_request, request, &dropped, in_list) {
-        reply_error(&request->client->out, "FAILED another cluster has replaced this one");
+    LIST_FOR_EACH_SAFE (struct pending_request, request, &dropped, in_list) {
+        reply_error(&request->client->out, "FAILED the cluster was replaced");
         client_unblock(request->client);
         free_request(request);
     }
     return true;
 }
 
-/* The step `wait`, for a clock that does not run by itself. */
-static bool advance(struct control *control, struct client *client, struct args *args)
+/* Implements `advance`, which moves a virtual clock forward by running a `wait` step. */
+static bool cmd_advance(struct control *control, struct client *client, struct args *args)
 {
     const char *const words[] = {"wait", args_peek(args)};
     struct mockd_step *step;
 
     if (control->options.clock == MOCKD_WALL)
-        return args_fail(args, "the wall clock runs by itself: advance needs --clock manual or --clock auto");
+        return args_fail(args, "cannot advance the wall clock; use --clock manual or --clock auto");
     if (words[1] == NULL)
         return args_expected(args, "a duration");
-    args_take_any(args);
-    if (!args_end(args))
+    args_next(args);
+    if (!args_expect_end(args))
         return false;
     step = mockd_step_new(args->nodes, ARRAY_LEN(words), words, args->outcome);
     if (step == NULL)
         return false;
-    step->is_unlogged = true; /* `scn sweep` advances the clock again and again */
+    step->is_unlogged = true; /* `scn sweep` advances the clock often enough to flood the log */
     start_steps(control, client, step);
     return true;
 }
 
-static bool show_help(struct control *control, struct client *client, struct args *args);
+static bool cmd_help(struct control *control, struct client *client, struct args *args);
 
 static const struct control_command {
     const char *name;
     const char *usage;
-    query_fn *ask; /* NULL: `run` is called */
+    query_fn *query; /* query handler, or NULL to call `run` instead */
     bool (*run)(struct control *control, struct client *client, struct args *args);
 } commands[] = {
-    {"help", "help", NULL, show_help},
-    {"steps", "steps", NULL, show_help}, /* for redis-cli, which answers `help` itself */
+    {"help", "help", NULL, cmd_help},
+    {"steps", "steps", NULL, cmd_help}, /* alias, because redis-cli intercepts `help` */
     {"nodes", "nodes", query_nodes, NULL},
     {"jobs", "jobs", query_jobs, NULL},
     {"faults", "faults", query_faults, NULL},
     {"log", "log [COUNT]", query_log, NULL},
     {"why", "why [JOB | events]", query_why, NULL},
     {"transcript", "transcript [COUNT]", query_transcript, NULL},
-    {"save", "save FILE", NULL, save},
+    {"save", "save FILE", NULL, cmd_save},
     {"requests", "requests", query_requests, NULL},
-    {"new", "new [elsewhere] [" MOCKD_SERVED_OPTIONS_USAGE "] [then STEP ...]", NULL, make_new_cluster},
-    {"advance", "advance D", NULL, advance},
+    {"new", "new [fresh-ports] [" MOCKD_SERVED_OPTIONS_USAGE "] [then STEP ...]", NULL, cmd_new},
+    {"advance", "advance D", NULL, cmd_advance},
 };
 
-static bool show_help(struct control *control, struct client *client, struct args *args)
+static bool cmd_help(struct control *control, struct client *client, struct args *args)
 {
     struct buffer *out = &client->out;
     size_t at = out->size, count = 0;
@@ -250,31 +249,31 @@ static bool show_help(struct control *control, struct client *client, struct arg
     return true;
 }
 
-/* ---- Reading requests ---- */
+/* ---- Request dispatch ---- */
 
-/* Returns false if a word is wrong; see args.h. */
-static bool run_words(struct control *control, struct client *client, struct args args)
+/* Runs a control command or a sequence of steps. Returns false on invalid arguments (see args.h). */
+static bool dispatch_command(struct control *control, struct client *client, struct args args)
 {
     struct mockd_step *steps;
 
     for (const struct control_command *command = commands; command < commands + ARRAY_LEN(commands);
          command++) {
-        if (!args_take(&args, command->name))
+        if (!args_accept(&args, command->name))
             continue;
-        if (strcmp(command->name, command->usage) == 0 && !args_end(&args))
+        if (strcmp(command->name, command->usage) == 0 && !args_expect_end(&args))
             return false;
-        return command->ask != NULL ? command->ask(control->cluster, &client->out, &args)
-                                    : command->run(control, client, &args);
+        return command->query != NULL ? command->query(control->cluster, &client->out, &args)
+                                      : command->run(control, client, &args);
     }
-    steps = read_steps(args);
+    steps = parse_steps(args);
     if (steps != NULL)
         start_steps(control, client, steps);
     return steps != NULL;
 }
 
-/* Steps take words that end with a NUL. A request of one argument is a whole line, as in a scenario. */
-static void run_arguments(struct control *control, struct client *client, const struct bytes *argv,
-                          size_t argc)
+/* Converts a request to C strings and dispatches it. A single argument is parsed as a whole scenario line. */
+static void dispatch_request(struct control *control, struct client *client, const struct bytes *argv,
+                             size_t argc)
 {
     struct arena arena = {0};
     const char **words = arena_new(&arena, argc, sizeof(*words));
@@ -286,18 +285,18 @@ static void run_arguments(struct control *control, struct client *client, const 
         words[i] = arena_copy(&arena, argv[i]).data;
     if (argc == 1)
         args.argc = args_split(words[0], &arena, &args.argv, &outcome);
-    if (args.argc < 0 || !run_words(control, client, args))
+    if (args.argc < 0 || !dispatch_command(control, client, args))
         reply_error(&client->out, "ERR %s", outcome.text);
     arena_fini(&arena);
 }
 
 enum { PROTOCOL_MIN = 2, PROTOCOL_MAX = 3 };
 
-/* RESP3 changes only this reply: it is a map. */
-static void answer_hello(struct buffer *out, const struct bytes *argv, size_t argc)
+/* Replies to HELLO with a map for RESP3 or an array for RESP2. No other reply depends on the protocol. */
+static void reply_to_hello(struct buffer *out, const struct bytes *argv, size_t argc)
 {
-    static const char *const facts[] = {"server",     "mockd", "version", MOCKD_VERSION, "mode",
-                                        "standalone", "role",  "master",  "proto"};
+    static const char *const fields[] = {"server",     "mockd", "version", MOCKD_VERSION, "mode",
+                                         "standalone", "role",  "master",  "proto"};
     int64_t protocol = PROTOCOL_MIN;
 
     if (argc > 1 &&
@@ -306,29 +305,29 @@ static void answer_hello(struct buffer *out, const struct bytes *argv, size_t ar
         return;
     }
     buffer_add_text(out, protocol == PROTOCOL_MAX ? "%5\r\n" : "*10\r\n");
-    for (size_t i = 0; i < ARRAY_LEN(facts); i++)
-        reply_text(out, facts[i]);
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+        reply_text(out, fields[i]);
     reply_integer(out, protocol);
 }
 
-/* Answers what client libraries send on their own: when they connect, as a health check, and before they
- * close. Returns false if it is anything else. */
-static bool answer_redis_command(struct client *client, const struct bytes *argv, size_t argc)
+/* Handles the commands that Redis client libraries send automatically for connection setup, health checks and
+ * shutdown. Returns false for any other command. */
+static bool handle_redis_command(struct client *client, const struct bytes *argv, size_t argc)
 {
     static const struct {
         const char *name;
-        const char *subcommand; /* NULL: any, or none */
+        const char *subcommand; /* required first argument, or NULL to accept any arguments */
         const char *reply;
-    } commands_of_redis[] = {
+    } redis_commands[] = {
         {"ping", NULL, "+PONG\r\n"}, {"client", "setname", "+OK\r\n"}, {"client", "setinfo", "+OK\r\n"},
         {"select", "0", "+OK\r\n"},  {"command", NULL, "*0\r\n"},      {"quit", NULL, "+OK\r\n"},
     };
 
     if (bytes_is_word(argv[0], "hello")) {
-        answer_hello(&client->out, argv, argc);
+        reply_to_hello(&client->out, argv, argc);
         return true;
     }
-    if (bytes_is_word(argv[0], "info")) { /* some libraries wait until `loading` is 0 */
+    if (bytes_is_word(argv[0], "info")) { /* some client libraries poll INFO until `loading` is 0 */
         reply_text(&client->out, "# Server\r\nmockd_version:" MOCKD_VERSION "\r\nloading:0\r\n");
         return true;
     }
@@ -336,13 +335,13 @@ static bool answer_redis_command(struct client *client, const struct bytes *argv
         reply_bulk(&client->out, argv[1]);
         return true;
     }
-    for (size_t i = 0; i < ARRAY_LEN(commands_of_redis); i++) {
-        const char *subcommand = commands_of_redis[i].subcommand;
+    for (size_t i = 0; i < ARRAY_LEN(redis_commands); i++) {
+        const char *subcommand = redis_commands[i].subcommand;
 
-        if (!bytes_is_word(argv[0], commands_of_redis[i].name) ||
+        if (!bytes_is_word(argv[0], redis_commands[i].name) ||
             (subcommand != NULL && (argc < 2 || !bytes_is_word(argv[1], subcommand))))
             continue;
-        buffer_add_text(&client->out, commands_of_redis[i].reply);
+        buffer_add_text(&client->out, redis_commands[i].reply);
         client->is_closing = bytes_is_word(argv[0], "quit");
         return true;
     }
@@ -353,8 +352,8 @@ static void control_on_request(void *ctx, struct client *client, const struct by
 {
     if (command_is_from_browser(argv[0]))
         client->is_closing = true;
-    else if (!answer_redis_command(client, argv, argc))
-        run_arguments(ctx, client, argv, argc);
+    else if (!handle_redis_command(client, argv, argc))
+        dispatch_request(ctx, client, argv, argc);
 }
 
 struct control *control_new(struct mockd *cluster, const struct mockd_options *defaults,
@@ -364,7 +363,7 @@ struct control *control_new(struct mockd *cluster, const struct mockd_options *d
 
     *control = (struct control){.cluster = cluster, .host = host, .handler = {control_on_request, control}};
     control->defaults = control->options = *defaults;
-    list_init(&control->waiting);
+    list_init(&control->pending);
     return control;
 }
 

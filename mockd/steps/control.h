@@ -7,37 +7,38 @@
 
 struct request_handler;
 
-/* What the control port answers. It speaks the Redis protocol, so any Redis client can use it, and takes the
- * steps of scenarios and the commands that `help` lists. */
+/* The request handler of the control port. The port speaks RESP, so it works with any Redis client. It
+ * accepts scenario steps and the commands listed by `help`. */
 struct control;
 
 enum { CONTROL_ERROR_SIZE = 256 };
 
-/* What whoever runs the cluster does for the control port. */
+/* Callbacks that the program hosting the cluster provides to the control port. */
 struct control_host {
     void *ctx;
 
-    /* `new`: replaces the cluster. The new one has the same ports, or others if it is `elsewhere`. If that is
-     * impossible, keeps the old one, writes the reason to `error` and returns false. */
-    bool (*renew)(void *ctx, const struct mockd_options *options, bool is_elsewhere,
-                  char error[CONTROL_ERROR_SIZE]);
+    /* Replaces the cluster (the `new` command). The new cluster reuses the same ports unless `fresh_ports` is
+     * set. On failure, keeps the old cluster, writes a message to `error` and returns false. */
+    bool (*replace_cluster)(void *ctx, const struct mockd_options *options, bool fresh_ports,
+                            char error[CONTROL_ERROR_SIZE]);
 
-    /* `save`: writes the recording to a file, and its full path to `answer`. On an error writes the reason
-     * there and returns false. */
-    bool (*save)(void *ctx, const char *path, struct buffer *answer);
+    /* Saves the recording to `path` (the `save` command) and writes the file's full path to `result`. On
+     * failure, writes an error message to `result` instead and returns false. */
+    bool (*save)(void *ctx, const char *path, struct buffer *result);
 };
 
-/* Borrows all arguments but the options, which are those of the cluster, and the defaults of `new`. */
+/* Creates the handler. `cluster` and `host` are borrowed. `defaults` is copied, and serves both as the
+ * current cluster's options and as the defaults for `new`. */
 struct control *control_new(struct mockd *cluster, const struct mockd_options *defaults,
                             const struct control_host *host);
 
-/* Closes all connections to it. NULL is fine. */
+/* Closes all control connections and frees the handler. Does nothing if `control` is NULL. */
 void control_free(struct control *control);
 
-/* For the sessions of clients that are connected by sockets. */
+/* Returns the request handler to use for clients that connect over a socket. */
 const struct request_handler *control_handler(const struct control *control);
 
-/* Connects a client in memory, for mockd_send and its like (mockd.h). */
+/* Opens an in-memory control connection for use with mockd_send, mockd_recv and mockd_close. */
 struct mockd_conn *control_connect(struct control *control);
 
 #endif

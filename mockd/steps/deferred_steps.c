@@ -7,49 +7,51 @@
 #include <stdlib.h>
 
 struct scheduled_step {
-    struct deferred_step later; /* must be first: pointers to it are cast */
+    struct deferred_step base; /* must be first, because the pointer is cast to scheduled_step */
     struct mockd *cluster;
     struct timer timer;
     struct mockd_step *step;
-    const char *subject; /* the node or fault on which it ends what a step with `for` began; or NULL */
+    const char *subject; /* node or fault targeted by an undo step; NULL for other steps */
 };
 
-static void forget(struct deferred_step *later)
+static void free_scheduled_step(struct deferred_step *deferred)
 {
-    struct scheduled_step *planned = (struct scheduled_step *)later;
+    struct scheduled_step *scheduled = (struct scheduled_step *)deferred;
 
-    clock_disarm(planned->cluster->clock, &planned->timer);
-    planned->cluster->loop->timed_faults--;
-    list_remove(&later->in_list);
-    mockd_step_free(planned->step);
-    free(planned);
+    clock_disarm(scheduled->cluster->clock, &scheduled->timer);
+    scheduled->cluster->loop->timed_faults--;
+    list_remove(&deferred->in_list);
+    mockd_step_free(scheduled->step);
+    free(scheduled);
 }
 
 static void on_timer(struct timer *timer)
 {
-    struct scheduled_step *planned = container_of(timer, struct scheduled_step, timer);
-    struct mockd *cluster = planned->cluster;
+    struct scheduled_step *scheduled = container_of(timer, struct scheduled_step, timer);
+    struct mockd *cluster = scheduled->cluster;
     struct recording *recording = cluster->recording;
     struct mockd_outcome outcome;
 
-    cluster->recording = NULL; /* the step that planned this one is recorded, and plans it in a replay too */
-    mockd_step_run(cluster, planned->step, &outcome);
+    cluster->recording = NULL; /* do not record the step, because a replay schedules it again */
+    mockd_step_run(cluster, scheduled->step, &outcome);
     cluster->recording = recording;
-    forget(&planned->later);
+    free_scheduled_step(&scheduled->base);
 }
 
-static void plan(struct mockd *cluster, int64_t after_us, struct mockd_step *step, const char *subject)
+static void schedule_step(struct mockd *cluster, int64_t after_us, struct mockd_step *step,
+                          const char *subject)
 {
-    struct scheduled_step *planned = xcalloc(1, sizeof(*planned));
+    struct scheduled_step *scheduled = xcalloc(1, sizeof(*scheduled));
 
-    *planned = (struct scheduled_step){.later = {.text = subject == NULL ? step->text : NULL, .free = forget},
-                                       .cluster = cluster,
-                                       .timer.fire = on_timer,
-                                       .step = step,
-                                       .subject = subject};
-    list_append(&cluster->deferred_steps, &planned->later.in_list);
+    *scheduled = (struct scheduled_step){
+        .base = {.text = subject == NULL ? step->text : NULL, .free = free_scheduled_step},
+        .cluster = cluster,
+        .timer.fire = on_timer,
+        .step = step,
+        .subject = subject};
+    list_append(&cluster->deferred_steps, &scheduled->base.in_list);
     cluster->loop->timed_faults++;
-    clock_arm(cluster->clock, &planned->timer, clock_now_us(cluster->clock) + after_us);
+    clock_arm(cluster->clock, &scheduled->timer, clock_now_us(cluster->clock) + after_us);
 }
 
 void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line)
@@ -58,7 +60,7 @@ void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line
     struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
 
     if (step != NULL)
-        plan(cluster, after_us, step, NULL);
+        schedule_step(cluster, after_us, step, NULL);
 }
 
 void step_defer_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
@@ -66,27 +68,27 @@ void step_defer_undo(struct mockd *cluster, int64_t after_us, const char *undo, 
     struct mockd_outcome outcome;
     struct mockd_step *step;
 
-    LIST_FOR_EACH_SAFE (struct scheduled_step, planned, &cluster->deferred_steps, later.in_list)
-        if (planned->subject != NULL && strcmp(planned->step->kind->name, undo) == 0 &&
-            strcmp(planned->subject, subject) == 0)
-            forget(&planned->later);
+    LIST_FOR_EACH_SAFE (struct scheduled_step, scheduled, &cluster->deferred_steps, base.in_list)
+        if (scheduled->subject != NULL && strcmp(scheduled->step->kind->name, undo) == 0 &&
+            strcmp(scheduled->subject, subject) == 0)
+            free_scheduled_step(&scheduled->base);
     if (after_us == 0)
         return;
     step = mockd_step_new(cluster->process_count, 2, (const char *const[]){undo, subject}, &outcome);
     assert(step != NULL);
-    plan(cluster, after_us, step, arena_copy(&step->arena, bytes_of(subject)).data);
+    schedule_step(cluster, after_us, step, arena_copy(&step->arena, bytes_of(subject)).data);
 }
 
-bool step_take_deferred(struct args *args, const char *line)
+bool step_parse_deferred(struct args *args, const char *line)
 {
-    struct mockd_step *step = step_from_line(args->nodes, line, args->outcome);
+    struct mockd_step *step = step_parse_line(args->nodes, line, args->outcome);
 
     if (step == NULL) {
-        args->outcome->word += args->at;
+        args->outcome->word += args->index;
         return false;
     }
     mockd_step_free(step);
-    args->at = args->argc;
+    args->index = args->argc;
     return true;
 }
 
@@ -94,12 +96,12 @@ bool step_after_parse(struct args *args, struct mockd_step *step)
 {
     const char **line = step_data_new(step, sizeof(*line));
 
-    if (!args_take_duration(args, &step->for_us))
+    if (!args_parse_duration(args, &step->for_us))
         return false;
-    if (!step_is_on_cluster(args_peek(args)))
-        return args_unknown(args, "a step on nodes or links, such as crash A", mockd_step_usage);
-    *line = step_join(args->argc - args->at, args->argv + args->at, args->arena);
-    return step_take_deferred(args, *line);
+    if (!step_is_cluster_action(args_peek(args)))
+        return args_unknown(args, "a node or link step such as crash A", mockd_step_usage);
+    *line = step_join(args->argc - args->index, args->argv + args->index, args->arena);
+    return step_parse_deferred(args, *line);
 }
 
 int step_after_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The step `expect`: a node has received a command, perhaps with certain arguments. */
+/* The `expect` step, which asserts that a node received a command, optionally with specific arguments. */
 #include "mockd/base/words.h"
 #include "mockd/cluster/recording.h"
 #include "mockd/command/command.h"
@@ -10,17 +10,18 @@
 #include <stdio.h>
 
 struct expect_step {
-    int node; /* -1: any */
+    int node; /* node index, or -1 for any node */
     const struct command *command;
-    uint64_t count;         /* how often it is expected */
-    size_t pattern_count;   /* 0: any arguments */
-    const char *patterns[]; /* what the arguments must match */
+    uint64_t count;         /* expected number of matching requests */
+    size_t pattern_count;   /* number of patterns, or 0 to accept any arguments */
+    const char *patterns[]; /* one pattern per command argument */
 };
 
-/* ---- Arguments ---- */
+/* ---- Argument matching ---- */
 
-/* An argument in quotes is a text; of the others, `_` matches anything. */
-static bool matches(const char *pattern, struct bytes word)
+/* Returns true if `word` matches `pattern`. Patterns are literal, except that an unquoted `_` is a wildcard.
+ */
+static bool argument_matches(const char *pattern, struct bytes word)
 {
     struct arena arena = {0};
     struct bytes text;
@@ -40,71 +41,71 @@ static bool request_matches(const struct expect_step *expected, const struct rec
     if (command_find(request->words[0]) != expected->command)
         return false;
     for (; i < expected->pattern_count && strcmp(expected->patterns[i], "...") != 0; i++)
-        if (i + 1 >= request->word_count || !matches(expected->patterns[i], request->words[i + 1]))
+        if (i + 1 >= request->word_count || !argument_matches(expected->patterns[i], request->words[i + 1]))
             return false;
     return i + 1 == request->word_count || i < expected->pattern_count || expected->pattern_count == 0;
 }
 
-/* ---- Requests since the last `expect` for them ---- */
+/* ---- Request counting ---- */
 
-static bool is_node(const struct expect_step *expected, int node)
+static bool node_matches(const struct expect_step *expected, int node)
 {
     return expected->node < 0 || expected->node == node;
 }
 
-static uint64_t *received_by(const struct mockd *cluster, const struct expect_step *expected, int node)
+static uint64_t *received_counter(const struct mockd *cluster, const struct expect_step *expected, int node)
 {
     return &cluster->processes[node].received[expected->command - command_table];
 }
 
-/* Returns how many requests match. With `takes`, later steps do not count them. */
-static uint64_t find_requests(struct mockd *cluster, const struct expect_step *expected, bool takes)
+/* Counts the matching requests in the recording. If `consume` is set, excludes them from future counts. */
+static uint64_t count_recorded(struct mockd *cluster, const struct expect_step *expected, bool consume)
 {
     uint64_t count = 0;
 
     recording_find_words(cluster->recording);
     LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list) {
-        if (event->kind != RECORDED_REQUEST || event->is_expected || !is_node(expected, event->conn->node) ||
-            !request_matches(expected, event))
+        if (event->kind != RECORDED_REQUEST || event->is_expected ||
+            !node_matches(expected, event->conn->node) || !request_matches(expected, event))
             continue;
         count++;
-        event->is_expected = takes;
-        *received_by(cluster, expected, event->conn->node) -= takes;
+        event->is_expected = consume;
+        *received_counter(cluster, expected, event->conn->node) -= consume;
     }
     return count;
 }
 
-/* Likewise, with any arguments and without a recording. */
-static uint64_t count_received(struct mockd *cluster, const struct expect_step *expected, bool takes)
+/* Counts requests by command alone, which needs no recording. If `consume` is set, resets the counters. */
+static uint64_t count_received(struct mockd *cluster, const struct expect_step *expected, bool consume)
 {
     uint64_t count = 0;
 
     for (int i = 0; i < cluster->process_count; i++) {
-        if (!is_node(expected, i))
+        if (!node_matches(expected, i))
             continue;
-        count += *received_by(cluster, expected, i);
-        if (takes)
-            *received_by(cluster, expected, i) = 0;
+        count += *received_counter(cluster, expected, i);
+        if (consume)
+            *received_counter(cluster, expected, i) = 0;
     }
     return count;
 }
 
-/* ---- The step ---- */
+/* ---- Parsing and execution ---- */
 
-static bool ends_arguments(const char *word)
+static bool is_trailing_option(const char *word)
 {
     return strcasecmp(word, "within") == 0 ||
            (tolower((unsigned char)word[0]) == 'x' && isdigit((unsigned char)word[1]));
 }
 
-static bool take_argument(struct args *args, struct expect_step *expected)
+static bool parse_argument(struct args *args, struct expect_step *expected)
 {
     const char *pattern = args_peek(args);
     struct bytes text;
 
     if (pattern[0] == '"' && !string_parse(pattern, args->arena, &text))
-        return args_expected(args, "a string");
-    return args_take_text(args, &expected->patterns[expected->pattern_count++]);
+        return args_expected(args, "a valid quoted string");
+    return args_parse_text(args, &expected->patterns[expected->pattern_count++]);
 }
 
 bool step_expect_parse(struct args *args, struct mockd_step *step)
@@ -113,16 +114,16 @@ bool step_expect_parse(struct args *args, struct mockd_step *step)
         step_data_new(step, sizeof(*expected) + (size_t)args->argc * sizeof(expected->patterns[0]));
 
     expected->node = -1;
-    if ((!args_take(args, "any") && !args_take_node(args, &expected->node)) ||
-        !step_take_command(args, &expected->command))
+    if ((!args_accept(args, "any") && !args_parse_node(args, &expected->node)) ||
+        !step_parse_command(args, &expected->command))
         return false;
-    while (args_peek(args) != NULL && !ends_arguments(args_peek(args)))
-        if (!take_argument(args, expected))
+    while (args_peek(args) != NULL && !is_trailing_option(args_peek(args)))
+        if (!parse_argument(args, expected))
             return false;
-    return args_take_times(args, 0, &expected->count);
+    return args_parse_repeat(args, 0, &expected->count);
 }
 
-/* The count must be exact. It begins again after each `expect` that succeeds. */
+/* Succeeds if the number of matching requests is exactly as expected, and then resets the count. */
 int step_expect_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct expect_step *expected = step->data;
@@ -130,19 +131,19 @@ int step_expect_run(struct mockd *cluster, struct mockd_step *step, struct mockd
     uint64_t count;
 
     if (has_arguments && cluster->recording == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "arguments need a cluster with is_recorded");
+        return step_fail(outcome, MOCKD_INVALID, "matching arguments requires the `record` cluster option");
     count =
-        has_arguments ? find_requests(cluster, expected, false) : count_received(cluster, expected, false);
+        has_arguments ? count_recorded(cluster, expected, false) : count_received(cluster, expected, false);
     if (count == expected->count) {
         if (cluster->recording != NULL)
-            find_requests(cluster, expected, true);
+            count_recorded(cluster, expected, true);
         if (!has_arguments)
             count_received(cluster, expected, true);
         return 0;
     }
-    snprintf(outcome->text, sizeof(outcome->text), "%s%s %" PRIu64 " times on %s", expected->command->name,
+    snprintf(outcome->text, sizeof(outcome->text), "%s%s x%" PRIu64 " on %s", expected->command->name,
              has_arguments ? " with these arguments" : "", expected->count,
-             expected->node >= 0 ? mockd_node_name(cluster, expected->node) : "all nodes together");
-    snprintf(outcome->got, sizeof(outcome->got), "%" PRIu64 " times", count);
+             expected->node >= 0 ? mockd_node_name(cluster, expected->node) : "any node");
+    snprintf(outcome->got, sizeof(outcome->got), "x%" PRIu64, count);
     return count < expected->count ? step_wait(cluster, step, outcome) : MOCKD_FAILED;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The step `fault`: reads which requests it applies to, and what the clients get. And the steps on all active
- * faults and background clients, by name: `cancel` and `hits`. */
+/* The `fault` step, which injects a fault into matching client requests. Also implements `cancel` and `hits`,
+ * which look up any fault or background client by name. */
 #include "mockd/base/pattern.h"
 #include "mockd/base/reply.h"
 #include "mockd/command/command.h"
@@ -13,86 +13,86 @@
 
 enum { BYTES_MAX = 1 << 20 };
 
-/* ---- Which requests ---- */
+/* ---- Fault conditions ---- */
 
-/* Takes NODE, NODE.CONN, the name of a client, or `any`. */
-static bool take_scope(struct args *args, struct client_fault_rule *rule)
+/* Parses the scope of a fault, which is NODE, NODE.CONN, a client name or `any`. */
+static bool parse_scope(struct args *args, struct client_fault_rule *rule)
 {
-    static const char what[] = "NODE, NODE.CONN, the name of a client, or any";
+    static const char what[] = "NODE, NODE.CONN, a client name or `any`";
     const char *scope = args_peek(args), *name;
     size_t size;
 
     rule->node = -1;
     if (scope == NULL)
         return args_expected(args, what);
-    if (args_take(args, "any"))
+    if (args_accept(args, "any"))
         return true;
     size = isupper((unsigned char)scope[0]) ? strcspn(scope, ".") : 0;
     name = scope + size + (scope[size] == '.');
-    if (size > 0 && !args_read_node(args, (struct bytes){scope, size}, &rule->node))
+    if (size > 0 && !args_convert_node(args, (struct bytes){scope, size}, &rule->node))
         return false;
     if (scope[size] != '\0' && (size > 0 ? !args_is_conn_name(name) : !args_is_name(name)))
         return args_expected(args, what);
     if (strlen(name) >= sizeof(rule->client))
-        return args_fail(args, "a name has at most %zu characters", sizeof(rule->client) - 1);
+        return args_fail(args, "client name is longer than %zu characters", sizeof(rule->client) - 1);
     memcpy(rule->client, name, strlen(name) + 1);
-    return args_advance(args, true);
+    return args_advance_if(args, true);
 }
 
-bool step_take_command(struct args *args, const struct command **command)
+bool step_parse_command(struct args *args, const struct command **command)
 {
     const char *name = args_peek(args);
 
     *command = command_find(bytes_of(name != NULL ? name : ""));
-    return args_advance(args, *command != NULL) || args_expected(args, "a command of Disque");
+    return args_advance_if(args, *command != NULL) || args_expected(args, "a Disque command");
 }
 
-static bool take_condition(struct args *args, struct client_fault_rule *rule)
+static bool parse_condition(struct args *args, struct client_fault_rule *rule)
 {
     const char *next = args_peek(args);
 
-    if (args_take(args, "on"))
-        return step_take_command(args, &rule->command);
-    if (args_take_key(args, "queue"))
-        return args_take_text(args, &rule->queue);
-    if (args_take_key(args, "conn"))
-        return args_take_number(args, &rule->connection) &&
-               (rule->connection > 0 || args_expected(args_back(args), "the number of a connection, from 1"));
-    if (args_take(args, "after"))
-        return args_take_number(args, &rule->after);
+    if (args_accept(args, "on"))
+        return step_parse_command(args, &rule->command);
+    if (args_accept_key(args, "queue"))
+        return args_parse_text(args, &rule->queue);
+    if (args_accept_key(args, "conn"))
+        return args_parse_number(args, &rule->connection) &&
+               (rule->connection > 0 || args_expected(args_unget(args), "a positive connection number"));
+    if (args_accept(args, "after"))
+        return args_parse_number(args, &rule->after);
     if (next != NULL && tolower((unsigned char)next[0]) == 'x')
-        return args_take_times(args, 1, &rule->times);
-    if (args_take(args, "always")) {
+        return args_parse_repeat(args, 1, &rule->times);
+    if (args_accept(args, "always")) {
         rule->times = UINT64_MAX;
         return true;
     }
-    /* A fault with a chance need not strike during a run. */
+    /* A probabilistic or optional fault is not required to trigger during the run. */
     rule->is_needed = false;
     if (next != NULL && isdigit((unsigned char)next[0]))
-        return args_take_probability(args, &rule->chance);
-    return args_take(args, "optional") ||
+        return args_parse_probability(args, &rule->chance);
+    return args_accept(args, "optional") ||
            args_expected(args,
                          "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
 }
 
-/* Takes everything from the scope to the colon, in any order. */
-static bool take_conditions(struct args *args, struct client_fault_rule *rule)
+/* Parses the conditions between the scope and the colon. They may appear in any order. */
+static bool parse_conditions(struct args *args, struct client_fault_rule *rule)
 {
     rule->chance = PROBABILITY_ONE;
     rule->is_needed = true;
-    while (!args_take(args, ":"))
-        if (!take_condition(args, rule))
+    while (!args_accept(args, ":"))
+        if (!parse_condition(args, rule))
             return false;
     if (rule->times == 0)
         rule->times = rule->chance < PROBABILITY_ONE ? UINT64_MAX : 1;
     return rule->queue == NULL || rule->command == NULL || rule->command->queues != NULL ||
-           args_fail(args_back(args), "%s has no argument that names a queue", rule->command->name);
+           args_fail(args_unget(args), "cannot use queue=: %s has no queue argument", rule->command->name);
 }
 
-/* ---- What the client gets ---- */
+/* ---- Fault actions ---- */
 
-/* Takes "-TEXT" after `error`, or any value after `reply`. */
-static bool take_reply(struct args *args, struct client_fault_rule *rule)
+/* Parses the argument of an `error` or `reply` action and stores its RESP encoding in rule->bytes. */
+static bool parse_reply(struct args *args, struct client_fault_rule *rule)
 {
     bool is_error = strcmp(rule->action->name, "error") == 0;
     const char *text = args_peek(args);
@@ -101,7 +101,7 @@ static bool take_reply(struct args *args, struct client_fault_rule *rule)
     struct pattern pattern;
 
     if (text == NULL || (is_error && (text[0] != '-' || !isupper((unsigned char)text[1]))))
-        return args_expected(args, is_error ? "an error, such as \"-LEAVING I am going\"" : "a reply");
+        return args_expected(args, is_error ? "an error such as \"-LEAVING shutting down\"" : "a reply");
     cursor.at = text;
     cursor.end = text + strlen(text);
     if (is_error)
@@ -111,64 +111,64 @@ static bool take_reply(struct args *args, struct client_fault_rule *rule)
     rule->bytes = arena_take(args->arena, &reply);
     if (cursor.error_at != NULL)
         args->outcome->offset = (int)(cursor.error_at - text);
-    return args_advance(args, cursor.error_at == NULL) || args_fail(args, "%s", cursor.error);
+    return args_advance_if(args, cursor.error_at == NULL) || args_fail(args, "%s", cursor.error);
 }
 
-static bool take_byte_count(struct args *args, struct client_fault_rule *rule)
+static bool parse_byte_count(struct args *args, struct client_fault_rule *rule)
 {
     uint64_t min = strcmp(rule->action->name, "truncate") == 0 ? 0 : 1;
 
-    return args_take_number(args, &rule->count) &&
+    return args_parse_number(args, &rule->count) &&
            ((rule->count >= min && rule->count <= BYTES_MAX) ||
-            args_expected(args_back(args), "a number of bytes up to 1048576"));
+            args_expected(args_unget(args), "a byte count up to 1048576"));
 }
 
-static void run_now(void *cluster, const char *line)
+static void schedule_action_step(void *cluster, const char *line)
 {
     step_run_deferred(cluster, 0, line);
 }
 
-/* Takes a step on nodes or links, in which `here` is the client's node. */
-static bool take_step(struct args *args, struct client_fault_rule *rule)
+/* Parses a node or link step used as a fault action. In that step, `here` refers to the client's node. */
+static bool parse_step_action(struct args *args, struct client_fault_rule *rule)
 {
-    struct buffer named = {0};
+    struct buffer expanded = {0};
     bool is_valid;
 
-    rule->bytes = bytes_of(step_join(args->argc - args->at, args->argv + args->at, args->arena));
-    rule->run_step = run_now;
-    client_fault_name_here(rule->bytes.data, "A", &named);
-    is_valid = step_take_deferred(args, named.data);
-    buffer_fini(&named);
+    rule->bytes = bytes_of(step_join(args->argc - args->index, args->argv + args->index, args->arena));
+    rule->run_step = schedule_action_step;
+    client_fault_name_here(rule->bytes.data, "A", &expanded);
+    is_valid = step_parse_deferred(args, expanded.data);
+    buffer_fini(&expanded);
     return is_valid;
 }
 
-static bool take_needs(struct args *args, struct client_fault_rule *rule)
+static bool parse_action_args(struct args *args, struct client_fault_rule *rule)
 {
     unsigned needs = rule->action->needs;
 
     if ((needs & NEEDS_STEP) != 0)
-        return take_step(args, rule);
+        return parse_step_action(args, rule);
     if ((needs & NEEDS_REPLY) != 0)
-        return take_reply(args, rule);
-    if ((needs & NEEDS_COUNT) != 0 && !take_byte_count(args, rule))
+        return parse_reply(args, rule);
+    if ((needs & NEEDS_COUNT) != 0 && !parse_byte_count(args, rule))
         return false;
-    if (needs == (NEEDS_COUNT | NEEDS_DURATION) && !args_take(args, "every"))
+    if (needs == (NEEDS_COUNT | NEEDS_DURATION) && !args_accept(args, "every"))
         return args_expected(args, "every DURATION");
     return (needs & NEEDS_DURATION) == 0 ||
-           args_take_durations(args, &rule->duration_min_us, &rule->duration_max_us);
+           args_parse_duration_range(args, &rule->duration_min_us, &rule->duration_max_us);
 }
 
 bool step_fault_parse(struct args *args, struct mockd_step *step)
 {
     struct client_fault_rule *rule = step_data_new(step, sizeof(*rule));
 
-    if (!take_scope(args, rule) || !take_conditions(args, rule))
+    if (!parse_scope(args, rule) || !parse_conditions(args, rule))
         return false;
-    rule->runs = args_take(args, "execute-then");
+    rule->runs = args_accept(args, "execute-then");
     rule->action = client_fault_action_find(args_peek(args) != NULL ? args_peek(args) : "");
     if (rule->action != NULL)
-        args_take_any(args);
-    else if (step_is_on_cluster(args_peek(args)))
+        args_next(args);
+    else if (step_is_cluster_action(args_peek(args)))
         rule->action = &client_fault_step;
     else
         return args_unknown(
@@ -176,7 +176,7 @@ bool step_fault_parse(struct args *args, struct mockd_step *step)
             "error TEXT, reply TEXT, close, reset, no-reply, hang, truncate N, dribble N every DURATION, "
             "delay DURATION, late or a step such as crash A",
             mockd_step_usage);
-    return take_needs(args, rule);
+    return parse_action_args(args, rule);
 }
 
 int step_fault_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
@@ -185,34 +185,34 @@ int step_fault_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
     return 0;
 }
 
-/* ---- All active faults and background clients ---- */
+/* ---- The `cancel` and `hits` steps ---- */
 
 bool step_cancel_parse(struct args *args, struct mockd_step *step)
 {
-    return args_take_name(args, &step->name);
+    return args_parse_name(args, &step->name);
 }
 
-static int not_found(const struct mockd_step *step, struct mockd_outcome *outcome)
+static int fail_unknown_fault(const struct mockd_step *step, struct mockd_outcome *outcome)
 {
     outcome->word = 1;
-    return step_fail(outcome, MOCKD_INVALID, "there is no fault with the name %s", step->name);
+    return step_fail(outcome, MOCKD_INVALID, "no fault named %s", step->name);
 }
 
 int step_cancel_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     if (activity_find(&cluster->activities, step->name) == NULL)
-        return not_found(step, outcome);
+        return fail_unknown_fault(step, outcome);
     LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list)
         if (entry->name != NULL && strcmp(entry->name, step->name) == 0)
             activity_stop(entry);
     return 0;
 }
 
-/* The data is the count, or NULL: then the step asks for the hits. */
+/* Parses `hits NAME [N]`. step->data points to N, or is NULL if the step only queries the hit count. */
 bool step_hits_parse(struct args *args, struct mockd_step *step)
 {
-    return args_take_name(args, &step->name) &&
-           (args_peek(args) == NULL || args_take_number(args, step_data_new(step, sizeof(uint64_t))));
+    return args_parse_name(args, &step->name) &&
+           (args_peek(args) == NULL || args_parse_number(args, step_data_new(step, sizeof(uint64_t))));
 }
 
 int step_hits_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
@@ -221,7 +221,7 @@ int step_hits_run(struct mockd *cluster, struct mockd_step *step, struct mockd_o
     const uint64_t *count = step->data;
 
     if (entry == NULL)
-        return not_found(step, outcome);
+        return fail_unknown_fault(step, outcome);
     if (count == NULL)
         return step_fail(outcome, 0, "%" PRIu64, entry->hits);
     if (entry->hits >= *count)

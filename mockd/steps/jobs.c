@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What has become of each job: the question `jobs`, and the step `drain`, which waits until clients have done
- * all jobs. */
+/* The `jobs` query, which lists job states, and the `drain` step, which waits for all jobs to be processed.
+ */
 #include "mockd/base/reply.h"
 #include "mockd/cluster/delivery_check.h"
 #include "mockd/conn/loop.h"
@@ -12,21 +12,20 @@
 
 #include <stdio.h>
 
-enum { NAMED_MAX = 3 }; /* jobs in an error */
+enum { LISTED_JOBS_MAX = 3 }; /* maximum number of jobs listed in an error message */
 
-/* Where a job is, or how it has ended. */
-struct job_state_now {
-    const char *word;     /* NULL: its ADDJOB has failed */
-    int node;             /* the node that queued or delivered it last */
-    bool is_left;         /* a client can still get it, or has it */
-    int64_t queued_at_us; /* when a node will queue it; CLOCK_NEVER: it is queued, or will not be */
+/* The cluster-wide status of a job. */
+struct job_status {
+    const char *state;    /* state name, or NULL if the job's ADDJOB failed */
+    int node;             /* node that most recently queued or delivered the job */
+    bool is_pending;      /* true if the job can still be delivered or is being processed */
+    int64_t queued_at_us; /* time of the next enqueue, or CLOCK_NEVER if already queued or none is due */
 };
 
-/* A job whose acknowledgement has not reached all nodes may be in a queue again. A delayed job counts as
- * queued. */
-static struct job_state_now find_state(const struct mockd *cluster, const struct tracked_job *tracked)
+/* Returns the status of a job. Delayed jobs count as queued, as do jobs requeued before an ACK propagated. */
+static struct job_status get_job_status(const struct mockd *cluster, const struct tracked_job *tracked)
 {
-    struct job_state_now now = {.node = tracked->node, .queued_at_us = CLOCK_NEVER};
+    struct job_status status = {.node = tracked->node, .queued_at_us = CLOCK_NEVER};
     bool is_held = false, is_queued = false, is_once = tracked->is_at_most_once;
 
     FOR_EACH_NODE_UP (node, cluster) {
@@ -35,29 +34,29 @@ static struct job_state_now find_state(const struct mockd *cluster, const struct
 
         is_held |= job != NULL;
         if (job != NULL && job->state == JOB_ACTIVE && job_may_be_queued(job) &&
-            node_clock_us(node, job->qtime_ms) < now.queued_at_us)
-            now.queued_at_us = node_clock_us(node, job->qtime_ms);
+            node_clock_us(node, job->qtime_ms) < status.queued_at_us)
+            status.queued_at_us = node_clock_us(node, job->qtime_ms);
         if (job == NULL || job->state != JOB_QUEUED || (is_queued && index != tracked->node))
             continue;
         is_queued = true;
-        now.node = index;
+        status.node = index;
     }
     if (is_queued)
-        now.word = "queued";
+        status.state = "queued";
     else if (tracked->is_expired && tracked->has_reply)
-        now.word = "lost";
+        status.state = "lost";
     else if (tracked->done)
-        now.word = tracked->is_deleted ? "deleted" : "acknowledged";
+        status.state = tracked->is_deleted ? "deleted" : "acknowledged";
     else if (tracked->deliveries > 0 && (is_held || is_once))
-        now.word = "delivered";
+        status.state = "delivered";
     else if (is_held)
-        now.word = "queued";
+        status.state = "queued";
     else if (tracked->deliveries > 0 || tracked->has_reply)
-        now.word = "lost";
-    now.is_left = is_queued || (is_held && !tracked->done && !(is_once && tracked->deliveries > 0));
+        status.state = "lost";
+    status.is_pending = is_queued || (is_held && !tracked->done && !(is_once && tracked->deliveries > 0));
     if (is_queued)
-        now.queued_at_us = CLOCK_NEVER;
-    return now;
+        status.queued_at_us = CLOCK_NEVER;
+    return status;
 }
 
 bool query_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
@@ -66,18 +65,18 @@ bool query_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
     size_t at = out->size, job_at;
 
     if (check == NULL)
-        return args_fail(args, "jobs needs a cluster with check_delivery=yes");
+        return args_fail(args, "jobs requires a cluster with check_delivery=yes");
     LIST_FOR_EACH (const struct tracked_job, job, &check->jobs, in_list) {
-        struct job_state_now now = find_state(cluster, job);
+        struct job_status status = get_job_status(cluster, job);
 
-        if (now.word == NULL)
+        if (status.state == NULL)
             continue;
         job_at = out->size;
         reply_named_bytes(out, "id", job_id_bytes(&job->id));
         reply_named_bytes(out, "queue", buffer_bytes(&job->queue));
         reply_named_bytes(out, "body", buffer_bytes(&job->body));
-        reply_named_text(out, "state", now.word);
-        reply_named_text(out, "node", mockd_node_name(cluster, now.node));
+        reply_named_text(out, "state", status.state);
+        reply_named_text(out, "node", mockd_node_name(cluster, status.node));
         reply_named_integer(out, "deliveries", (int64_t)job->deliveries);
         reply_named_integer(out, "nacks", (int64_t)job->nacks);
         reply_array_since(out, job_at);
@@ -88,7 +87,7 @@ bool query_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
 
 struct drain_step {
     int count;
-    const char *queues[]; /* none: all */
+    const char *queues[]; /* queues to drain; an empty list selects all queues */
 };
 
 bool step_drain_parse(struct args *args, struct mockd_step *step)
@@ -97,11 +96,11 @@ bool step_drain_parse(struct args *args, struct mockd_step *step)
         step_data_new(step, sizeof(*data) + (size_t)args->argc * sizeof(data->queues[0]));
 
     while (args_peek(args) != NULL && !args_is_next(args, "within"))
-        args_take_text(args, &data->queues[data->count++]);
+        args_parse_text(args, &data->queues[data->count++]);
     return true;
 }
 
-static bool names_queue_of(const struct drain_step *drain, const struct tracked_job *job)
+static bool drain_includes_job(const struct drain_step *drain, const struct tracked_job *job)
 {
     for (int i = 0; i < drain->count; i++)
         if (bytes_equal(buffer_bytes(&job->queue), bytes_of(drain->queues[i])))
@@ -109,8 +108,8 @@ static bool names_queue_of(const struct drain_step *drain, const struct tracked_
     return drain->count == 0;
 }
 
-/* Without a queue: in any. */
-static bool had_job(const struct delivery_check *check, const char *queue)
+/* Returns true if a job was ever added to `queue`, or to any queue if `queue` is NULL. */
+static bool queue_was_used(const struct delivery_check *check, const char *queue)
 {
     LIST_FOR_EACH (const struct tracked_job, job, &check->jobs, in_list)
         if (queue == NULL || bytes_equal(buffer_bytes(&job->queue), bytes_of(queue)))
@@ -119,8 +118,8 @@ static bool had_job(const struct delivery_check *check, const char *queue)
                          : map_get(&check->dropped_by_queue, bytes_of(queue)) != NULL;
 }
 
-/* True if jobs may be on their way between nodes, or in the append-only file of one that is down. */
-static bool may_return(const struct mockd *cluster)
+/* Returns true if a lost job could reappear from an in-flight message or the AOF of a node that is down. */
+static bool jobs_may_reappear(const struct mockd *cluster)
 {
     for (int i = 0; i < mockd_node_count(cluster); i++)
         if (cluster->processes[i].node == NULL && disk_bytes(cluster->processes[i].disk, DISK_JOBS).size > 0)
@@ -131,10 +130,10 @@ static bool may_return(const struct mockd *cluster)
     return false;
 }
 
-/* Names the first jobs of these queues that are lost in outcome->got, or if there is none, that are left.
- * Returns how many. Sets step->needs_cluster_time if a background consumer can take one of them. */
-static int find_left(struct mockd *cluster, struct mockd_step *step, bool *is_lost, struct job_id *first,
-                     struct mockd_outcome *outcome)
+/* Lists the first few lost jobs in outcome->got, or pending jobs if none are lost, and returns their total
+ * count. Sets step->needs_cluster_time if a background consumer can fetch one of the jobs. */
+static int list_unfinished_jobs(struct mockd *cluster, struct mockd_step *step, bool *is_lost,
+                                struct job_id *first, struct mockd_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
     size_t size = 0;
@@ -143,47 +142,49 @@ static int find_left(struct mockd *cluster, struct mockd_step *step, bool *is_lo
     cluster->drain_next_us = CLOCK_NEVER;
     cluster->drained_at_real_us = cluster->loop->real_us;
     LIST_FOR_EACH (const struct tracked_job, job, &cluster->delivery_check->jobs, in_list) {
-        struct job_state_now now = {0};
+        struct job_status status = {0};
 
-        if (!names_queue_of(drain, job))
+        if (!drain_includes_job(drain, job))
             continue;
-        now = find_state(cluster, job);
-        if (!now.is_left && (now.word == NULL || strcmp(now.word, "lost") != 0))
+        status = get_job_status(cluster, job);
+        if (!status.is_pending && (status.state == NULL || strcmp(status.state, "lost") != 0))
             continue;
         step->needs_cluster_time |= background_has_consumer(cluster, buffer_bytes(&job->queue));
-        if (now.queued_at_us < cluster->drain_next_us)
-            cluster->drain_next_us = now.queued_at_us;
-        if (now.is_left && *is_lost)
+        if (status.queued_at_us < cluster->drain_next_us)
+            cluster->drain_next_us = status.queued_at_us;
+        if (status.is_pending && *is_lost)
             continue;
-        if (!now.is_left && !*is_lost) {
+        if (!status.is_pending && !*is_lost) {
             size = 0;
             count = 0;
         }
-        *is_lost = !now.is_left;
+        *is_lost = !status.is_pending;
         if (count == 0)
             *first = job->id;
-        if (count++ < NAMED_MAX)
+        if (count++ < LISTED_JOBS_MAX)
             size += (size_t)snprintf(outcome->got + size, sizeof(outcome->got) - size, "%s%.40s %s%s%s",
-                                     count > 1 ? ", " : "", job->id.text, now.word, now.is_left ? " by " : "",
-                                     now.is_left ? mockd_node_name(cluster, now.node) : "");
+                                     count > 1 ? ", " : "", job->id.text, status.state,
+                                     status.is_pending ? " by " : "",
+                                     status.is_pending ? mockd_node_name(cluster, status.node) : "");
     }
     return count;
 }
 
-/* Adds to outcome->got why the first job in it is left. */
-static void say_why(const struct mockd *cluster, const struct job_id *id, struct mockd_outcome *outcome)
+/* Appends the diagnosis for job `id` to outcome->got. */
+static void append_diagnosis(const struct mockd *cluster, const struct job_id *id,
+                             struct mockd_outcome *outcome)
 {
     struct bytes line;
     size_t size = strlen(outcome->got);
-    struct buffer why = {0};
+    struct buffer diagnosis = {0};
 
-    why_explain(&cluster->log, job_id_bytes(id), &why);
-    line = buffer_bytes(&why);
+    why_explain(&cluster->log, job_id_bytes(id), &diagnosis);
+    line = buffer_bytes(&diagnosis);
     bytes_cut(&line, ':');
     line = bytes_cut(&line, '\n');
     if (line.size > 0)
-        snprintf(outcome->got + size, sizeof(outcome->got) - size, "; the first:%.*s", BYTES_ARG(line));
-    buffer_fini(&why);
+        snprintf(outcome->got + size, sizeof(outcome->got) - size, "; first job:%.*s", BYTES_ARG(line));
+    buffer_fini(&diagnosis);
 }
 
 int step_drain_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
@@ -195,24 +196,24 @@ int step_drain_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
     int rc;
 
     if (cluster->delivery_check == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "drain needs a cluster with check_delivery=yes");
+        return step_fail(outcome, MOCKD_INVALID, "drain requires a cluster with check_delivery=yes");
     step->needs_cluster_time = producer != NULL;
     if (producer != NULL) {
-        step_fail(outcome, 0, "the end of `%s`", producer);
-        snprintf(outcome->got, sizeof(outcome->got), "it is still running");
+        step_fail(outcome, 0, "`%s` to finish", producer);
+        snprintf(outcome->got, sizeof(outcome->got), "still running");
         return step_wait(cluster, step, outcome);
     }
     snprintf(outcome->got, sizeof(outcome->got), "none");
-    if (!had_job(cluster->delivery_check, NULL))
+    if (!queue_was_used(cluster->delivery_check, NULL))
         return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB");
     for (int i = 0; i < drain->count; i++)
-        if (!had_job(cluster->delivery_check, drain->queues[i]))
+        if (!queue_was_used(cluster->delivery_check, drain->queues[i]))
             return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB to queue %s", drain->queues[i]);
-    if (find_left(cluster, step, &is_lost, &first, outcome) == 0)
+    if (list_unfinished_jobs(cluster, step, &is_lost, &first, outcome) == 0)
         return 0;
     step_fail(outcome, 0, "all jobs to be done");
-    rc = is_lost && !may_return(cluster) ? MOCKD_FAILED : step_wait(cluster, step, outcome);
+    rc = is_lost && !jobs_may_reappear(cluster) ? MOCKD_FAILED : step_wait(cluster, step, outcome);
     if (rc == MOCKD_FAILED)
-        say_why(cluster, &first, outcome);
+        append_diagnosis(cluster, &first, outcome);
     return rc;
 }

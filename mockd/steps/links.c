@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* Steps that disturb the links between nodes. */
+/* Steps that inject faults into the links between nodes. */
 #include "mockd/node/message.h"
 #include "mockd/steps/step.h"
 
-/* Returns the rule, or NULL. */
-static struct link_rule *take_link(struct args *args, struct mockd_step *step)
+/* Parses a link and stores a new rule for it in step->data. Returns the rule, or NULL on invalid input. */
+static struct link_rule *parse_link_rule(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = step_data_new(step, sizeof(*rule));
 
     rule->kinds = LINK_ALL_KINDS;
-    return args_take_link(args, &rule->from, &rule->to, &rule->is_both_ways) ? rule : NULL;
+    return args_parse_link(args, &rule->from, &rule->to, &rule->is_both_ways) ? rule : NULL;
 }
 
-/* Takes "SETACK" or "SETACK,GOTACK": one bit for each message between nodes. */
-static bool take_kinds(struct args *args, uint32_t *kinds)
+/* Parses a comma-separated list of message types, such as "SETACK,GOTACK", into a bit mask. */
+static bool parse_message_types(struct args *args, uint32_t *kinds)
 {
     struct bytes rest = bytes_of(args_peek(args) != NULL ? args_peek(args) : ""), name;
     bool has_more = true;
@@ -24,63 +24,63 @@ static bool take_kinds(struct args *args, uint32_t *kinds)
         has_more = bytes_split(&rest, ',', &name);
         type = message_find(name);
         if (type < 0)
-            return args_fail(args, "there is no message \"%.*s\" between nodes", BYTES_ARG(name));
+            return args_fail(args, "unknown message type \"%.*s\"", BYTES_ARG(name));
         *kinds |= UINT32_C(1) << type;
     }
-    return args_advance(args, true);
+    return args_advance_if(args, true);
 }
 
-static bool take_option(struct args *args, struct link_rule *rule)
+static bool parse_option(struct args *args, struct link_rule *rule)
 {
-    if (args_take_key(args, "only"))
-        return take_kinds(args, &rule->kinds);
-    if (args_take_key(args, "delay")) {
+    if (args_accept_key(args, "only"))
+        return parse_message_types(args, &rule->kinds);
+    if (args_accept_key(args, "delay")) {
         rule->effects |= LINK_EFFECT(DELAYS);
-        return args_take_durations(args, &rule->delay_min_us, &rule->delay_max_us);
+        return args_parse_duration_range(args, &rule->delay_min_us, &rule->delay_max_us);
     }
-    if (!args_take_key(args, "loss"))
+    if (!args_accept_key(args, "loss"))
         return args_expected(args, "delay=, loss= or only=");
     rule->effects |= LINK_EFFECT(LOSES);
-    return args_take_probability(args, &rule->loss);
+    return args_parse_probability(args, &rule->loss);
 }
 
 bool step_link_parse(struct args *args, struct mockd_step *step)
 {
-    struct link_rule *rule = take_link(args, step);
+    struct link_rule *rule = parse_link_rule(args, step);
 
     if (rule == NULL)
         return false;
     while (args_peek(args) != NULL && !args_is_next(args, "for"))
-        if (!take_option(args, rule))
+        if (!parse_option(args, rule))
             return false;
-    return rule->effects != 0 || args_expected(args, "what the link does, such as loss=10%");
+    return rule->effects != 0 || args_expected(args, "a link effect such as loss=10%");
 }
 
 bool step_hold_parse(struct args *args, struct mockd_step *step)
 {
-    struct link_rule *rule = take_link(args, step);
+    struct link_rule *rule = parse_link_rule(args, step);
 
     if (rule == NULL)
         return false;
     rule->effects = LINK_EFFECT(HOLDS);
-    return !args_take_key(args, "only") || take_kinds(args, &rule->kinds);
+    return !args_accept_key(args, "only") || parse_message_types(args, &rule->kinds);
 }
 
 bool step_release_parse(struct args *args, struct mockd_step *step)
 {
-    return take_link(args, step) != NULL;
+    return parse_link_rule(args, step) != NULL;
 }
 
 bool step_drop_parse(struct args *args, struct mockd_step *step)
 {
-    struct link_rule *rule = take_link(args, step);
+    struct link_rule *rule = parse_link_rule(args, step);
 
     if (rule == NULL)
         return false;
     if (args_peek(args) == NULL)
-        return args_expected(args, "a message between nodes, such as SETACK");
+        return args_expected(args, "a message type such as SETACK");
     rule->effects = LINK_EFFECT(DROPS);
-    return take_kinds(args, &rule->kinds) && args_take_times(args, 1, &rule->left);
+    return parse_message_types(args, &rule->kinds) && args_parse_repeat(args, 1, &rule->left);
 }
 
 int step_link_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
@@ -95,29 +95,29 @@ int step_release_run(struct mockd *cluster, struct mockd_step *step, struct mock
     return 0;
 }
 
-/* The rule has the group of each node, from 1; 0: it is in none. */
+/* Parses groups such as `A B | C`. rule->groups holds each node's 1-based group number, or 0 if unlisted. */
 bool step_partition_parse(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = step_data_new(step, sizeof(*rule));
-    int group = 1, size = 0, first = args->at, node;
+    int group = 1, size = 0, first = args->index, node;
 
     rule->kinds = LINK_ALL_KINDS;
     rule->effects = LINK_EFFECT(PARTS);
     rule->groups = arena_new(args->arena, (size_t)args->nodes, sizeof(*rule->groups));
     while (args_peek(args) != NULL && !(group > 1 && size > 0 && args_is_next(args, "for"))) {
         if (size == 0 && args_is_next(args, "|"))
-            return args_fail(args, "there is no node before this |");
-        if (args_take(args, "|")) {
+            return args_fail(args, "expected a node before |");
+        if (args_accept(args, "|")) {
             group++;
             size = 0;
             continue;
         }
-        if (!args_take_node(args, &node) || !args_check_once(args, first))
+        if (!args_parse_node(args, &node) || !args_check_unique(args, first))
             return false;
         rule->groups[node] = group;
         size++;
     }
-    return (group > 1 && size > 0) || args_expected(args, "groups of nodes, such as A B | C");
+    return (group > 1 && size > 0) || args_expected(args, "groups of nodes such as A B | C");
 }
 
 int step_heal_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

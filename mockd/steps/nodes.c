@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Steps on nodes, such as `crash A`. */
+/* Steps that act on nodes, such as `crash A`. */
 #include "mockd/node/nodes_conf.h"
 #include "mockd/steps/deferred_steps.h"
 #include "mockd/steps/step.h"
@@ -8,18 +8,18 @@
 
 #define SKEW_MAX_US (3650 * INT64_C(86400000000))
 
-static void restart(struct process *process, bool argument)
+static void restart_node(struct process *process, bool argument)
 {
     process_start(process);
 }
 
-static void leave(struct process *process, bool argument)
+static void mark_leaving(struct process *process, bool argument)
 {
     process->node->self->is_leaving = true;
     nodes_conf_save(process->node);
 }
 
-static void refuse(struct process *process, bool is_ignoring)
+static void refuse_connections(struct process *process, bool is_ignoring)
 {
     if (process->node->is_refusing)
         process_set_refusing(process, false);
@@ -27,29 +27,29 @@ static void refuse(struct process *process, bool is_ignoring)
     process_set_refusing(process, true);
 }
 
-/* A new fault also ends in heal_all of settle.c, and had_no_fault in cluster.c and say_unread in
- * why/history.c know of it: else `why` blames something else. */
+/* When adding a node fault, also update heal_all (settle.c), had_no_fault (cluster.c) and the diagnosis of
+ * unread requests (why/history.c). Otherwise `why` will report the wrong cause. */
 static const struct node_action {
     const char *name;
-    void (*act)(struct process *process, bool argument);
-    bool argument;    /* is_crash, is_frozen, is_refusing or is_ignoring */
-    const char *undo; /* the step that undoes it after some time; or NULL */
+    void (*apply)(struct process *process, bool argument);
+    bool argument;    /* passed to `apply` as is_crash, is_frozen, is_refusing or is_ignoring */
+    const char *undo; /* step that reverses the action when `for D` expires, or NULL */
 } node_actions[] = {
     {"crash", process_end, true, "restart"},
     {"stop", process_end, false, "restart"},
     {"freeze", process_set_frozen, true, "thaw"},
     {"thaw", process_set_frozen, false, NULL},
-    {"refuse", refuse, false, "accept"},
-    {"ignore", refuse, true, "accept"},
+    {"refuse", refuse_connections, false, "accept"},
+    {"ignore", refuse_connections, true, "accept"},
     {"accept", process_set_refusing, false, NULL},
-    {"restart", restart, false, NULL},
-    {"leave", leave, false, NULL},
+    {"restart", restart_node, false, NULL},
+    {"leave", mark_leaving, false, NULL},
 };
 
 struct nodes_data {
     const struct node_action *action;
     int count;
-    int nodes[]; /* their indexes, without duplicates */
+    int nodes[]; /* node indexes, without duplicates */
 };
 
 bool step_nodes_parse(struct args *args, struct mockd_step *step)
@@ -62,28 +62,28 @@ bool step_nodes_parse(struct args *args, struct mockd_step *step)
         data->action++;
     do {
         if (data->count > 0 && data->action->undo != NULL && isdigit((unsigned char)args_peek(args)[0]))
-            return args_expected(args, "another node, or `for` before a time, as in: crash A for 1s");
-        if (!args_take_node(args, &data->nodes[data->count++]) || !args_check_once(args, 1))
+            return args_expected(args, "another node, or `for` before the duration, as in crash A for 1s");
+        if (!args_parse_node(args, &data->nodes[data->count++]) || !args_check_unique(args, 1))
             return false;
     } while (args_peek(args) != NULL && !(data->action->undo != NULL && args_is_next(args, "for")));
     return true;
 }
 
-/* If one of the nodes is not up, or not down for `restart`, acts on none. If A is restarted before the time
- * of `crash A for 5s` is over, and ends again, only the later step decides when it is back. */
+/* Applies the action to every listed node. Fails without side effects unless all nodes are up (or down, for
+ * `restart`). The action replaces any pending undo, so the latest `crash` determines when a node restarts. */
 int step_nodes_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct nodes_data *data = step->data;
     const struct node_action *action = data->action;
 
     for (int i = 0; i < data->count; i++)
-        if (mockd_node_is_up(cluster, data->nodes[i]) == (action->act == restart))
+        if (mockd_node_is_up(cluster, data->nodes[i]) == (action->apply == restart_node))
             return step_fail(outcome, MOCKD_FAILED, "%s is %s", mockd_node_name(cluster, data->nodes[i]),
-                             action->act == restart ? "up" : "down");
+                             action->apply == restart_node ? "up" : "down");
     for (int i = 0; i < data->count; i++) {
         struct process *process = &cluster->processes[data->nodes[i]];
 
-        action->act(process, action->argument);
+        action->apply(process, action->argument);
         if (process->error != NULL)
             return step_fail(outcome, MOCKD_FAILED, "%s cannot start: %s",
                              mockd_node_name(cluster, data->nodes[i]), process->error);
@@ -103,18 +103,18 @@ bool step_skew_parse(struct args *args, struct mockd_step *step)
     struct skew_step *data = step_data_new(step, sizeof(*data));
     const char *offset;
 
-    if (!args_take_node(args, &data->node))
+    if (!args_parse_node(args, &data->node))
         return false;
     offset = args_peek(args);
     if (offset == NULL || (offset[0] != '+' && offset[0] != '-'))
-        return args_expected(args, "how far the clock is ahead or behind, such as +3s or -3s");
-    if (!args_read_duration(args, bytes_of(offset + 1), &data->skew_us))
+        return args_expected(args, "a clock offset such as +3s or -3s");
+    if (!args_convert_duration(args, bytes_of(offset + 1), &data->skew_us))
         return false;
     if (data->skew_us > SKEW_MAX_US)
         return args_expected(args, "a skew of at most 3650d");
     if (offset[0] == '-')
         data->skew_us = -data->skew_us;
-    return args_advance(args, true);
+    return args_advance_if(args, true);
 }
 
 int step_skew_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
@@ -128,7 +128,7 @@ int step_skew_run(struct mockd *cluster, struct mockd_step *step, struct mockd_o
 }
 
 struct announce_step {
-    int node; /* -1: no node is announced elsewhere any more, also in later clusters */
+    int node; /* node index, or -1 to clear all announced addresses, including for future clusters */
     struct address address;
 };
 
@@ -137,8 +137,8 @@ bool step_announce_parse(struct args *args, struct mockd_step *step)
     struct announce_step *data = step_data_new(step, sizeof(*data));
 
     data->node = -1;
-    return args_take(args, "none") ||
-           (args_take_node(args, &data->node) && args_take_announced(args, &data->address));
+    return args_accept(args, "none") ||
+           (args_parse_node(args, &data->node) && args_parse_address(args, &data->address));
 }
 
 int step_announce_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What the control port answers at once: questions about nodes, jobs, faults and clients; and the report of a
- * failed test. */
+/* Control port queries, which report the cluster's state without blocking, and the report for failed tests.
+ */
 #include "mockd/base/reply.h"
 #include "mockd/cluster/recording.h"
 #include "mockd/command/command.h"
@@ -34,7 +34,7 @@ bool query_nodes(struct mockd *cluster, struct buffer *out, struct args *args)
     return true;
 }
 
-/* The newest fault comes first, as that one applies first. */
+/* Replies with the active faults in order of precedence, which is newest first. */
 bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     size_t at = out->size, count = 0;
@@ -57,7 +57,7 @@ bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
     uint64_t count = CLUSTER_EVENTS_MAX;
     struct buffer lines = {0};
 
-    if ((args_peek(args) != NULL && !args_take_number(args, &count)) || !args_end(args))
+    if ((args_peek(args) != NULL && !args_parse_number(args, &count)) || !args_expect_end(args))
         return false;
     log_print(&cluster->log, count < CLUSTER_EVENTS_MAX ? (size_t)count : CLUSTER_EVENTS_MAX, '\n', &lines);
     reply_lines(out, buffer_bytes(&lines));
@@ -65,46 +65,46 @@ bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
     return true;
 }
 
-/* Replies what keeps clients waiting, and why jobs were delivered twice, lost or left over; or why one job
- * was. For the page of the cluster: how its event log would end now. */
+/* Replies with the diagnoses for blocked clients and for duplicate, lost and leftover jobs, or for a single
+ * job if an ID is given. The web UI uses `why events` to get the diagnoses in event log format. */
 bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
 {
-    bool is_for_page = args_take(args, "events");
-    struct bytes id = bytes_of(!is_for_page && args_peek(args) != NULL ? args_take_any(args) : "");
-    struct buffer why = {0};
+    bool as_events = args_accept(args, "events");
+    struct bytes id = bytes_of(!as_events && args_peek(args) != NULL ? args_next(args) : "");
+    struct buffer diagnoses = {0};
     bool ok;
 
-    if (!args_end(args))
+    if (!args_expect_end(args))
         return false;
-    if (is_for_page)
-        why_explain_all(&cluster->log, &why);
+    if (as_events)
+        why_explain_all(&cluster->log, &diagnoses);
     else if (id.size == 0)
-        why_explain_clients(cluster, &why);
-    ok = is_for_page || why_explain(&cluster->log, id, &why) ||
-         args_expected(args_back(args), "the ID of a job");
+        why_explain_clients(cluster, &diagnoses);
+    ok = as_events || why_explain(&cluster->log, id, &diagnoses) ||
+         args_expected(args_unget(args), "a job ID");
     if (ok)
-        reply_lines(out, buffer_bytes(&why));
-    buffer_fini(&why);
+        reply_lines(out, buffer_bytes(&diagnoses));
+    buffer_fini(&diagnoses);
     return ok;
 }
 
-/* Replies what clients sent and got, as a scenario; with a count, only so many lines from each end. */
+/* Replies with the transcript in scenario syntax, optionally limited to the first and last COUNT lines. */
 bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     uint64_t count = UINT64_MAX;
     struct buffer text = {0};
 
-    if ((args_peek(args) != NULL && !args_take_number(args, &count)) || !args_end(args))
+    if ((args_peek(args) != NULL && !args_parse_number(args, &count)) || !args_expect_end(args))
         return false;
     if (save_write(cluster, &text) == 0)
         text.size = 0;
     reply_line_ends(out, buffer_bytes(&text), count,
-                    "# ... `save FILE` writes the lines that are left out here");
+                    "# ... lines omitted; use `save FILE` for the full transcript");
     buffer_fini(&text);
     return true;
 }
 
-/* All requests, for `scn sweep`; nil if there were too many to keep all of them. */
+/* Replies with all recorded requests for `scn sweep`, or with nil if the recording has dropped any. */
 bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     size_t at = out->size, count = 0;
@@ -130,11 +130,11 @@ bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args
     return true;
 }
 
-/* ---- The report of a failed test ---- */
+/* ---- Failure report ---- */
 
 enum { REPORTED_CAUSES = 8, REPORTED_EVENTS = 20 };
 
-/* Appends the first lines of a text, and an empty one. */
+/* Appends up to REPORTED_CAUSES lines, followed by a blank line. Does nothing if `lines` is empty. */
 static void add_causes(struct bytes lines, struct buffer *out)
 {
     if (lines.size == 0)
@@ -146,7 +146,7 @@ static void add_causes(struct bytes lines, struct buffer *out)
     buffer_add_char(out, '\n');
 }
 
-/* Appends the last events, but not those that come all the time while a client waits for a job. */
+/* Appends the most recent events, omitting the NEEDJOBS messages that repeat while a client is blocked. */
 static void add_events(const struct log *log, struct buffer *out)
 {
     struct bytes last[REPORTED_EVENTS], rest, line;
@@ -167,12 +167,12 @@ static void add_events(const struct log *log, struct buffer *out)
 
 void report_write(struct mockd *cluster, struct buffer *out)
 {
-    struct buffer why = {0};
+    struct buffer diagnoses = {0};
 
-    why_explain_clients(cluster, &why);
-    why_explain(&cluster->log, bytes_of(""), &why);
-    add_causes(buffer_bytes(&why), out);
-    buffer_fini(&why);
+    why_explain_clients(cluster, &diagnoses);
+    why_explain(&cluster->log, bytes_of(""), &diagnoses);
+    add_causes(buffer_bytes(&diagnoses), out);
+    buffer_fini(&diagnoses);
     if (cluster->recording != NULL)
         save_write(cluster, out);
     buffer_add_char(out, '\n');

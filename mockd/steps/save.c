@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Writes the recording of a cluster as a scenario: for mockd_save, mockd_transcript and the control port.
- * Start to read at save_write, near the end. Requests and replies pass through end_line, where variables take
- * the place of IDs. */
+/* Converts a cluster's recording into a scenario, for mockd_save, mockd_transcript and the control port. The
+ * entry point is save_write. Requests and replies go through flush_line, which replaces IDs with variables.
+ */
 #include "mockd/steps/save.h"
 
 #include "mockd/base/duration.h"
@@ -14,21 +14,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TIMEOUT_US 60000000 /* how long scn waits for a reply by default */
+#define TIMEOUT_US 60000000 /* scn's default reply timeout */
 
 /* ---- IDs ---- */
 
 enum { ID_SIZE = JOB_ID_SIZE };
 
-static_assert(JOB_ID_SIZE == NODE_ID_SIZE, "struct known_id has either");
+static_assert(JOB_ID_SIZE == NODE_ID_SIZE, "struct known_id must hold both job and node IDs");
 
 struct known_id {
     char text[ID_SIZE];
-    char name[24]; /* the name of the variable: "job1", "A.id" */
+    char name[24]; /* variable name, such as "job1" or "A.id" */
     struct map_link by_text;
 };
 
-static struct bytes text_of(const void *entry)
+static struct bytes known_id_key(const void *entry)
 {
     return (struct bytes){((const struct known_id *)entry)->text, ID_SIZE};
 }
@@ -37,22 +37,21 @@ struct writer {
     struct mockd *cluster;
     const struct recording *recording;
     struct buffer out;
-    struct buffer line; /* the next one */
+    struct buffer line; /* line under construction */
 
-    /* The IDs of jobs and nodes. Each run has others, so in a scenario variables take their place: $job1,
-     * $job2 and so on for jobs. */
+    /* Known job and node IDs. They differ between runs, so the scenario uses variables such as $job1. */
     struct map ids;
-    struct arena arena; /* has their entries */
-    size_t job_ids;     /* how many job IDs got their names here */
+    struct arena arena; /* owns the entries of `ids` */
+    size_t job_ids;     /* number of job variables assigned so far */
 
-    struct map labels;     /* the names of connections */
-    struct vars passwords; /* and the names that they got */
-    int64_t now_us;        /* the time that the scenario has reached */
-    int64_t patience_us;
+    struct map labels;     /* connections, indexed by label */
+    struct vars passwords; /* passwords and the variable names that replace them */
+    int64_t now_us;        /* time reached by the scenario written so far */
+    int64_t longest_wait_us;
     size_t requests;
 };
 
-/* True if the ID of a job or node begins at `at`, which is not 0. A NUL must follow the line. */
+/* Returns true if a job or node ID starts at offset `at` (at least 1). `line` must be NUL-terminated. */
 static bool has_id_at(struct bytes line, size_t at)
 {
     static const char digits[] = "0123456789abcdef";
@@ -63,7 +62,7 @@ static bool has_id_at(struct bytes line, size_t at)
     return strchr(digits, line.data[at - 1]) == NULL && strspn(line.data + at, digits) >= ID_SIZE;
 }
 
-/* Adds the ID at the start of the text. The caller names it. */
+/* Registers the ID at the start of `text` and returns the new entry. The caller must set its name. */
 static struct known_id *add_id(struct writer *writer, const char *text)
 {
     struct known_id *id = arena_new(&writer->arena, 1, sizeof(*id));
@@ -73,8 +72,8 @@ static struct known_id *add_id(struct writer *writer, const char *text)
     return id;
 }
 
-/* True if the ID at `at` is a whole word, string or status of the line. */
-static bool is_whole(struct bytes line, size_t at)
+/* Returns true if the ID at offset `at` forms an entire argument, string or status reply. */
+static bool is_standalone_id(struct bytes line, size_t at)
 {
     char before = line.data[at - 1], after = at + ID_SIZE < line.size ? line.data[at + ID_SIZE] : ' ';
 
@@ -83,31 +82,31 @@ static bool is_whole(struct bytes line, size_t at)
     return (before == ' ' || before == '+') && strchr(" ,]", after) != NULL;
 }
 
-/* Appends the variable for the ID at `at`, and returns how much of the line it replaces; 0 if it has none. A
- * variable gets its value where a reply has the whole ID. */
+/* Appends the variable for the ID at offset `at`. Returns the number of bytes replaced, or 0 if the ID has no
+ * variable. A job ID is assigned a variable when it first appears as an entire value in a reply. */
 static size_t add_variable(struct writer *writer, struct bytes line, size_t at)
 {
-    bool is_all = is_whole(line, at), is_quoted = is_all && line.data[at - 1] == '"';
+    bool is_standalone = is_standalone_id(line, at), is_quoted = is_standalone && line.data[at - 1] == '"';
     struct known_id *id = map_get(&writer->ids, (struct bytes){line.data + at, ID_SIZE});
 
-    if (id == NULL && is_all && line.data[0] == ' ' && line.data[at] == 'D') {
+    if (id == NULL && is_standalone && line.data[0] == ' ' && line.data[at] == 'D') {
         id = add_id(writer, line.data + at);
         snprintf(id->name, sizeof(id->name), "job%zu", ++writer->job_ids);
     }
     if (id == NULL)
         return 0;
-    writer->out.size -= is_all && line.data[at - 1] != ' '; /* the quote or plus sign */
-    buffer_printf(&writer->out, is_all ? "$%s" : "${%s}", id->name);
+    writer->out.size -= is_standalone && line.data[at - 1] != ' '; /* remove the opening quote or plus sign */
+    buffer_printf(&writer->out, is_standalone ? "$%s" : "${%s}", id->name);
     return is_quoted ? ID_SIZE + 1 : ID_SIZE;
 }
 
-/* Appends the line and a newline to the scenario. IDs become variables once a reply has had them. */
-static void end_line(struct writer *writer)
+/* Appends the current line and a newline to the scenario, replacing known IDs with variables. */
+static void flush_line(struct writer *writer)
 {
     struct bytes line = buffer_bytes(&writer->line);
     bool is_reply = line.data[0] == ' ';
 
-    /* An expected error cannot have variables: if it has an ID, only its code is expected. */
+    /* Error patterns cannot contain variables, so keep only the error code if the message has an ID. */
     for (size_t at = 2; is_reply && line.data[2] == '-' && at < line.size; at++)
         if (has_id_at(line, at)) {
             struct bytes code = {line.data + 2, line.size - 2};
@@ -128,13 +127,13 @@ static void end_line(struct writer *writer)
 static void add_line(struct writer *writer, const char *before, const char *text)
 {
     buffer_printf(&writer->line, "%s%s", before, text);
-    end_line(writer);
+    flush_line(writer);
 }
 
 /* ---- Requests and replies ---- */
 
-/* Commands whose replies depend on the time, on hash order or on the machine: any reply is expected, except
- * an error. */
+/* Returns true if the reply depends on the time, the hash order or the machine. The scenario accepts any
+ * non-error reply to such a request. */
 static bool accepts_any_reply(const struct recorded_event *request)
 {
     static const char *const commands[][2] = {
@@ -150,11 +149,11 @@ static bool accepts_any_reply(const struct recorded_event *request)
     return false;
 }
 
-/* The replay waits here for a reply, which came at this time. */
+/* Advances the scenario's time to the arrival of a reply, and tracks the longest wait for reply_timeout. */
 static void wait_until(struct writer *writer, int64_t at_us)
 {
-    if (at_us - writer->now_us > writer->patience_us)
-        writer->patience_us = at_us - writer->now_us;
+    if (at_us - writer->now_us > writer->longest_wait_us)
+        writer->longest_wait_us = at_us - writer->now_us;
     if (at_us > writer->now_us)
         writer->now_us = at_us;
 }
@@ -166,8 +165,8 @@ static void add_close(struct writer *writer, struct recorded_conn *conn)
     conn->is_open = conn->is_waiting = false;
 }
 
-/* The oldest request of the client has its reply. */
-static void pass_request(struct recorded_conn *conn)
+/* Advances conn->oldest to the next unanswered request on the connection, or to NULL if there is none. */
+static void advance_oldest_request(struct recorded_conn *conn)
 {
     struct recorded_event *next = conn->oldest;
 
@@ -181,39 +180,39 @@ static void pass_request(struct recorded_conn *conn)
     conn->oldest = next;
 }
 
-/* Adds what the client has received. It stands under the request, unless something else came first. */
-static void add_result(struct writer *writer, const struct recorded_event *result, bool is_under_request)
+/* Writes a reply or a disconnect. `follows_request` is true if the previous line is the matching request. */
+static void add_result(struct writer *writer, const struct recorded_event *result, bool follows_request)
 {
-    /* Their values are secret or differ in each run. */
-    static const char *const changing[] = {
+    /* Fields whose values are secret or vary between runs. */
+    static const char *const volatile_fields[] = {
         "ctime", "age", "idle", "next-requeue-within", "next-awake-within", "port", "requirepass", NULL};
     struct recorded_conn *conn = result->conn;
     bool is_any = result->data[0] != '-' && ((conn->oldest != NULL && accepts_any_reply(conn->oldest)) ||
-                                             (is_under_request && accepts_any_reply(conn->request)));
+                                             (follows_request && accepts_any_reply(conn->request)));
 
     if (result->kind == RECORDED_END && !conn->is_waiting) {
         conn->is_open = false;
         return;
     }
     wait_until(writer, result->at_us);
-    if (!is_under_request)
+    if (!follows_request)
         add_line(writer, conn->label, "<");
     if (result->kind == RECORDED_END) {
         conn->is_open = false;
         add_line(writer, "  ", result->data);
     } else if (is_any) {
-        if (!is_under_request)
+        if (!follows_request)
             add_line(writer, "  ", "_");
     } else {
         buffer_add_text(&writer->line, "  ");
-        reply_print((struct bytes){result->data, result->size}, changing, &writer->line);
-        end_line(writer);
+        reply_print((struct bytes){result->data, result->size}, volatile_fields, &writer->line);
+        flush_line(writer);
     }
-    pass_request(conn);
+    advance_oldest_request(conn);
     conn->is_waiting = false;
 }
 
-/* Returns what the client received after the request, if that was before anything else was done. */
+/* Returns the request's reply or disconnect, or NULL if another client action or step occurred first. */
 static struct recorded_event *find_result(const struct writer *writer, const struct recorded_event *request)
 {
     const struct list_node *end = &writer->recording->events;
@@ -247,7 +246,7 @@ static void add_request(struct writer *writer, struct recorded_event *request)
         else
             word_print(word, &writer->line);
     }
-    end_line(writer);
+    flush_line(writer);
     writer->requests++;
     if (request->kind == RECORDED_REFUSED) {
         add_line(writer, "  ", "refused");
@@ -263,13 +262,13 @@ static void add_request(struct writer *writer, struct recorded_event *request)
         return;
     }
     add_result(writer, result, true);
-    result->is_left_out = true; /* from now on */
+    result->is_left_out = true; /* prevent add_events from writing the result again */
 }
 
-/* ---- Everything in order ---- */
+/* ---- Event sequence ---- */
 
-/* True if these are the words of an `expect` whose arguments may be passwords. It becomes a comment, and so
- * do those of the same commands without arguments, which would count its requests too. */
+/* Returns true for an `expect` step on a command that may carry a password. Such steps are commented out even
+ * if they have no arguments, because they would otherwise count the requests of the omitted steps. */
 static bool expects_password(const char *const *words, int count)
 {
     return count > 2 && strcasecmp(words[0], "expect") == 0 &&
@@ -286,15 +285,14 @@ static void add_step(struct writer *writer, const struct recorded_event *step)
     if (step->failure != NULL)
         add_line(writer, "# This step failed: ", step->failure);
     if (expects_password(words, count))
-        buffer_printf(&writer->out, "# expect %s %s, without the rest, which may have passwords\n", words[1],
+        buffer_printf(&writer->out, "# expect %s %s (arguments omitted: may contain passwords)\n", words[1],
                       words[2]);
     else
         buffer_printf(&writer->out, "%s%s\n", step->failure != NULL ? "# " : "", step->data);
 }
 
-/* False for events that the replay does not need. It needs a reply if the request is in the scenario. It
- * needs that a client closes its connection if the client waits for a reply, or if a later one may have the
- * same name. */
+/* Returns true if the replay needs this event. A reply is needed only if its request is in the scenario. A
+ * close is needed only if the client is waiting for a reply or a later connection may reuse its name. */
 static bool is_needed(const struct recorded_event *event)
 {
     const struct recorded_conn *conn = event->conn;
@@ -318,7 +316,7 @@ static void add_events(struct writer *writer)
         if (event->at_us > writer->now_us) {
             buffer_add_text(&writer->line, "wait ");
             duration_print(event->at_us - writer->now_us, &writer->line);
-            end_line(writer);
+            flush_line(writer);
             writer->now_us = event->at_us;
         }
         if (event->kind == RECORDED_STEP) {
@@ -329,12 +327,12 @@ static void add_events(struct writer *writer)
             event->conn->is_open = true;
             buffer_printf(&writer->line, "%s>> ", event->conn->label);
             string_print((struct bytes){event->data, event->size}, &writer->line);
-            end_line(writer);
+            flush_line(writer);
         } else {
             add_request(writer, event);
         }
     }
-    /* Clients that still wait for a reply close their connections. */
+    /* Close the connections that are still waiting for a reply, and reset the per-connection state. */
     LIST_FOR_EACH (struct recorded_conn, conn, &writer->recording->conns, in_list) {
         if (conn->is_waiting)
             add_close(writer, conn);
@@ -344,10 +342,10 @@ static void add_events(struct writer *writer)
     }
 }
 
-/* ---- Which events are written ---- */
+/* ---- Event filtering ---- */
 
-/* Client libraries send these for each connection, and do not mind that Disque does not know them. */
-static bool is_about_library(const struct recorded_event *request)
+/* Returns true for setup commands that client libraries send automatically and whose errors they ignore. */
+static bool is_library_setup_command(const struct recorded_event *request)
 {
     const struct bytes *words = request->words;
 
@@ -355,7 +353,7 @@ static bool is_about_library(const struct recorded_event *request)
            (bytes_is_word(words[1], "setinfo") || bytes_is_word(words[1], "maint_notifications"));
 }
 
-static void choose_events(const struct recording *recording)
+static void filter_events(const struct recording *recording)
 {
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
         event->is_left_out = event->is_running || (event->kind == RECORDED_OPEN && !event->conn->is_early);
@@ -364,7 +362,7 @@ static void choose_events(const struct recording *recording)
                 event->kind == RECORDED_REQUEST && bytes_is_word(event->words[0], "monitor");
             event->is_left_out |= event->conn->is_monitor;
         }
-        if (event->kind == RECORDED_REQUEST && is_about_library(event)) {
+        if (event->kind == RECORDED_REQUEST && is_library_setup_command(event)) {
             event->is_left_out = true;
             event->conn->unheard++;
         } else if (event->kind == RECORDED_REPLY && event->conn->unheard > 0) {
@@ -374,15 +372,15 @@ static void choose_events(const struct recording *recording)
     }
 }
 
-/* ---- The names of connections ---- */
+/* ---- Connection labels ---- */
 
-static struct bytes label_of(const void *entry)
+static struct bytes conn_label_key(const void *entry)
 {
     return bytes_of(((const struct recorded_conn *)entry)->label);
 }
 
-/* Returns false if an earlier connection that was open at the same time has this label. */
-static bool take_label(struct writer *writer, struct recorded_conn *conn, const char *name)
+/* Labels the connection NODE.NAME. Returns false if a concurrent connection already has that label. */
+static bool assign_label(struct writer *writer, struct recorded_conn *conn, const char *name)
 {
     struct recorded_conn *other;
 
@@ -402,19 +400,19 @@ static void label_conns(struct writer *writer)
 
     LIST_FOR_EACH (struct recorded_conn, conn, &writer->recording->conns, in_list) {
         snprintf(number, sizeof(number), "%" PRIu64, conn->number);
-        if (conn->name == NULL || !args_is_name(conn->name) || !take_label(writer, conn, conn->name))
-            take_label(writer, conn, number);
+        if (conn->name == NULL || !args_is_name(conn->name) || !assign_label(writer, conn, conn->name))
+            assign_label(writer, conn, number);
     }
 }
 
-/* ---- The whole scenario ---- */
+/* ---- Scenario output ---- */
 
 static void add_time(const struct recording *recording, int64_t at_us, struct buffer *out)
 {
     duration_print((at_us - recording->start_us + 999) / 1000 * 1000, out);
 }
 
-/* Appends the step that makes the cluster: "cluster 3 seed=7 link_delay=5ms". */
+/* Appends the step that creates the cluster, such as "cluster 3 seed=7 link_delay=5ms". */
 static void add_cluster(struct writer *writer, struct buffer *out)
 {
     const struct mockd_options *options = &writer->recording->options;
@@ -445,14 +443,14 @@ static void add_header(const struct writer *writer, struct bytes cluster, struct
     if (recording->dropped_requests > 0) {
         buffer_printf(out, "# Missing: the first %" PRIu64 " requests in ", recording->dropped_requests);
         add_time(recording, recording->dropped_until_us, out);
-        buffer_add_text(out, ". A replay fails where it needs their jobs.\n");
+        buffer_add_text(out, ". Replay fails if it depends on their jobs.\n");
     }
     buffer_add_bytes(out, cluster);
     if (mockd_unfinished(writer->cluster) != NULL)
         buffer_add_text(out, " allow_unfinished=yes");
-    if (writer->patience_us > TIMEOUT_US) {
+    if (writer->longest_wait_us > TIMEOUT_US) {
         buffer_add_text(out, " reply_timeout=");
-        duration_print(writer->patience_us, out);
+        duration_print(writer->longest_wait_us, out);
     }
     buffer_add_text(out, "\n");
 }
@@ -463,8 +461,8 @@ size_t save_write(struct mockd *cluster, struct buffer *out)
         .cluster = cluster, .recording = cluster->recording, .now_us = cluster->recording->start_us};
     struct buffer cluster_step = {0};
 
-    map_init(&writer.ids, text_of, offsetof(struct known_id, by_text));
-    map_init(&writer.labels, label_of, offsetof(struct recorded_conn, by_label));
+    map_init(&writer.ids, known_id_key, offsetof(struct known_id, by_text));
+    map_init(&writer.labels, conn_label_key, offsetof(struct recorded_conn, by_label));
     for (int i = 0; i < mockd_node_count(cluster); i++) {
         struct known_id *id = add_id(&writer, cluster->recording->node_ids[i].text);
 
@@ -472,7 +470,7 @@ size_t save_write(struct mockd *cluster, struct buffer *out)
     }
     recording_find_words(cluster->recording);
     label_conns(&writer);
-    choose_events(writer.recording);
+    filter_events(writer.recording);
     add_cluster(&writer, &cluster_step);
     add_events(&writer);
     add_header(&writer, buffer_bytes(&cluster_step), out);

@@ -6,10 +6,10 @@
 
 struct mockd;
 
-/* The first line of a recording begins like this. */
+/* Prefix of the first line of a saved recording. */
 #define SAVE_TITLE "# Recorded by mockd: "
 
-/* Appends what has happened in a cluster as a scenario. Returns how many requests it has. */
+/* Appends the cluster's recording to `out` as a scenario. Returns the number of requests written. */
 size_t save_write(struct mockd *cluster, struct buffer *out);
 
 #endif

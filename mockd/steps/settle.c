@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The step `settle`: ends all faults of links and nodes, then waits until the cluster is at rest. */
+/* The `settle` step, which clears all node and link faults and then waits until the cluster is quiescent. */
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
 #include "mockd/steps/background.h"
@@ -8,10 +8,10 @@
 #include <assert.h>
 #include <stdio.h>
 
-/* ---- Is the cluster at rest? ---- */
+/* ---- Quiescence checks ---- */
 
-static __attribute__((format(printf, 3, 4))) bool fail(struct mockd_outcome *outcome, const char *what,
-                                                       const char *format, ...)
+static __attribute__((format(printf, 3, 4))) bool fail_check(struct mockd_outcome *outcome, const char *what,
+                                                             const char *format, ...)
 {
     va_list args;
 
@@ -22,8 +22,8 @@ static __attribute__((format(printf, 3, 4))) bool fail(struct mockd_outcome *out
     return false;
 }
 
-/* True if the node waits for a PONG that will not come, because it or its PING was lost. The node will close
- * the connection and open a new one. Messages that it sends in between are lost. */
+/* Returns true if node `from` is waiting for a PONG that will never arrive because the PING or PONG was lost.
+ * The node will eventually reconnect, and any messages that it sends until then are lost. */
 static bool has_lost_ping(const struct mockd *cluster, const struct peer *peer, int from, int to)
 {
     if (peer->ping_sent_at_ms == 0 || peer->ping_sent_at_ms < peer->connected_at_ms)
@@ -35,15 +35,15 @@ static bool has_lost_ping(const struct mockd *cluster, const struct peer *peer, 
     return true;
 }
 
-/* Returns what is wrong between a node and another one, or NULL. The message is "A does not know B". */
-static const char *find_problem(const struct mockd *cluster, const struct node *node, int index)
+/* Returns NULL if `node` has an up-to-date view of node `index`, or else a phrase such as "does not know". */
+static const char *check_peer_view(const struct mockd *cluster, const struct node *node, int index)
 {
     const struct node *other = cluster->processes[index].node;
     const struct peer *peer = peer_find(node, process_id(&cluster->processes[index])->text);
     bool is_marked = peer != NULL && (peer->is_suspected || peer->is_failed);
 
     if (other == NULL)
-        return peer == NULL || is_marked ? NULL : "has not marked as failing";
+        return peer == NULL || is_marked ? NULL : "has not detected the failure of";
     if (link_is_cut(cluster->link_faults, node->self->address.bus_index, index))
         return "is partitioned from";
     if (peer == NULL)
@@ -51,38 +51,41 @@ static const char *find_problem(const struct mockd *cluster, const struct node *
     if (peer->is_in_handshake)
         return "has not finished the handshake with";
     if (is_marked)
-        return "has marked as failing";
+        return "suspects a failure of";
     if (peer->has_no_address)
         return "does not know the address of";
-    if (!bus_is_open(&peer->channel) || bus_is_dead(&peer->channel)) /* the other node was restarted */
+    if (!bus_is_open(&peer->channel) ||
+        bus_is_dead(&peer->channel)) /* the channel is dead if the peer restarted */
         return "has no connection to";
     if (peer->is_leaving != other->self->is_leaving)
-        return "does not know whether to avoid";
-    return has_lost_ping(cluster, peer, node->self->address.bus_index, index) ? "waits for a PONG from"
+        return "has an outdated leaving flag for";
+    return has_lost_ping(cluster, peer, node->self->address.bus_index, index) ? "is waiting for a PONG from"
                                                                               : NULL;
 }
 
-static bool knows_all(const struct mockd *cluster, const struct node *node, struct mockd_outcome *outcome)
+static bool knows_all_peers(const struct mockd *cluster, const struct node *node,
+                            struct mockd_outcome *outcome)
 {
     static const char expected[] = "every node to know every other";
 
     for (int i = 0; i < mockd_node_count(cluster); i++) {
-        const char *wrong = cluster->processes[i].node != node ? find_problem(cluster, node, i) : NULL;
+        const char *mismatch = cluster->processes[i].node != node ? check_peer_view(cluster, node, i) : NULL;
 
-        if (wrong != NULL)
-            return fail(outcome, expected, "%s %s %s", node->name, wrong, mockd_node_name(cluster, i));
+        if (mismatch != NULL)
+            return fail_check(outcome, expected, "%s %s %s", node->name, mismatch,
+                              mockd_node_name(cluster, i));
     }
     return !node->is_reachable_stale ||
-           fail(outcome, expected, "%s has not yet updated its list of reachable nodes", node->name);
+           fail_check(outcome, expected, "%s has not yet updated its list of reachable nodes", node->name);
 }
 
-static bool has_none(const struct node *node, bool (*is_such)(const struct job *job), const char *what,
-                     struct mockd_outcome *outcome)
+static bool has_no_matching_job(const struct node *node, bool (*predicate)(const struct job *job),
+                                const char *what, struct mockd_outcome *outcome)
 {
     AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
-        if (is_such(job))
-            return fail(outcome, what, "%.40s is %s on %s", job->id.text,
-                        job_state_name((enum job_state)job->state), node->name);
+        if (predicate(job))
+            return fail_check(outcome, what, "%.40s is %s on %s", job->id.text,
+                              job_state_name((enum job_state)job->state), node->name);
     return true;
 }
 
@@ -91,14 +94,14 @@ static bool is_transient(const struct job *job)
     return job->state == JOB_WAIT_REPL || job->state == JOB_ACKED;
 }
 
-/* A job with RETRY 0 that was delivered stays until it expires, but is not delivered again. */
-static bool is_to_be_delivered(const struct job *job)
+/* Returns true if the job may still be delivered. A delivered RETRY 0 job is stored but never redelivered. */
+static bool is_deliverable(const struct job *job)
 {
     return is_transient(job) || job->state == JOB_QUEUED || job_may_be_queued(job);
 }
 
-/* A heartbeat that was sent before CLUSTER LEAVING makes its receiver believe the opposite for a while. */
-static bool has_no_outdated_heartbeat(const struct mockd *cluster, struct mockd_outcome *outcome)
+/* Returns false if an in-flight heartbeat has an outdated leaving flag, which would mislead its receiver. */
+static bool heartbeats_are_current(const struct mockd *cluster, struct mockd_outcome *outcome)
 {
     LIST_FOR_EACH (const struct bus_message, next, &cluster->bus->messages, on_bus) {
         const struct message *message = container_of(next, struct message, base);
@@ -107,8 +110,8 @@ static bool has_no_outdated_heartbeat(const struct mockd *cluster, struct mockd_
 
         if (next->kind >= MSG_PING && next->kind <= MSG_MEET && sender != NULL &&
             message->sender_is_leaving != sender->self->is_leaving)
-            return fail(outcome, "every node to know which others are leaving",
-                        "an old heartbeat of %s is on its way", sender->name);
+            return fail_check(outcome, "every node to know which others are leaving",
+                              "an outdated heartbeat from %s is in flight", sender->name);
     }
     return true;
 }
@@ -117,27 +120,27 @@ static bool is_converged(const struct mockd *cluster, struct mockd_outcome *outc
 {
     FOR_EACH_NODE_UP (node, cluster) {
         if (node->group.paused > 0)
-            return fail(outcome, "every node to run", "%s is frozen or in DEBUG SLEEP", node->name);
-        if (!knows_all(cluster, node, outcome) ||
-            !has_none(node, is_transient, "no job in a transient state", outcome))
+            return fail_check(outcome, "every node to be running", "%s is frozen or in DEBUG SLEEP",
+                              node->name);
+        if (!knows_all_peers(cluster, node, outcome) ||
+            !has_no_matching_job(node, is_transient, "no job in a transient state", outcome))
             return false;
     }
-    return has_no_outdated_heartbeat(cluster, outcome);
+    return heartbeats_are_current(cluster, outcome);
 }
 
-/* True if no job will be delivered, or delivered again. */
+/* Returns true if no job is awaiting delivery or redelivery. */
 static bool is_drained(const struct mockd *cluster, struct mockd_outcome *outcome)
 {
     FOR_EACH_NODE_UP (node, cluster)
-        if (!has_none(node, is_to_be_delivered, "no job left to be delivered", outcome))
+        if (!has_no_matching_job(node, is_deliverable, "no job left to be delivered", outcome))
             return false;
     return true;
 }
 
-/* ---- Running the step ---- */
+/* ---- The `settle` step ---- */
 
-/* Runs a step that ends a fault. It is recorded on its own: a replay leaves out `settle` itself if that has
- * failed. */
+/* Runs a step that clears a fault. The step is recorded separately because replays omit a failed `settle`. */
 static __attribute__((format(printf, 3, 4))) bool
 run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *format, ...)
 {
@@ -189,25 +192,25 @@ int step_settle_run(struct mockd *cluster, struct mockd_step *step, struct mockd
 
     if (step->deadline_us == 0 && !heal_all(cluster, outcome))
         return MOCKD_FAILED;
-    running = background_running(cluster);
+    running = background_find_unfinished(cluster);
     if (running != NULL) {
-        step_fail(outcome, 0, "the end of `%s`", running);
-        snprintf(outcome->got, sizeof(outcome->got), "it is still running");
+        step_fail(outcome, 0, "`%s` to finish", running);
+        snprintf(outcome->got, sizeof(outcome->got), "still running");
     }
-    /* The cheapest check first, as this may run each millisecond. */
+    /* Run the cheapest check first, because this step may be polled every millisecond. */
     if (running != NULL || !is_drained(cluster, outcome) || !is_converged(cluster, outcome))
         return step_wait(cluster, step, outcome);
-    background_end_endless(cluster);
+    background_stop_unlimited(cluster);
     if (chaos != NULL)
         chaos->unfinished = NULL;
     return 0;
 }
 
-/* ---- wait: time passes, and nothing else is done ---- */
+/* ---- The `wait` step ---- */
 
 bool step_wait_parse(struct args *args, struct mockd_step *step)
 {
-    return args_take_duration(args, &step->within_us);
+    return args_parse_duration(args, &step->within_us);
 }
 
 int step_wait_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

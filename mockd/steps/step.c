@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of all steps, and how a step is read and run. */
+/* The step dispatch table, and the parsing and execution logic shared by all steps. */
 #include "mockd/steps/step.h"
 
 #include "mockd/base/words.h"
@@ -17,59 +17,59 @@
 #define MINUTE_US (60 * INT64_C(1000000))
 
 enum {
-    POLL_US = 1000,         /* how often a step looks again if there is no timer */
-    CLIENTS_US = 10000,     /* how often it does in real time, in which clients may act at any moment */
-    REAL_MAX_US = 10000000, /* how much real time clients get at most */
+    POLL_US = 1000,              /* polling interval of a waiting step when no timer is pending */
+    CLIENT_POLL_US = 10000,      /* polling interval on the wall clock, where clients can act at any time */
+    REAL_WAIT_MAX_US = 10000000, /* maximum real time to wait for clients before advancing the clock */
 };
 
 static const struct step_kind kinds[] = {
     /* clang-format off */
-    {"crash", "crash NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"stop", "stop NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"restart", "restart NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
-    {"freeze", "freeze NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"thaw", "thaw NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
-    {"refuse", "refuse NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"ignore", "ignore NODE ... [for D]", step_nodes_parse, step_nodes_run, ON_CLUSTER | HAS_END},
-    {"accept", "accept NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
-    {"leave", "leave NODE ...", step_nodes_parse, step_nodes_run, ON_CLUSTER},
-    {"skew", "skew NODE +D|-D", step_skew_parse, step_skew_run, ON_CLUSTER},
+    {"crash", "crash NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"stop", "stop NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"restart", "restart NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
+    {"freeze", "freeze NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"thaw", "thaw NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
+    {"refuse", "refuse NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"ignore", "ignore NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"accept", "accept NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
+    {"leave", "leave NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
+    {"skew", "skew NODE +D|-D", step_skew_parse, step_skew_run, CLUSTER_ACTION},
     {"announce", "announce NODE HOST:PORT; announce none", step_announce_parse, step_announce_run, 0},
     {"partition", "partition [NAME =] NODE ... | NODE ... [| ...] [for D]", step_partition_parse, step_link_run,
-     BEGINS_FAULT | HAS_END | ON_CLUSTER},
+     STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
     {"link", "link [NAME =] LINK [delay=D[..D]] [loss=P%] [only=MESSAGE,...] [for D]", step_link_parse, step_link_run,
-     BEGINS_FAULT | HAS_END | ON_CLUSTER},
+     STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
     {"hold", "hold [NAME =] LINK [only=MESSAGE,...] [for D]", step_hold_parse, step_link_run,
-     BEGINS_FAULT | HAS_END | ON_CLUSTER},
-    {"release", "release LINK", step_release_parse, step_release_run, ON_CLUSTER},
+     STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
+    {"release", "release LINK", step_release_parse, step_release_run, CLUSTER_ACTION},
     {"drop", "drop [NAME =] LINK MESSAGE[,...] [xN] [for D]", step_drop_parse, step_link_run,
-     BEGINS_FAULT | HAS_END | ON_CLUSTER},
-    {"heal", "heal", NULL, step_heal_run, ON_CLUSTER},
+     STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
+    {"heal", "heal", NULL, step_heal_run, CLUSTER_ACTION},
     {"fault", "fault [NAME =] NODE[.CONN]|CLIENT|any [on COMMAND] [queue=QUEUE] [conn=N] [P%] [after N]\n"
      "    [xN|always] [optional] : ACTION [for D]\n"
-     "    an ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset, no-reply, hang,\n"
-     "    truncate N, dribble N every D[..D], delay D[..D] or late; or a step on nodes or links, such as\n"
+     "    ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset, no-reply, hang,\n"
+     "    truncate N, dribble N every D[..D], delay D[..D], late, or a node or link step such as\n"
      "    crash A",
-     step_fault_parse, step_fault_run, BEGINS_FAULT | HAS_END},
+     step_fault_parse, step_fault_run, STARTS_FAULT | ACCEPTS_FOR},
     {"cancel", "cancel NAME", step_cancel_parse, step_cancel_run, 0},
     {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [body=TEXT] [every=D] [timeout=D]\n"
-     "    [OPTION=N]: an option of ADDJOB, such as retry=5",
-     step_background_parse, step_background_run, BEGINS_FAULT},
+     "    [OPTION=N], where OPTION is an ADDJOB option, as in retry=5",
+     step_background_parse, step_background_run, STARTS_FAULT},
     {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_background_parse,
-     step_background_run, BEGINS_FAULT},
+     step_background_run, STARTS_FAULT},
     {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [duration=D]", step_chaos_parse,
      step_chaos_run, UNRECORDED},
-    {"after", "after D STEP, which is about nodes or links", step_after_parse, step_after_run, 0},
+    {"after", "after D STEP, where STEP is a node or link step", step_after_parse, step_after_run, 0},
     {"wait", "wait D", step_wait_parse, step_wait_run, UNRECORDED},
-    {"settle", "settle [within D]", NULL, step_settle_run, WAITS_A_MINUTE},
+    {"settle", "settle [within D]", NULL, step_settle_run, WAITS_BY_DEFAULT},
     {"drain", "drain [QUEUE ...] [within D]", step_drain_parse, step_drain_run,
-     WAITS_A_MINUTE | NEEDS_CLIENTS | IN_REAL_TIME},
+     WAITS_BY_DEFAULT | NEEDS_CLIENTS | IN_REAL_TIME},
     {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_expect_parse, step_expect_run,
-     WAITS | NEEDS_CLIENTS},
-    {"check", "check converged [within D]; check why JOB KIND SENTENCE; check delivery [FINDING=N[..M] ...]\n"
-     "    or check finished [within D]; a FINDING is one of" DELIVERY_WORDS,
-     step_check_parse, step_check_run, WAITS},
-    {"hits", "hits NAME [N [within D]]", step_hits_parse, step_hits_run, WAITS | NEEDS_CLIENTS},
+     CAN_WAIT | NEEDS_CLIENTS},
+    {"check", "check converged [within D]; check why JOB KIND DIAGNOSIS; check delivery [FINDING=N[..M] ...]\n"
+     "    or check finished [within D]; FINDING is one of" DELIVERY_WORDS,
+     step_check_parse, step_check_run, CAN_WAIT},
+    {"hits", "hits NAME [N [within D]]", step_hits_parse, step_hits_run, CAN_WAIT | NEEDS_CLIENTS},
     /* clang-format on */
 };
 
@@ -78,11 +78,11 @@ const char *mockd_step_usage(int index)
     return index >= 0 && (size_t)index < ARRAY_LEN(kinds) ? kinds[index].usage : NULL;
 }
 
-bool step_is_on_cluster(const char *name)
+bool step_is_cluster_action(const char *name)
 {
     for (size_t i = 0; i < ARRAY_LEN(kinds) && name != NULL; i++)
         if (strcasecmp(name, kinds[i].name) == 0)
-            return (kinds[i].flags & ON_CLUSTER) != 0;
+            return (kinds[i].flags & CLUSTER_ACTION) != 0;
     return false;
 }
 
@@ -96,7 +96,7 @@ int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
     return rc;
 }
 
-/* True if a word can stand in a line as it is: a value after `reply`, a string after `expect`. */
+/* Returns true if argv[i] is a `reply` value or a quoted `expect` argument, which must not be requoted. */
 static bool is_pattern(const char *const *argv, int i)
 {
     if (i > 0 && bytes_is_word(bytes_of(argv[i - 1]), "reply"))
@@ -104,7 +104,6 @@ static bool is_pattern(const char *const *argv, int i)
     return bytes_is_word(bytes_of(argv[0]), "expect") && argv[i][0] == '"';
 }
 
-/* Words get quotes if they need them. */
 const char *step_join(int argc, const char *const *argv, struct arena *arena)
 {
     struct buffer text = {0};
@@ -119,29 +118,29 @@ const char *step_join(int argc, const char *const *argv, struct arena *arena)
     return arena_take(arena, &text).data;
 }
 
-static bool read_step(struct args *args, struct mockd_step *step)
+static bool parse_step(struct args *args, struct mockd_step *step)
 {
     const struct step_kind *kind = kinds, *end = kinds + ARRAY_LEN(kinds);
 
-    while (kind < end && !args_take(args, kind->name))
+    while (kind < end && !args_accept(args, kind->name))
         kind++;
     if (kind == end && args_is_next(args, "advance"))
         return args_fail(args, "advance is a control port command, not a step; use `wait`, as in `wait 3h`");
     if (kind == end)
-        return args_unknown(args, "a step, such as crash A", mockd_step_usage);
+        return args_unknown(args, "a step such as crash A", mockd_step_usage);
     step->kind = kind;
-    step->within_us = (kind->flags & WAITS_A_MINUTE) != 0 ? MINUTE_US : 0;
-    if ((kind->flags & BEGINS_FAULT) != 0 && !args_take_label(args, &step->name))
+    step->within_us = (kind->flags & WAITS_BY_DEFAULT) != 0 ? MINUTE_US : 0;
+    if ((kind->flags & STARTS_FAULT) != 0 && !args_parse_label(args, &step->name))
         return false;
     if (kind->parse != NULL && !kind->parse(args, step))
         return false;
-    if ((kind->flags & HAS_END) != 0 && args_take(args, "for") &&
-        !args_take_positive_duration(args, &step->for_us))
+    if ((kind->flags & ACCEPTS_FOR) != 0 && args_accept(args, "for") &&
+        !args_parse_positive_duration(args, &step->for_us))
         return false;
-    if ((kind->flags & (WAITS | WAITS_A_MINUTE)) != 0 && args_take(args, "within") &&
-        !args_take_duration(args, &step->within_us))
+    if ((kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0 && args_accept(args, "within") &&
+        !args_parse_duration(args, &step->within_us))
         return false;
-    return args_end(args);
+    return args_expect_end(args);
 }
 
 struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, struct mockd_outcome *outcome)
@@ -151,7 +150,7 @@ struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, 
         .nodes = nodes, .argc = argc, .argv = argv, .outcome = outcome, .arena = &step->arena};
 
     *outcome = (struct mockd_outcome){0};
-    if (read_step(&args, step)) {
+    if (parse_step(&args, step)) {
         step->text = step_join(argc, argv, &step->arena);
         return step;
     }
@@ -159,7 +158,7 @@ struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, 
     return NULL;
 }
 
-struct mockd_step *step_from_line(int nodes, const char *line, struct mockd_outcome *outcome)
+struct mockd_step *step_parse_line(int nodes, const char *line, struct mockd_outcome *outcome)
 {
     struct mockd_step *step = NULL;
     struct arena arena = {0};
@@ -175,7 +174,7 @@ struct mockd_step *step_from_line(int nodes, const char *line, struct mockd_outc
 struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
                                     struct mockd_outcome *outcome)
 {
-    return step_from_line(mockd_node_count(cluster), line, outcome);
+    return step_parse_line(mockd_node_count(cluster), line, outcome);
 }
 
 void *step_data_new(struct mockd_step *step, size_t size)
@@ -195,14 +194,14 @@ void mockd_step_free(struct mockd_step *step)
     }
 }
 
-/* A step that waits is recorded when it has ended: in a replay, what it has waited for must come first. */
-static bool waits(const struct mockd_step *step)
+/* Returns true if the step can wait. Such a step is recorded last, after the events that it waited for. */
+static bool can_wait(const struct mockd_step *step)
 {
-    return (step->kind->flags & (WAITS | WAITS_A_MINUTE)) != 0;
+    return (step->kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0;
 }
 
-/* Returns NULL if the step is not recorded. */
-static struct recorded_event *record(struct mockd *cluster, const struct mockd_step *step)
+/* Adds the step to the cluster's recording. Returns the new event, or NULL if the step is not recorded. */
+static struct recorded_event *record_step(struct mockd *cluster, const struct mockd_step *step)
 {
     return cluster->recording != NULL && (step->kind->flags & UNRECORDED) == 0
                ? recording_add_step(cluster->recording, step->text)
@@ -216,7 +215,7 @@ static void record_result(struct mockd *cluster, const struct mockd_step *step,
 
     assert(rc != MOCKD_AGAIN);
     recorded->is_running = false;
-    if (rc == MOCKD_INVALID || (rc != 0 && step->is_by_chaos)) {
+    if (rc == MOCKD_INVALID || (rc != 0 && step->is_from_chaos)) {
         recording_drop(cluster->recording, recorded);
         return;
     }
@@ -229,49 +228,49 @@ static void record_result(struct mockd *cluster, const struct mockd_step *step,
     recorded->failure = failure.data;
 }
 
-/* A fault with `for` needs a name, by which it is ended. */
-static int name_fault(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+/* Rejects a duplicate fault name, and names an anonymous timed fault so that it can be canceled later. */
+static int assign_fault_name(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    const struct activity *older;
+    const struct activity *existing;
     char name[64];
 
     if (step->name == NULL && step->for_us > 0) {
         snprintf(name, sizeof(name), "%s-%" PRIu64, step->kind->name, cluster->activities.count + 1);
         step->name = arena_copy(&step->arena, bytes_of(name)).data;
     }
-    older = step->name != NULL ? activity_find(&cluster->activities, step->name) : NULL;
-    if (older == NULL || older->done)
+    existing = step->name != NULL ? activity_find(&cluster->activities, step->name) : NULL;
+    if (existing == NULL || existing->done)
         return 0;
     outcome->word = 1;
-    return step_fail(outcome, MOCKD_INVALID, "an active fault has the name %s already", step->name);
+    return step_fail(outcome, MOCKD_INVALID, "an active fault named %s already exists", step->name);
 }
 
 int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    bool begins_fault = (step->kind->flags & BEGINS_FAULT) != 0;
+    bool starts_fault = (step->kind->flags & STARTS_FAULT) != 0;
     struct recorded_event *recorded = NULL;
     uint64_t fault = cluster->activities.count + 1;
     int rc;
 
     *outcome = (struct mockd_outcome){0};
     if (cluster->log.is_telling)
-        return step_fail(outcome, MOCKD_INVALID, "on_event cannot run a step");
-    if (begins_fault && (rc = name_fault(cluster, step, outcome)) != 0)
+        return step_fail(outcome, MOCKD_INVALID, "cannot run a step from an on_event callback");
+    if (starts_fault && (rc = assign_fault_name(cluster, step, outcome)) != 0)
         return rc;
-    if (!step->was_run && !begins_fault && !step->is_unlogged) /* activity_add logs faults */
-        log_event(&cluster->log, EVENT_NOTE, .word = step->is_by_chaos ? "chaos" : "step",
+    if (!step->was_run && !starts_fault && !step->is_unlogged) /* activity_add logs faults */
+        log_event(&cluster->log, EVENT_NOTE, .word = step->is_from_chaos ? "chaos" : "step",
                   .text = step->text);
-    if (!waits(step))
-        recorded = record(cluster, step);
+    if (!can_wait(step))
+        recorded = record_step(cluster, step);
     step->was_run = true;
     rc = step->kind->run(cluster, step, outcome);
     if (step->fault == 0 && cluster->activities.count >= fault)
         step->fault = fault;
-    /* A step on nodes, such as `crash A for 5s`, plans its own end. */
-    if (rc == 0 && begins_fault && step->name != NULL)
+    /* Schedule the cancellation of a timed fault. Node steps such as `crash` schedule their own undo. */
+    if (rc == 0 && starts_fault && step->name != NULL)
         step_defer_undo(cluster, step->for_us, "cancel", step->name);
-    if (waits(step) && rc != MOCKD_AGAIN)
-        recorded = record(cluster, step);
+    if (can_wait(step) && rc != MOCKD_AGAIN)
+        recorded = record_step(cluster, step);
     if (recorded != NULL)
         record_result(cluster, step, recorded, rc, outcome);
     if (rc != 0 && rc != MOCKD_AGAIN)
@@ -308,26 +307,26 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     if (rc != MOCKD_AGAIN || (step->kind->flags & NEEDS_CLIENTS) == 0)
         return rc;
     if (clock_is_real(cluster->clock)) {
-        if (step->again_at_us > mockd_now_us(cluster) + CLIENTS_US)
-            step->again_at_us = outcome->again_at_us = mockd_now_us(cluster) + CLIENTS_US;
+        if (step->again_at_us > mockd_now_us(cluster) + CLIENT_POLL_US)
+            step->again_at_us = outcome->again_at_us = mockd_now_us(cluster) + CLIENT_POLL_US;
         return rc;
     }
     if (step->needs_cluster_time)
         return rc;
     real_now_us = cluster->loop->real_us;
-    real_us = is_in_real_time || step->within_us < REAL_MAX_US ? step->within_us : REAL_MAX_US;
-    /* Background clients need none: they act when the cluster's clock moves. */
-    if (!is_in_real_time && background_running(cluster) != NULL)
+    real_us = is_in_real_time || step->within_us < REAL_WAIT_MAX_US ? step->within_us : REAL_WAIT_MAX_US;
+    /* Skip the real-time wait, because background clients act only when the cluster's clock advances. */
+    if (!is_in_real_time && background_find_unfinished(cluster) != NULL)
         real_us = 0;
-    if (step->real_until_us == 0)
-        step->real_until_us = real_now_us + real_us;
-    if (real_now_us >= step->real_until_us && is_in_real_time) {
+    if (step->real_deadline_us == 0)
+        step->real_deadline_us = real_now_us + real_us;
+    if (real_now_us >= step->real_deadline_us && is_in_real_time) {
         step->deadline_us = step->within_us = 0;
         return mockd_step_run(cluster, step, outcome);
     }
-    if (real_now_us >= step->real_until_us)
+    if (real_now_us >= step->real_deadline_us)
         return rc;
-    step->deadline_us = 0; /* `within` begins when the real time is over */
+    step->deadline_us = 0; /* start the `within` timeout only after the real-time wait */
     step->again_at_us = outcome->again_at_us = TASK_WAITS;
     loop_run_tasks_soon(cluster->loop);
     return rc;
@@ -347,7 +346,7 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
 
         if (text.size == 0 || text.data[0] == '#')
             continue;
-        *next = step_from_line(nodes, arena_copy(&arena, text).data, outcome);
+        *next = step_parse_line(nodes, arena_copy(&arena, text).data, outcome);
         if (*next == NULL) {
             outcome->line = line;
             rc = MOCKD_INVALID;
@@ -375,7 +374,7 @@ void step_print_failure(const char *script, int rc, const struct mockd_outcome *
             has_actual ? outcome->got : "");
 }
 
-/* Like scn, finishes the work that is due at the current instant before the next step can observe it. */
+/* Runs a step until it finishes. Like scn, it then processes all due timers before the next step runs. */
 static int run_to_completion(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     int rc;
@@ -392,7 +391,7 @@ int mockd_step(struct mockd *cluster, const char *script)
     struct mockd_step *steps;
     int rc;
 
-    if (cluster->log.is_telling) /* the outcome belongs to the step that runs */
+    if (cluster->log.is_telling) /* called from on_event; preserve the running step's outcome */
         return MOCKD_INVALID;
     rc = step_parse_script(mockd_node_count(cluster), script, &steps, outcome);
     for (struct mockd_step *step = steps; step != NULL && rc == 0; step = step->next) {

@@ -61,7 +61,7 @@ class WebTest(BrowserTest):
     def test_a_wrong_step_is_explained(self):
         self.start()
         self.enter("craash A")
-        self.wait_for_text("#steps .failed", 'expected a step, such as crash A, got "craash"; did you mean crash?')
+        self.wait_for_text("#steps .failed", 'expected a step such as crash A, got "craash"; did you mean crash?')
 
         self.enter("crash A")
         self.wait_for_text("#steps output", "crash A: OK")

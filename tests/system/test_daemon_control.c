@@ -130,7 +130,7 @@ static void an_error_names_what_is_wrong(void **state)
         {"crash C", "FAILED", "C is down"},
         {"hits nobody 1", "ERR", "nobody"},
         {"crash A C", "FAILED", "C is down"},
-        {"expect A GETJOB x2 within 1ms", "FAILED", "expected getjob 2 times on A, got 0 times"},
+        {"expect A GETJOB x2 within 1ms", "FAILED", "expected getjob x2 on A, got x0"},
         {"crash A A", "ERR", "A"},
         {"nodes now", "ERR", "now"},
         {"announce A", "ERR", "127.0.0.1:32768"},
@@ -166,7 +166,7 @@ static void an_error_names_what_is_wrong(void **state)
 static void help_lists_all_commands_and_steps(void **state)
 {
     static const char *const usages[] = {"help",        "steps",      "nodes",    "faults",
-                                         "log [COUNT]", "transcript", "requests", "new [elsewhere]",
+                                         "log [COUNT]", "transcript", "requests", "new [fresh-ports]",
                                          "advance D",   "save FILE",  "jobs",     "why [JOB | events]"};
     struct daemon_fixture *world = *state;
     int control = start_three(world), size;
@@ -599,7 +599,7 @@ static void new_ends_the_steps_that_wait(void **state)
     say(other, "faults\r\nexpect A PING within 1h\r\n");
     assert_reply(other, "*0\r\n");
     assert_roundtrip(control, "new", "+OK\r\n");
-    assert_reply(other, "-FAILED another cluster has replaced this one\r\n");
+    assert_reply(other, "-FAILED the cluster was replaced\r\n");
     assert_roundtrip(other, "faults", "*0\r\n");
     assert_clean_shutdown(world, SIGTERM);
 }

@@ -348,9 +348,9 @@ static void a_recording_has_names_in_place_of_passwords(void **state)
     assert_roundtrip(control, "expect A auth \"se,s]\\\"ame\"", "+OK\r\n");
     assert_roundtrip(control, "expect A AUTH x3", "+OK\r\n");
     assert_roundtrip(control, "expect A CONFIG SET requirepass _", "+OK\r\n");
-    assert_error(control, "expect A CONFIG SET requirepass same", "FAILED", "0 times");
-    assert_error(control, "expect A HELLO 3 AUTH user sesame x7", "FAILED", "1 times");
-    assert_error(control, "expect A AUTH other-word-", "FAILED", "0 times");
+    assert_error(control, "expect A CONFIG SET requirepass same", "FAILED", "got x0");
+    assert_error(control, "expect A HELLO 3 AUTH user sesame x7", "FAILED", "got x1");
+    assert_error(control, "expect A AUTH other-word-", "FAILED", "got x0");
     say(client, "*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$11\r\nrequirepass\r\n$0\r\n\r\n");
     assert_reply(client, "+OK\r\n");
     save(world, control, path, sizeof(path));
@@ -358,7 +358,7 @@ static void a_recording_has_names_in_place_of_passwords(void **state)
     ASSERT_HAS(path, " config.requirepass=password1\n", "\nA.1> AUTH password2\n  -ERR invalid password\n",
                "\nA.1> AUTH password1\n  +OK\n", "\nA.1> CONFIG SET requirepass password3\n",
                "\nA.1> CONFIG SET requirepass \"\"\n",
-               "\n# expect A AUTH, without the rest, which may have passwords\n");
+               "\n# expect A AUTH (arguments omitted: may contain passwords)\n");
     assert_true(read_file(path, text, sizeof(text)));
     assert_null(strstr(text, "ame"));
     assert_null(strstr(text, "word-"));

@@ -62,13 +62,13 @@ TEST_NO_FIXTURE(a_wrong_word_is_told_by_its_index)
         {"3 \"joined=yes", "quote", 0},
         {"3 check_delivery=perhaps", "expected yes or no", 1},
         {"3 config.port=1", "CONFIG SET", 1},
-        {"3 config.hz=20 config.hz=", "CONFIG SET does not accept hz ", 2},
+        {"3 config.hz=20 config.hz=", "invalid CONFIG SET setting: hz ", 2},
         {"3 config.hz", "expected config.NAME=VALUE, got \"config.hz\"", 1},
         {"3 clock=sun", "expected wall, manual or auto, got \"sun\"", 1},
         {"3 jitter=yes", "expected on or off, got \"yes\"", 1},
         {"3 seed=7x", "got \"7x\"", 1},
         {"3 seed=-7", "got \"-7\"", 1},
-        {"seed=7", "expected the number of nodes first, such as 3, got \"seed=7\"", 0},
+        {"seed=7", "expected the number of nodes as the first argument, got \"seed=7\"", 0},
     };
     struct mockd_outcome outcome;
 

@@ -147,7 +147,7 @@ TEST(steps_have_an_answer)
     static const struct exchange rows[] = {
         {"crash B", "+OK"},
         {"crash B", "-FAILED B is down"},
-        {"restart B then crash C", "-ERR there is no node 'C' in a cluster of 2"},
+        {"restart B then crash C", "-ERR no node 'C' in a 2-node cluster"},
         {"restart B", "+OK"},
         {"restart B", "-FAILED B is up"},
         {"fault late = A on PING : delay 1s", "+OK"},
@@ -157,13 +157,13 @@ TEST(steps_have_an_answer)
         {"crash B THEN restart B then crash A", "+OK"},
         {"restart A", "+OK"},
         {"check delivery", "\"0 added, 0 delivered\""},
-        {"cancel never", "-ERR there is no fault with the name never"},
-        {"wait", "-ERR expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d"},
-        {"wait 1", "-ERR expected a duration with its unit, such as 50ms, 10s, 5m, 2h or 1d, got \"1\""},
-        {"fly", "-ERR expected a step, such as crash A, got \"fly\""},
-        {"crosh A", "-ERR expected a step, such as crash A, got \"crosh\"; did you mean crash?"},
+        {"cancel never", "-ERR no fault named never"},
+        {"wait", "-ERR expected a duration such as 50ms, 10s, 5m, 2h or 1d"},
+        {"wait 1", "-ERR expected a duration such as 50ms, 10s, 5m, 2h or 1d, got \"1\""},
+        {"fly", "-ERR expected a step such as crash A, got \"fly\""},
+        {"crosh A", "-ERR expected a step such as crash A, got \"crosh\"; did you mean crash?"},
         {"'heal # a comment'", "+OK"},
-        {"heal then", "-ERR expected a step, such as crash A"},
+        {"heal then", "-ERR expected a step such as crash A"},
         {"'hits late'", "0"},
         {"*2\r\n$4\r\nhits\r\n$4\r\nlate", "0"},
         {"*1\r\n$13\r\nhits late now", "-ERR expected a number, got \"now\""},
@@ -198,13 +198,13 @@ TEST(questions_have_an_answer, struct fixture *f)
                   "[\"name\", \"B\", \"id\", _, \"host\", \"localhost\", \"port\", 9, \"state\", \"down\", "
                   "\"clients\", 0, \"jobs\", 0, \"queues\", 0]]"},
 
-        {"nodes A", "-ERR expected no more words, got \"A\""},
-        {"why D-1", "-ERR expected the ID of a job, got \"D-1\""},
-        {"why D-1 D-2", "-ERR expected no more words, got \"D-2\""},
-        {"log 1 2", "-ERR expected no more words, got \"2\""},
+        {"nodes A", "-ERR expected no more arguments, got \"A\""},
+        {"why D-1", "-ERR expected a job ID, got \"D-1\""},
+        {"why D-1 D-2", "-ERR expected no more arguments, got \"D-2\""},
+        {"log 1 2", "-ERR expected no more arguments, got \"2\""},
         {"log one", "-ERR expected a number, got \"one\""},
-        {"save", "-ERR expected a file"},
-        {"save a b", "-ERR expected no more words, got \"b\""},
+        {"save", "-ERR expected a file name"},
+        {"save a b", "-ERR expected no more arguments, got \"b\""},
         {"save full.scn", "-ERR cannot save full.scn"},
     };
 
@@ -226,7 +226,7 @@ TEST(the_requests_of_clients_are_told, struct fixture *f)
         {"transcript",
          "[\"# Recorded by mockd: 3 requests in 0ms\", " AFTER FIRST ", " SECOND ", " THIRD "]"},
         {"transcript 1", "[\"# Recorded by mockd: 3 requests in 0ms\", "
-                         "\"# ... `save FILE` writes the lines that are left out here\", " THIRD "]"},
+                         "\"# ... lines omitted; use `save FILE` for the full transcript\", " THIRD "]"},
         {"requests",
          "[[\"conn\", 1, \"opened-after\", 0, \"node\", \"A\", \"command\", \"QLEN\", \"fault\", \"\"], "
          "[\"conn\", 2, \"opened-after\", 1, \"node\", \"A\", \"command\", \"QLEN\", \"fault\", \"\"], "
@@ -284,7 +284,8 @@ TEST(help_has_the_syntax_of_all_commands_and_steps, struct fixture *f)
                                            "transcript [COUNT]",
                                            "save FILE",
                                            "requests",
-                                           "new [elsewhere] [" MOCKD_SERVED_OPTIONS_USAGE "] [then STEP ...]",
+                                           "new [fresh-ports] [" MOCKD_SERVED_OPTIONS_USAGE
+                                           "] [then STEP ...]",
                                            "advance D"};
     struct buffer expected = {0};
 
@@ -310,10 +311,10 @@ TEST(what_client_libraries_send_has_an_answer, struct fixture *f)
         {"ping \"a b\"", "\"a b\""},
         {"client setname x", "+OK"},
         {"CLIENT SETINFO LIB-NAME x", "+OK"},
-        {"CLIENT LIST", "-ERR expected a step, such as crash A, got \"CLIENT\""},
-        {"client", "-ERR expected a step, such as crash A, got \"client\""},
+        {"CLIENT LIST", "-ERR expected a step such as crash A, got \"CLIENT\""},
+        {"client", "-ERR expected a step such as crash A, got \"client\""},
         {"select 0", "+OK"},
-        {"select 1", "-ERR expected a step, such as crash A, got \"select\""},
+        {"select 1", "-ERR expected a step such as crash A, got \"select\""},
         {"COMMAND", "[]"},
         {"hello", "[\"server\", \"mockd\", \"version\", \"" MOCKD_VERSION
                   "\", \"mode\", \"standalone\", \"role\", \"master\", \"proto\", 2]"},
@@ -359,14 +360,13 @@ TEST(new_asks_the_host_for_a_cluster, struct fixture *f)
         {"new 4 seed=8", "+OK", "4 nodes, seed 8, clock 1, no configuration"},
         {"new 1", "+OK", "1 nodes, seed 7, clock 1, no configuration"},
         {"new fresh-ports 5 seed=9", "+OK", "elsewhere, 5 nodes, seed 9, clock 1, no configuration"},
-        {"new 3 then hits x", "-ERR there is no fault with the name x",
+        {"new 3 then hits x", "-ERR no fault named x", "3 nodes, seed 7, clock 1, no configuration"},
+        {"new 1 then crash B", "-ERR no node 'B' in a 1-node cluster",
          "3 nodes, seed 7, clock 1, no configuration"},
-        {"new 1 then crash B", "-ERR there is no node 'B' in a cluster of 1",
-         "3 nodes, seed 7, clock 1, no configuration"},
-        {"new then crash B then restart B then hits x", "-ERR there is no fault with the name x",
+        {"new then crash B then restart B then hits x", "-ERR no fault named x",
          "3 nodes, seed 7, clock 1, no configuration"},
         {"new 3 clock=wall", "+OK", "3 nodes, seed 7, clock 0, no configuration"},
-        {"advance 1s", "-ERR the wall clock runs by itself: advance needs --clock manual or --clock auto",
+        {"advance 1s", "-ERR cannot advance the wall clock; use --clock manual or --clock auto",
          "3 nodes, seed 7, clock 0, no configuration"},
         {"new 2", "+OK", "2 nodes, seed 7, clock 1, no configuration"},
         {"advance 0s", "+OK", "2 nodes, seed 7, clock 1, no configuration"},
@@ -387,15 +387,15 @@ TEST(steps_that_wait_end_with_their_cluster, struct fixture *f)
     for (int i = 0; i < 2; i++)
         assert_string_equal(ask(f, f->clients[i], "expect A PING within 1h", 0), "");
     assert_string_equal(ask(f, f->conn, "new", 0), "+OK");
-    assert_string_equal(ask(f, f->clients[0], "", 0), "-FAILED another cluster has replaced this one");
-    assert_string_equal(ask(f, f->clients[1], "", 0), "-FAILED another cluster has replaced this one");
+    assert_string_equal(ask(f, f->clients[0], "", 0), "-FAILED the cluster was replaced");
+    assert_string_equal(ask(f, f->clients[1], "", 0), "-FAILED the cluster was replaced");
 }
 
 TEST(advance_lets_time_pass, struct fixture *f)
 {
     assert_string_equal(ask(f, f->conn, "advance 1500ms", 0), "+OK");
     assert_int_equal(mockd_now_us(f->cluster), MOCKD_EPOCH_US + 1500000);
-    assert_string_equal(ask(f, f->conn, "advance 1s now", 0), "-ERR expected no more words, got \"now\"");
+    assert_string_equal(ask(f, f->conn, "advance 1s now", 0), "-ERR expected no more arguments, got \"now\"");
 }
 
 /* That is what a client would wait for. */

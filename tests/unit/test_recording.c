@@ -252,9 +252,9 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "A.w> AUTH password1\n"
          "  -ERR Client sent AUTH, but no password is set\n"
-         "# expect A AUTH, without the rest, which may have passwords\n"
-         "# expect A config, without the rest, which may have passwords\n"
-         "# expect A Hello, without the rest, which may have passwords\n"
+         "# expect A AUTH (arguments omitted: may contain passwords)\n"
+         "# expect A config (arguments omitted: may contain passwords)\n"
+         "# expect A Hello (arguments omitted: may contain passwords)\n"
          "expect A PING a x0\n"},
 
         {{{0, "A.w", "HELLO 3 AUTH me sesame SETNAME x"},

@@ -344,8 +344,8 @@ static void the_outcome_of_a_step_is_that_of_its_last_try(void **state)
         assert_int_equal(mockd_server_step(*state, "crash D", &outcome), MOCKD_INVALID);
         assert_int_equal(outcome.word, 1);
         assert_int_equal(mockd_server_step(*state, "expect A PING within 1ms", &outcome), MOCKD_FAILED);
-        assert_string_equal(outcome.text, "ping 1 times on A");
-        assert_string_equal(outcome.got, "0 times");
+        assert_string_equal(outcome.text, "ping x1 on A");
+        assert_string_equal(outcome.got, "x0");
         assert_int_equal(mockd_server_step(*state, "heal", &outcome), 0);
         assert_string_equal(outcome.text, "");
         assert_string_equal(outcome.got, "");
