@@ -4,8 +4,8 @@
 
 /* disq: a client library for Disque.
  *
- * A handle (struct disq) is a client of one cluster. You give it the addresses of some nodes; it connects to
- * one of them when you make the first call, and to another when that node fails or leaves the cluster.
+ * A client (struct disq) talks to one cluster. Given the addresses of some nodes, it connects to one of them
+ * on the first call, and fails over to another if that node fails or leaves the cluster.
  *
  *     struct disq *client = disq_new(&(struct disq_options){.nodes = "127.0.0.1:7711,127.0.0.1:7712"});
  *     struct disq_job *job = NULL;
@@ -13,32 +13,31 @@
  *
  *     rc = disq_addjob(client, "mail", "hello", 5, &(struct disq_addjob_options){.retry_s = 10}, id);
  *     rc = disq_getjob(client, "mail", &(struct disq_getjob_options){.timeout_ms = 1000}, &job);
- *     if (job != NULL) // NULL: none came in time
+ *     if (job != NULL) // NULL if the timeout expired
  *         rc = disq_ackjob(client, &job->id, 1, NULL);
  *     disq_job_free(client, job);
  *     disq_free(client);
  *
- * - Calls return 0 or a negative code of enum disq_error. Results are written through pointers.
- * - A client or worker may be NULL: its calls then return DISQ_INVALID. Options may be NULL: all defaults.
- * - disq_getjob waits for the reply; disq_getjob_start does not. See "Calls that do not block".
- * - Pointers that you pass in are only read until the function returns.
- * - Zero-initialise option structs as a whole. 0 means the default: the one in the field's comment, or
- *   Disque's if there is none.
- * - A handle must be used by one thread at a time.
- * - The library has no global variables, installs no signal handlers and reads no environment variables. It
- *   starts threads only to resolve names for a client in an event loop: see disq_use_event_loop.
+ * Conventions, unless a function documents otherwise:
+ * - Functions return 0 on success or a negative enum disq_error, and pass results through pointers.
+ * - Calls on a NULL client or worker fail with DISQ_INVALID. NULL options select the defaults.
+ * - Commands block until the reply arrives. Each has a _start variant; see "Non-blocking calls".
+ * - Pointer arguments only need to remain valid until the function returns.
+ * - Option structs must be zero-initialized. A zero field selects the documented default, or Disque's
+ *   default if none is documented.
+ * - A client, along with its scans and workers, must be used by only one thread at a time. Separate clients
+ *   are independent.
+ * - The library has no global state, installs no signal handlers and reads no environment variables. It
+ *   starts threads only to resolve host names for a client in an event loop; see disq_use_event_loop.
  *
- * A program that was built with this header runs with every later libdisq.so of the same number. A later
- * version may have new functions; new error codes and other values at the end of an enum; new fields where
- * `reserved` begins, which change nothing if they are 0; and new fields at the end of struct disq_job,
- * disq_event and disq_reply, which only the library creates. After any other change the library has a new
- * number. An older library refuses a new field where `reserved` begins unless it is 0.
+ * ABI stability: a program built with this header works with any later libdisq.so that has the same soname.
+ * Later versions may add functions, append enum values, replace `reserved` slots with fields for which zero
+ * preserves the old behavior, and append fields to struct disq_job, disq_event and disq_reply, which only the
+ * library allocates. Any other change bumps the soname. Older versions reject a nonzero `reserved` slot.
  *
- * Two nodes have names in this manual. The home node is the one that the client has chosen to connect to;
- * most commands go there. If it is lost, another one becomes the home node. The reading node is the one that
- * GETJOB goes to. It is the home node too, unless options.count_origins is set and another node creates most
- * of the jobs.
- */
+ * Terminology: the "home node" is the node that the client selected and sends most commands to. If it becomes
+ * unavailable, the client selects another. The "reading node" is the node that receives GETJOB. The two are
+ * the same unless options.count_origins is set and another node creates most of the jobs. */
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -49,73 +48,73 @@
 extern "C" {
 #endif
 
-#pragma GCC visibility push(default) /* everything else in the library is hidden */
+#pragma GCC visibility push(default) /* all other library symbols are hidden */
 #pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wshadow" /* in C++, of a function and a struct with the same name */
+#pragma GCC diagnostic ignored "-Wshadow" /* C++ warns if a function and a struct share a name */
 
-/* The version of this header, for #if: 10203 is 1.2.3. */
+/* Header version, for use in #if. Version 1.2.3 is encoded as 10203. */
 #define DISQ_VERSION 100
 
-#define DISQ_ID_SIZE      40        /* length of a job ID or node ID, without the NUL */
-#define DISQ_PREFIX_SIZE  8         /* a job ID contains the start of its creator's node ID */
-#define DISQ_ADDRESS_SIZE 256       /* room for an address and its NUL */
-#define DISQ_NEVER        INT64_MAX /* a deadline that is never reached */
-#define DISQ_NO_TIMEOUT   (-1)      /* wait without limit, where a timeout of 0 means the default */
+#define DISQ_ID_SIZE      40        /* length of a job ID or node ID, excluding the NUL */
+#define DISQ_PREFIX_SIZE  8         /* length of the node ID prefix embedded in a job ID */
+#define DISQ_ADDRESS_SIZE 256       /* buffer size for an address, including the NUL */
+#define DISQ_NEVER        INT64_MAX /* a deadline that never expires */
+#define DISQ_NO_TIMEOUT   (-1)      /* disables a timeout for which 0 selects the default */
 
 /* ---- Errors ---- */
 
 enum disq_error {
     DISQ_OK = 0,
 
-    /* Returned by the functions of struct disq_env. */
-    DISQ_AGAIN = -1,   /* it would block; also: the call has not finished yet */
-    DISQ_RESET = -2,   /* the connection is broken */
-    DISQ_REFUSED = -3, /* the address refused the connection or cannot be reached */
+    /* I/O errors, returned by the callbacks in struct disq_env. */
+    DISQ_AGAIN = -1,   /* the operation would block, or the call is still in progress */
+    DISQ_RESET = -2,   /* the connection was reset */
+    DISQ_REFUSED = -3, /* the connection was refused, or the address is unreachable */
 
-    /* Found by the library. */
-    DISQ_INVALID = -4,        /* an argument is invalid; nothing was sent */
-    DISQ_UNKNOWN = -5,        /* there is no option with this name */
-    DISQ_NO_MEMORY = -6,      /* out of memory; the handle can still be used */
+    /* Errors detected by the library. */
+    DISQ_INVALID = -4,        /* invalid argument; nothing was sent */
+    DISQ_UNKNOWN = -5,        /* unknown option name */
+    DISQ_NO_MEMORY = -6,      /* out of memory; the client remains usable */
     DISQ_CANNOT_CONNECT = -7, /* no node accepted a connection before the deadline */
-    DISQ_TIMEOUT = -8,        /* no reply before the deadline; the connection was closed */
-    DISQ_CLOSED = -9,         /* the connection was lost before the reply came */
-    DISQ_PROTOCOL = -10,      /* the reply was malformed; the connection was closed */
-    DISQ_MAYBE_SENT = -11,    /* ADDJOB got no reply: the job may or may not have been added */
-    DISQ_CANCELLED = -12,     /* disq_cancel ended the call */
+    DISQ_TIMEOUT = -8,        /* timed out waiting for the reply; the connection was closed */
+    DISQ_CLOSED = -9,         /* the connection was lost before the reply arrived */
+    DISQ_PROTOCOL = -10,      /* malformed reply; the connection was closed */
+    DISQ_MAYBE_SENT = -11,    /* no reply to ADDJOB, so the job may or may not have been added */
+    DISQ_CANCELLED = -12,     /* the call was canceled by disq_cancel or disq_free */
 
-    /* Error replies of Disque. disq_error_text returns the whole line. */
-    DISQ_ERR = -13,     /* -ERR, or a code that is not in this list */
-    DISQ_NOREPL = -14,  /* not enough nodes took a copy of the job: they are down, or have no memory left */
+    /* Error replies from Disque. disq_error_text returns the full error line. */
+    DISQ_ERR = -13,     /* -ERR, or any error code not listed here */
+    DISQ_NOREPL = -14,  /* replication failed because too many nodes are down or out of memory */
     DISQ_PAUSED = -15,  /* the queue is paused */
-    DISQ_MAXLEN = -16,  /* the queue already has MAXLEN jobs */
-    DISQ_LEAVING = -17, /* the node is leaving the cluster, and no other node was found */
-    DISQ_NOJOB = -18,   /* the node does not know the job */
-    DISQ_BADID = -19,   /* this is not a job ID */
+    DISQ_MAXLEN = -16,  /* the queue has reached MAXLEN */
+    DISQ_LEAVING = -17, /* the node is leaving the cluster and no other node is available */
+    DISQ_NOJOB = -18,   /* the node has no record of the job */
+    DISQ_BADID = -19,   /* malformed job ID */
     DISQ_OOM = -20,     /* the node is out of memory */
-    DISQ_NOAUTH = -21,  /* the nodes need a password, or refuse ours */
-    DISQ_TOOLATE = -22, /* WORKING: the job has used up half of its time to live */
+    DISQ_NOAUTH = -21,  /* the password is missing or was rejected */
+    DISQ_TOOLATE = -22, /* WORKING was rejected because half of the job's TTL has elapsed */
     DISQ_LOADING = -23, /* the node is still loading its append-only file */
     DISQ_MISCONF = -24, /* the node cannot write its append-only file */
 
-    DISQ_NODE_FAILED = -25,  /* only in events: another node says that this one has failed or is leaving */
-    DISQ_BACKLOG_FULL = -26, /* options.max_pending calls are pending; nothing was sent */
-    DISQ_ERROR_END = -27     /* not an error: one below the last code */
+    DISQ_NODE_FAILED = -25,  /* a peer reported the node as failed or leaving (events only) */
+    DISQ_BACKLOG_FULL = -26, /* options.max_pending was reached; nothing was sent */
+    DISQ_ERROR_END = -27     /* sentinel: one less than the last error code */
 };
 
-/* Describes an error in English. Accepts any number. */
+/* Returns a static, human-readable description of an error code. Accepts any value. Thread-safe. */
 const char *disq_strerror(int error);
 
-/* The short name of an error: "timeout", "maybe-sent", "leaving". */
+/* Returns the short name of an error code, such as "timeout", as a static string. Thread-safe. */
 const char *disq_error_name(int error);
 
-/* True if the same call may succeed a little later and was certainly not carried out this time. True for
- * DISQ_CANNOT_CONNECT; false for DISQ_MAYBE_SENT, since a second ADDJOB could add a second job. */
+/* Returns true if the failed call definitely had no effect and may succeed later, as with
+ * DISQ_CANNOT_CONNECT. DISQ_MAYBE_SENT is not retriable, because a retry could add the job twice. */
 bool disq_error_is_retriable(int error);
 
-/* ---- The environment: sockets, clock and random numbers ----
+/* ---- Environment: sockets, clock and random numbers ----
  *
- * Most programs do not need this section: disq_new uses disq_env_default. Tests and simulations replace these
- * functions to control time and the network. */
+ * Tests and simulations can replace these callbacks to control time and the network. Most programs can skip
+ * this section, because disq_new uses disq_env_default unless options.env is set. */
 
 enum disq_event_mask {
     DISQ_READABLE = 1,
@@ -124,244 +123,247 @@ enum disq_event_mask {
 
 struct disq_ready {
     int handle;
-    unsigned events;  /* DISQ_READABLE, DISQ_WRITABLE or both */
-    unsigned revents; /* set by `wait`; a broken connection may set both */
+    unsigned events;  /* requested events: DISQ_READABLE, DISQ_WRITABLE or both */
+    unsigned revents; /* returned events, set by `wait`; a broken connection may report both */
 };
 
 struct disq_env {
-    void *ctx; /* passed to each of these functions */
+    void *ctx; /* user data passed to every callback */
 
-    /* A monotonic clock in microseconds. It may start anywhere. */
+    /* Returns the time in microseconds on a monotonic clock with an arbitrary epoch. */
     int64_t (*now_us)(void *ctx);
 
-    /* 64 random bits. */
+    /* Returns 64 random bits. */
     uint64_t (*random)(void *ctx);
 
-    /* Starts to connect to "host:port", "[ipv6]:port" or "unix:/path", without blocking. Returns a handle,
-     * which is not negative and becomes writable once it is connected. Or returns DISQ_REFUSED, DISQ_INVALID
-     * or DISQ_NO_MEMORY. */
+    /* Starts a non-blocking connection to "host:port", "[ipv6]:port" or "unix:/path". Returns a non-negative
+     * handle that becomes writable once connected, or DISQ_REFUSED, DISQ_INVALID or DISQ_NO_MEMORY. */
     int (*connect)(void *ctx, const char *address);
 
-    /* Returns the number of bytes sent, at least 1; or DISQ_AGAIN, DISQ_RESET, or DISQ_REFUSED if the handle
-     * was never connected. */
+    /* Sends up to `size` bytes without blocking. Returns the number of bytes sent (at least 1), DISQ_AGAIN,
+     * DISQ_RESET, or DISQ_REFUSED if the connection was never established. */
     ssize_t (*send)(void *ctx, int handle, const void *bytes, size_t size);
 
-    /* Returns the number of bytes received, 0 at the end of the stream, or an error as `send` does. */
+    /* Receives up to `size` bytes. Returns the byte count, 0 at end of stream, or the same errors as
+     * `send`. */
     ssize_t (*recv)(void *ctx, int handle, void *bytes, size_t size);
 
     void (*close)(void *ctx, int handle);
 
-    /* Blocks until one of the handles is ready or now_us() reaches deadline_us (DISQ_NEVER: no deadline), and
-     * sets `got` in each. With count 0 it only waits. Returns the number of ready handles, or a negative
-     * code, with which the waiting calls then fail. Must not call the library. Only `wait`, `recv_until` and
-     * `resolve` may block. */
+    /* Blocks until a handle is ready or now_us() reaches `deadline_us`, which may be DISQ_NEVER, and sets
+     * `revents` in each entry. If `count` is 0, it just sleeps. Returns the number of ready handles, or a
+     * negative error code that fails the waiting calls. Must not call back into the library. No callback
+     * other than `wait`, `recv_until` and `resolve` may block. */
     int (*wait)(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us);
 
-    /* Resolves the host name in an address: writes up to `size` addresses for `connect` to `found` and
-     * returns how many, at least 1; or an error as `connect` does. They are tried in this order. May be NULL:
-     * addresses are then passed to `connect` unchanged. */
+    /* Resolves the host name in `address` and stores up to `size` addresses in `found`, in the order in which
+     * to try them. Returns the number of addresses (at least 1) or the same errors as `connect`. If this
+     * callback is NULL, addresses are passed to `connect` unchanged. */
     int (*resolve)(void *ctx, const char *address, char (*found)[DISQ_ADDRESS_SIZE], int size);
 
-    /* Waits until this handle is readable and receives, in one system call instead of two. Returns what
-     * `recv` does, or DISQ_AGAIN at the deadline. May be NULL: `wait` and `recv` are then called. If you
-     * replace `wait` or `recv` of the default environment, its `recv_until` is not used either. */
+    /* Combines `wait` and `recv` for one handle, to save a system call. Returns the same values as `recv`, or
+     * DISQ_AGAIN if the deadline expires. If this callback is NULL, the library calls `wait` and `recv`. The
+     * default implementation is ignored if you override either `wait` or `recv`. */
     ssize_t (*recv_until)(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us);
 
-    /* NULL if an event loop can wait for the client: handles are file descriptors, and the clock runs by
-     * itself. Otherwise a text that says why not; disq_use_event_loop then fails with it. */
+    /* NULL if the environment supports event loops, which requires that handles are file descriptors and that
+     * the clock advances on its own. Otherwise, the error message for disq_use_event_loop. */
     const char *no_loop;
 
-    void *reserved[4]; /* NULL */
+    void *reserved[4]; /* must be NULL */
 };
 
-/* Fills in the default environment: sockets and CLOCK_MONOTONIC. There is nothing to free.
+/* Initializes `env` with the default environment (sockets and CLOCK_MONOTONIC). No cleanup is needed.
  *
- * Resolving a host name may block; numeric addresses never do. TCP keepalive detects within two minutes that
- * a node has vanished while a call waits without a timeout.
+ * Resolving a host name may block, but numeric addresses never do. If a node disappears during a call that
+ * has no timeout, TCP keepalive detects the failure within two minutes.
  *
- * Handles are sockets in blocking mode with a receive timeout of 100 ms. If you replace some of the
- * functions, pass MSG_DONTWAIT to send and recv. */
+ * Handles are blocking sockets with a 100 ms receive timeout. If you override only some of the callbacks,
+ * pass MSG_DONTWAIT to send(2) and recv(2). */
 void disq_env_default(struct disq_env *env);
 
-/* ---- Origins: reading from the node that creates most of our jobs ----
+/* ---- Origins: fetching jobs from the node that creates them ----
  *
- * Any node can deliver any job, but a job that was created elsewhere has to travel between the nodes first.
- * With options.count_origins the client counts which nodes created the jobs it received, and sends GETJOB to
- * the node that created most of them. It moves there before a GETJOB if that node created at least
- * options.move_min_jobs jobs, and move_margin_percent more than the reading node, and the last move was at
- * least move_dwell_ms ago; but only to a node that HELLO lists as healthy and that accepts a connection. */
+ * Any node can deliver any job, but a job created on another node must be transferred first. If
+ * options.count_origins is set, the client counts received jobs by origin (the node that created them).
+ * Before each GETJOB, it makes the most frequent origin its reading node if all of the following are true:
+ * - The origin created at least move_min_jobs jobs, and move_margin_percent more than the reading node.
+ * - At least move_dwell_ms have elapsed since the previous switch.
+ * - HELLO reports the origin as healthy, and the origin accepts a connection. */
 
-/* Jobs count for options.origin_window_ms. This window moves in 32 steps, and the jobs of one step leave it
- * together: up to 1/32 of the window early, and never late. */
+/* The number of jobs from one origin within a sliding window. The window consists of 32 buckets, so a job may
+ * drop out of the count up to 1/32 of the window early, but never late. */
 struct disq_origin {
-    char prefix[DISQ_PREFIX_SIZE + 1]; /* the start of the ID of the node that created the jobs */
-    int64_t jobs;                      /* received within options.origin_window_ms */
+    char prefix[DISQ_PREFIX_SIZE + 1]; /* node ID prefix of the origin */
+    int64_t jobs;                      /* jobs received in the last options.origin_window_ms */
 };
 
-/* ---- Options and the handle ---- */
+/* ---- Creating and configuring a client ---- */
 
 enum disq_event_kind {
-    DISQ_EVENT_CONNECTED,    /* to: the node's address */
-    DISQ_EVENT_DISCONNECTED, /* from: the node's address; error: the reason */
-    DISQ_EVENT_UNREACHABLE,  /* to: the address that could not be connected to; error: the reason */
-    DISQ_EVENT_MOVED,        /* calls go to another node. from, to: addresses; error: why `from` was left,
-                                DISQ_CANCELLED by disq_move, or DISQ_OK if `to` creates most of our jobs */
-    DISQ_EVENT_RESENT,       /* a request was sent a second time. to: address; error: why the first failed */
-    DISQ_EVENT_DONE,         /* a call is done. command, took_us; error: the call's result */
+    DISQ_EVENT_CONNECTED,    /* connected to the node at `to` */
+    DISQ_EVENT_DISCONNECTED, /* disconnected from the node at `from` because of `error` */
+    DISQ_EVENT_UNREACHABLE,  /* failed to connect to `to` because of `error` */
+    DISQ_EVENT_MOVED,        /* switched from node `from` to node `to` because of `error`, which is
+                              * DISQ_CANCELLED after disq_move, or DISQ_OK if `to` is the top origin */
+    DISQ_EVENT_RESENT,       /* resent a request to `to` after it failed with `error` */
+    DISQ_EVENT_DONE,         /* `command` completed after `took_us`, with the result in `error` */
 };
 
 struct disq_event {
     enum disq_event_kind kind;
-    const char *from; /* NULL if the kind does not set it; likewise `to` and `command` */
+    const char *from; /* node address; `from`, `to` and `command` are NULL where they do not apply */
     const char *to;
     int error;
-    const char *command; /* such as "GETJOB"; "" for disq_command */
-    int64_t took_us;     /* from the start of the call to its last reply */
+    const char *command; /* command name, such as "GETJOB"; empty for disq_command */
+    int64_t took_us;     /* time from the start of the call to its last reply */
     int64_t now_us;
 };
 
 struct disq_options {
-    /* Addresses separated by commas: "host:port,[ipv6]:port,unix:/path". The port is 7711 if it is missing.
-     * Or one URL: disque://:password@host:port,host:port/?option=value&option=value, with the options of
-     * disq_options_set. Default: 127.0.0.1. */
+    /* Comma-separated node addresses, such as "host:port,[ipv6]:port,unix:/path". The default port is 7711.
+     * Alternatively, a URL of the form disque://:password@host:port,host:port/?option=value&option=value,
+     * which accepts the option names of disq_options_set. Default: 127.0.0.1 */
     const char *nodes;
     const char *password;
-    const struct disq_env *env; /* copied. Default: disq_env_default */
+    const struct disq_env *env; /* I/O callbacks, copied by disq_new. Default: disq_env_default */
 
-    int64_t call_timeout_ms;    /* how long a node may take for a call: see "Calls". Default: 5000 */
-    int64_t connect_timeout_ms; /* to find a node, with all attempts and pauses. Default: 5000 */
-    int64_t backoff_initial_ms; /* the pause after no node could be connected to. Default: 100 */
-    int64_t backoff_max_ms;     /* each pause is twice as long as the one before, up to this. Up to half of a
-                                   pause is random. Default: 10000 */
-    int64_t connect_attempts;   /* how often all nodes are tried. 0: until connect_timeout_ms is over */
-    int64_t hello_interval_ms;  /* HELLO is sent again when the list of nodes is older. Default: 30000 */
+    int64_t call_timeout_ms;    /* reply timeout; see "Blocking calls". Default: 5000 */
+    int64_t connect_timeout_ms; /* total time allowed for connecting, including retries. Default: 5000 */
+    int64_t backoff_initial_ms; /* delay before retrying when no node is reachable. Default: 100 */
+    int64_t backoff_max_ms;     /* upper limit for that delay, which doubles on each retry and is then
+                                 * randomly shortened by up to half. Default: 10000 */
+    int64_t connect_attempts;   /* maximum passes over the node list. Default: until connect_timeout_ms */
+    int64_t hello_interval_ms;  /* interval for refreshing the node list with HELLO. Default: 30000 */
 
-    /* Larger replies fail with DISQ_PROTOCOL. */
+    /* Reply size limits. A reply that exceeds either limit fails with DISQ_PROTOCOL. */
     int64_t reply_max_bytes; /* Default: 1 GiB */
-    int64_t elements_max;    /* elements in all arrays of a reply; each takes 64 bytes. Default: 4194304 */
+    int64_t elements_max;    /* total array elements, which use 64 bytes each. Default: 4194304 */
 
-    bool count_origins;          /* read from the node that creates most of our jobs: see "Origins" */
-    int64_t origin_window_ms;    /* jobs received within this time count. Default: 5000 */
-    int64_t move_margin_percent; /* Default: 20; -1: 0 */
-    int64_t move_min_jobs;       /* Default: 5 */
-    int64_t move_dwell_ms;       /* Default: 1000; -1: 0 */
+    bool count_origins;          /* fetch from the node that creates the most jobs; see "Origins" */
+    int64_t origin_window_ms;    /* length of the sliding window for counting jobs. Default: 5000 */
+    int64_t move_margin_percent; /* lead required to switch nodes, or -1 for none. Default: 20 */
+    int64_t move_min_jobs;       /* minimum job count required to switch nodes. Default: 5 */
+    int64_t move_dwell_ms;       /* minimum time between switches, or -1 for none. Default: 1000 */
 
-    /* Acknowledge a job only to the node that delivered it. By default the node that created it is told as
-     * well; otherwise that node could deliver the job again. */
+    /* If true, acknowledgments go only to the node that delivered the job. By default they also go to the
+     * node that created the job, which might otherwise redeliver it. */
     bool no_ack_origin;
 
-    /* Replaces addresses that HELLO reports, for a cluster behind NAT. Writes the new address to `mapped`,
-     * which has room for DISQ_ADDRESS_SIZE bytes, and returns true; or returns false to keep the old one. */
+    /* Optional callback that translates the addresses reported by HELLO, for clusters behind NAT. Either
+     * stores a new address in `mapped` (DISQ_ADDRESS_SIZE bytes) and returns true, or returns false to keep
+     * `address`. */
     bool (*map_address)(void *ctx, const char *address, char *mapped);
     void *map_ctx;
 
-    /* For logs and metrics: called during calls when something happens. Must not call the library. */
+    /* Optional callback for logging and metrics. Must not call back into the library or retain `event`. */
     void (*on_event)(void *ctx, const struct disq_event *event);
     void *event_ctx;
 
-    /* Sent with CLIENT SETNAME on every connection, including after a reconnect. Identifies the client in
-     * CLIENT LIST and in mockd's faults and reports. Printable ASCII without spaces. Default: no name. */
+    /* Client name, sent with CLIENT SETNAME on every new connection. It identifies the client in CLIENT LIST
+     * and in mockd's faults and reports. Must be printable ASCII without spaces. Default: no name */
     const char *name;
 
-    /* Limit for disq_pending. At the limit, starting any call, blocking or not, fails immediately with
-     * DISQ_BACKLOG_FULL; finish some calls and retry. Each pending call takes about 1 KiB plus up to four
-     * times the size of its command. To bound latency, use the calls that the cluster completes per second
-     * times the acceptable delay in seconds. disq_worker_new removes the limit, because in_flight bounds a
+    /* Maximum number of pending calls. At this limit, any new call fails immediately with DISQ_BACKLOG_FULL
+     * until you finish an earlier one. Each pending call uses about 1 KiB plus up to four times the size of
+     * its command. To bound latency, set the limit to the cluster's throughput in calls per second times the
+     * acceptable delay in seconds. disq_worker_new removes the limit, because in_flight already bounds a
      * worker's calls. Default: 100000 */
     int64_t max_pending;
 
-    int64_t reserved[6]; /* 0 */
+    int64_t reserved[6]; /* must be zero */
 };
 
-/* Sets an option by name. Returns 0, DISQ_UNKNOWN if there is no such option, or DISQ_INVALID if it does not
- * accept the value. Strings are not copied and must outlive `options`.
+/* Sets the option `name` from a string. String values are not copied, so they must outlive `options`. Returns
+ * 0, DISQ_UNKNOWN if `name` is not recognized, or DISQ_INVALID if `value` is invalid. The options are:
  *
- *     nodes, password, name                                 a string
+ *     nodes, password, name                                 string
  *     call_timeout, connect_timeout, backoff_initial,
  *     backoff_max, hello_interval, origin_window,
- *     move_dwell                                            a time: 500ms, 10s, 5m, 1h, 1d; 500 is 500ms
- *     connect_attempts, reply_max, elements_max,
- *     max_pending, move_margin, move_min_jobs               a number
- *     count_origins, ack_origin                             yes or no, 1 or 0 */
+ *     move_dwell                                            duration: 500ms, 10s, 5m, 1h, 1d (default unit:
+ * ms) connect_attempts, reply_max, elements_max, max_pending, move_margin, move_min_jobs integer
+ *     count_origins, ack_origin                             boolean: yes, no, 1 or 0 */
 int disq_options_set(struct disq_options *options, const char *name, const char *value);
 
-/* Checks options before you use them. Returns 0 if disq_new accepts them, DISQ_INVALID or DISQ_NO_MEMORY.
- * Writes what is wrong into `why`, or "", if size is not 0. */
-int disq_options_check(const struct disq_options *options, char *why, size_t size);
+/* Validates `options` without creating a client. Returns 0, DISQ_INVALID or DISQ_NO_MEMORY. Unless `size` is
+ * 0, stores a message of at most `size` bytes in `error`. The message is empty on success. */
+int disq_options_check(const struct disq_options *options, char *error, size_t size);
 
 struct disq;
 
-/* Creates a handle. It connects when the first call is made. Options and their strings are copied. If the
- * options are invalid, disq_error_text says why, and all calls fail with DISQ_INVALID. Returns NULL if there
- * is no memory. Free it with disq_free. */
+/* Creates a client, which connects on its first call. The options and their strings are copied. Returns NULL
+ * only if out of memory. If the options are invalid, every call fails with DISQ_INVALID and disq_error_text
+ * describes the problem. Free the client with disq_free. */
 struct disq *disq_new(const struct disq_options *options);
 
-/* Changes options.call_timeout_ms for the calls that are started from now on. */
+/* Sets the reply timeout for subsequent calls. Returns 0, or DISQ_INVALID if the value is out of range. */
 int disq_set_timeout(struct disq *client, int64_t call_timeout_ms);
 
-/* Closes all connections and frees the handle; NULL is allowed. Free its jobs, scans and workers first. Calls
- * the functions that were set by disq_on_done. Pending calls are cancelled: see disq_flush. */
+/* Closes all connections and frees the client. Free its jobs, scans and workers first. Pending calls are
+ * canceled and their disq_on_done callbacks are invoked; use disq_flush beforehand to let them complete. Does
+ * nothing if `client` is NULL. */
 void disq_free(struct disq *client);
 
-/* Explains why the last call has failed, or could not be started: the server's error line, or a sentence such
- * as "retry_s must be from 0 to 4294967295, got -1". "" if it succeeded. Valid until the next call. */
+/* Returns the error message for the last call, or "" if it succeeded. The message is either the server's
+ * error line or a description such as "retry_s must be from 0 to 4294967295, got -1". The client owns the
+ * string, which is valid until the next call. */
 const char *disq_error_text(const struct disq *client);
 
-/* The ID of the reading node: the next GETJOB goes there. "" if not known yet. */
+/* Returns the ID of the reading node (the target of the next GETJOB), or "" if it is not known yet. The
+ * client owns the string. */
 const char *disq_node(const struct disq *client);
 
-/* The ID of the home node. "" if the client is not connected. */
+/* Returns the ID of the home node, or "" if the client is not connected. The client owns the string. */
 const char *disq_home(const struct disq *client);
 
-/* Leaves the home node and the reading node: the next calls go to another node, if one can be reached. Calls
- * under way go on.
+/* Switches away from the current home node and reading node, provided that another node is reachable. Calls
+ * that are already in flight are not affected.
  *
- * The client does this by itself when its node is cut off from the others. If the node refuses a job with
- * -NOREPL, or if GETJOB has returned nothing for options.hello_interval_ms, the next call first asks another
- * node, which takes 1.5 s at most. If that node says that the client's node has failed, the client leaves it.
- * The client does not add the refused job again, since a copy of it may have survived. A GETJOB that waits
- * stays at its node: give it a timeout. */
+ * The client also switches automatically if its node is partitioned from the cluster. After a -NOREPL reply,
+ * or when GETJOB has returned no jobs for options.hello_interval_ms, the next call first queries another
+ * node, which takes at most 1.5 s. If that node reports the current one as failed, the client switches. The
+ * rejected job is not added again, because a replica may have survived. A blocked GETJOB never switches
+ * nodes, so give GETJOB a timeout. */
 void disq_move(struct disq *client);
 
-/* Writes the nodes that created our jobs to `origins`, at most `size` of them, beginning with the one known
- * for longest. Returns how many there are; 0 without options.count_origins. */
+/* Stores up to `size` per-origin job counts in `origins`, in the order in which the origins were first seen.
+ * Returns the total number of origins, which may exceed `size`, or 0 if options.count_origins is not set. */
 size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t size);
 
 /* ---- Jobs ---- */
 
-/* A received job. The caller owns it until disq_job_free. Each string is followed by a NUL that its size does
- * not include. */
+/* A received job. The caller owns it and must free it with disq_job_free. All strings are NUL-terminated, and
+ * their sizes exclude the terminator. */
 struct disq_job {
-    struct disq_job *next; /* the next job of the same reply, or NULL */
+    struct disq_job *next; /* next job from the same reply, or NULL */
     const char *queue;
     size_t queue_size;
-    const char *id; /* DISQ_ID_SIZE characters */
+    const char *id; /* job ID, DISQ_ID_SIZE characters long */
     const char *body;
     size_t body_size;
-    int64_t nacks; /* 0 unless GETJOB was sent with .withcounters, as by a worker with deliveries_max */
-    int64_t additional_deliveries; /* likewise */
+    int64_t nacks;                 /* NACK count; requires .withcounters, or deliveries_max for a worker */
+    int64_t additional_deliveries; /* redeliveries not caused by NACK; set only if `nacks` is requested */
 };
 
-/* Frees one job, but not the jobs after it in the list. The handle reuses its memory. NULL is allowed. */
+/* Frees a single job, ignoring job->next. The client may reuse the memory. Does nothing if `job` is NULL. */
 void disq_job_free(struct disq *client, struct disq_job *job);
 
-/* Frees a job and all jobs after it in the list. */
+/* Frees an entire list of jobs. Does nothing if `jobs` is NULL. */
 void disq_jobs_free(struct disq *client, struct disq_job *jobs);
 
-/* ---- Calls ----
+/* ---- Blocking calls ----
  *
- * Each of these sends a command and blocks until the reply is complete or a deadline passes. Queue names and
- * bodies may contain any byte. A queue_size of 0 means that the name is a C string. Pointers for results may
- * be NULL.
+ * Each function sends a command and blocks until the reply arrives or a timeout expires. It returns 0 or a
+ * negative enum disq_error; see disq_error_text for details. Output pointers may be NULL. Queue names and job
+ * bodies are binary-safe. If `queue_size` is 0, the queue name is a NUL-terminated string.
  *
- * Finding a node may take options.connect_timeout_ms. The node then has options.call_timeout_ms to reply;
- * disq_set_timeout changes that, and ADDJOB and GETJOB have timeouts of their own. This time begins when the
- * node has replied to the calls that were sent to it before: a slow call does not make those behind it late.
- * If a reply is late, its call fails with DISQ_TIMEOUT, or DISQ_MAYBE_SENT if it is ADDJOB, and the
- * connection is closed.
+ * Connecting may take up to options.connect_timeout_ms. The node must then reply within
+ * options.call_timeout_ms, except for ADDJOB and GETJOB, which have their own timeouts. The timeout starts
+ * once the node has replied to all earlier calls, so a slow call does not cause later ones to time out. On
+ * timeout, the connection is closed and the call fails with DISQ_TIMEOUT (DISQ_MAYBE_SENT for ADDJOB).
  *
- * If the connection is lost after a request was sent, the client sends the request again only if it does no
- * harm to execute the command twice. "Not repeated" below means that the call fails instead. */
+ * If the connection is lost after a request was sent, the client resends the request only if the command is
+ * idempotent. Commands documented as "never resent" fail instead. */
 
 struct disq_bytes {
     const void *data;
@@ -370,71 +372,74 @@ struct disq_bytes {
 
 struct disq_addjob_options {
     size_t queue_size;
-    /* How long replication may take. The reply may take 1500 ms more. 0: options.call_timeout_ms;
-     * DISQ_NO_TIMEOUT: no limit. */
+    /* Replication timeout, or DISQ_NO_TIMEOUT for none. The client waits an additional 1500 ms for the reply.
+     * Default: options.call_timeout_ms */
     int64_t timeout_ms;
-    /* The number of copies, 1 to 65535. 0: one on each node, at most 3; so no job can be added to a cluster
-     * of three while one node is down. */
+    /* Number of replicas, from 1 to 65535. The default is the cluster size, capped at 3, which means that a
+     * three-node cluster rejects new jobs while any node is down. */
     int64_t replicate;
-    int64_t ttl_s; /* then the job is deleted, even if nobody has got it. 0: a day */
-    int64_t retry_s;
-    bool at_most_once; /* RETRY 0; Disque then requires .replicate = 1 */
-    int64_t delay_s;
-    int64_t maxlen;
-    bool async;
-    bool allow_resend;   /* send again if the reply is lost, which may add the job twice */
-    int64_t reserved[4]; /* 0 */
+    int64_t ttl_s;     /* time until the job is deleted, even if undelivered. Default: one day */
+    int64_t retry_s;   /* time until an unacknowledged job is requeued. Default: ttl_s / 10, from 1 to 300 */
+    bool at_most_once; /* never redeliver the job (RETRY 0); requires .replicate = 1 */
+    int64_t delay_s;   /* time until the job is first queued */
+    int64_t maxlen;    /* fail with DISQ_MAXLEN if the queue already holds this many jobs */
+    bool async;        /* reply without waiting for replication */
+    bool allow_resend; /* resend if the reply is lost, at the risk of adding the job twice */
+    int64_t reserved[4]; /* must be zero */
 };
 
 struct disq_getjob_options {
     size_t queue_size;
-    const struct disq_bytes *queues; /* further queues; the queue argument may then be NULL */
+    const struct disq_bytes *queues; /* additional queues; if set, the `queue` argument may be NULL */
     size_t queue_count;
-    int64_t timeout_ms; /* how long to wait for a job. The reply may take 1500 ms more. 0: without limit, even
-                           at a node that is cut off: see disq_move */
-    int64_t count;      /* the most jobs to return. Default: 1 */
-    bool nohang;
-    bool withcounters;
-    int64_t reserved[4]; /* 0 */
+    int64_t timeout_ms;  /* time to wait for a job; the client allows 1500 ms more for the reply. If 0, waits
+                            indefinitely, even on a partitioned node (see disq_move) */
+    int64_t count;       /* maximum number of jobs to return. Default: 1 */
+    bool nohang;         /* return immediately if no job is available */
+    bool withcounters;   /* fill in each job's `nacks` and `additional_deliveries` */
+    int64_t reserved[4]; /* must be zero */
 };
 
-/* ADDJOB, to the home node. Writes the job's ID and a NUL, DISQ_ID_SIZE + 1 bytes, to id_out. Not repeated
- * unless .allow_resend is set: returns DISQ_MAYBE_SENT if the job may have been added although no reply
- * confirmed it. */
+/* Adds a job to `queue` on the home node (ADDJOB) and stores its NUL-terminated ID in `id_out`, which must
+ * hold DISQ_ID_SIZE + 1 bytes. If the reply is lost, returns DISQ_MAYBE_SENT because the job may have been
+ * added. The request is never resent unless .allow_resend is set. */
 int disq_addjob(struct disq *client, const char *queue, const void *body, size_t body_size,
                 const struct disq_addjob_options *options, char *id_out);
 
-/* GETJOB, to the reading node. *jobs is a list for disq_jobs_free; NULL if no job came in time. Not repeated:
- * jobs in a lost reply are delivered again after their retry time. */
+/* Fetches jobs from the reading node (GETJOB). Sets *jobs to a list that the caller frees with
+ * disq_jobs_free. If no job arrives in time, sets *jobs to NULL and returns 0. The request is never resent;
+ * if the reply is lost, Disque redelivers the jobs after their retry time. */
 int disq_getjob(struct disq *client, const char *queue, const struct disq_getjob_options *options,
                 struct disq_job **jobs);
 
-/* ACKJOB and FASTACK. Each ID goes to the node that delivered the job and to the node that created it, or to
- * any node if neither can be reached. *acked is the sum of what the delivering nodes replied. Returns
- * DISQ_BADID, and sends nothing, if one of the IDs is malformed. */
+/* Acknowledges `count` jobs (ACKJOB or FASTACK). Each ID is sent to the node that delivered the job and the
+ * node that created it, or to any node if neither is reachable. Sets *acked to the total reported by the
+ * delivering nodes. If any ID is malformed, returns DISQ_BADID without sending anything. */
 int disq_ackjob(struct disq *client, const char *const *ids, size_t count, int64_t *acked);
 int disq_fastack(struct disq *client, const char *const *ids, size_t count, int64_t *acked);
 
-/* The next five go to the node that delivered the job. If that node is not known or cannot be reached, they
- * go to the node that created the job, or else to any node. IDs for the same node share one request. */
+/* The next five commands are sent to the node that delivered the job. If that node is unknown or unreachable,
+ * they fall back to the node that created the job, then to any node. IDs are batched per node. */
 
-/* NACK: puts the jobs back into their queue at once. Not repeated. */
+/* Requeues `count` jobs immediately (NACK) and sets *queued to the number requeued. Never resent. */
 int disq_nack(struct disq *client, const char *const *ids, size_t count, int64_t *queued);
 
-/* WORKING: postpones the next delivery of the job by its retry time, which is written to *retry_s; 0: the job
- * is never delivered again. Fails with DISQ_NOJOB or DISQ_TOOLATE. */
+/* Postpones redelivery of a job by its retry time (WORKING) and stores that time in *retry_s, where 0 means
+ * that the job is never redelivered. May fail with DISQ_NOJOB or DISQ_TOOLATE. */
 int disq_working(struct disq *client, const char *id, int64_t *retry_s);
 
-/* ENQUEUE and DEQUEUE: not repeated. DELJOB deletes the jobs only on the nodes that it goes to. */
+/* Queues, dequeues or deletes `count` jobs, and stores the number of jobs affected in the last argument.
+ * ENQUEUE and DEQUEUE are never resent. DELJOB leaves the replicas on other nodes in place. */
 int disq_enqueue(struct disq *client, const char *const *ids, size_t count, int64_t *queued);
 int disq_dequeue(struct disq *client, const char *const *ids, size_t count, int64_t *dequeued);
 int disq_deljob(struct disq *client, const char *const *ids, size_t count, int64_t *deleted);
 
-/* QLEN: the number of jobs in the queue on the home node. */
+/* Sets *length to the number of jobs in `queue` on the home node (QLEN). */
 int disq_qlen(struct disq *client, const char *queue, size_t queue_size, int64_t *length);
 
-/* QPEEK: returns jobs of the home node's queue without delivering them. The first `count`, oldest first; or,
- * if count is negative, the last -count, newest first. *jobs is a list for disq_jobs_free. */
+/* Lists jobs in `queue` on the home node without delivering them (QPEEK). A positive `count` selects the
+ * oldest jobs, oldest first, and a negative one selects the newest, newest first. Free *jobs with
+ * disq_jobs_free. */
 int disq_qpeek(struct disq *client, const char *queue, size_t queue_size, int64_t count,
                struct disq_job **jobs);
 
@@ -443,39 +448,40 @@ enum disq_pause_state {
     DISQ_PAUSE_IN = 1,
     DISQ_PAUSE_OUT = 2,
     DISQ_PAUSE_ALL = 3,
-    DISQ_PAUSE_ASK = 4, /* do not change the state, only return it */
+    DISQ_PAUSE_ASK = 4, /* query the state without changing it */
 };
 
-/* PAUSE: sets the state of the queue on the home node, or on all nodes if `broadcast`. Writes the state that
- * the queue has now to *now. Not repeated if it changes only the home node. */
+/* Sets a queue's pause state (PAUSE) on the home node, or on all nodes if `broadcast` is true. `state` is an
+ * enum disq_pause_state. Stores the resulting state in *new_state. Only broadcasts and queries are resent. */
 int disq_pause(struct disq *client, const char *queue, size_t queue_size, unsigned state, bool broadcast,
-               int64_t *now);
+               int64_t *new_state);
 
+/* Checks that the home node is responding (PING), connecting first if necessary. */
 int disq_ping(struct disq *client);
 
-/* TIME: the home node's wall clock, in microseconds since 1970. */
+/* Sets *unix_us to the home node's wall-clock time, in microseconds since the Unix epoch (TIME). */
 int disq_time(struct disq *client, int64_t *unix_us);
 
 struct disq_hello_node {
     char id[DISQ_ID_SIZE + 1];
     char address[DISQ_ADDRESS_SIZE];
-    int priority; /* 1: healthy. 10 and above: avoid this node. 100: it is failing or leaving */
+    int priority; /* 1 if healthy, 10 or more if best avoided, 100 if failing or leaving */
 };
 
 struct disq_hello {
     int64_t version;
-    char id[DISQ_ID_SIZE + 1]; /* the node that replied */
+    char id[DISQ_ID_SIZE + 1]; /* ID of the node that replied */
     const struct disq_hello_node *nodes;
     size_t node_count;
 };
 
-/* HELLO: the nodes of the cluster as the home node knows them. hello->nodes belongs to the handle and is
- * valid until the next call finishes. */
+/* Retrieves the home node's view of the cluster (HELLO). The client owns hello->nodes, which is valid until
+ * the next call finishes. */
 int disq_hello(struct disq *client, struct disq_hello *hello);
 
 enum disq_reply_type {
-    DISQ_REPLY_NIL,       /* $-1 */
-    DISQ_REPLY_NIL_ARRAY, /* *-1 */
+    DISQ_REPLY_NIL,       /* null bulk string ($-1) */
+    DISQ_REPLY_NIL_ARRAY, /* null array (*-1) */
     DISQ_REPLY_STATUS,
     DISQ_REPLY_ERROR,
     DISQ_REPLY_INTEGER,
@@ -485,73 +491,74 @@ enum disq_reply_type {
 
 struct disq_reply {
     enum disq_reply_type type;
-    const char *text; /* the text of a status, error or string; followed by a NUL */
-    size_t size;      /* of the text, without the NUL */
+    const char *text; /* NUL-terminated contents of a status, error or string reply */
+    size_t size;      /* length of `text`, excluding the NUL */
     int64_t integer;
-    size_t count;                   /* elements of an array */
-    const struct disq_reply *first; /* the first element */
-    const struct disq_reply *next;  /* the element after this one, or NULL */
+    size_t count;                   /* number of array elements */
+    const struct disq_reply *first; /* first array element */
+    const struct disq_reply *next;  /* next element of the enclosing array, or NULL */
 };
 
-/* Finds a value by name in an array [name, value, name, value…]. NULL: there is no such name. */
+/* Looks up `name` in an array of alternating names and values. Returns the value, or NULL if not found. */
 const struct disq_reply *disq_reply_field(const struct disq_reply *reply, const char *name);
 
-/* Sends any command to the home node. An error reply does not make the call fail: it is returned as a reply.
- * *reply belongs to the handle and is valid until the next call finishes. Not repeated. */
+/* Sends an arbitrary command to the home node. `args` has `count` elements, starting with the command name.
+ * An error reply is stored in *reply like any other and does not fail the call. The client owns *reply, which
+ * is valid until the next call finishes. The request is never resent. */
 int disq_command(struct disq *client, const struct disq_bytes *args, size_t count,
                  const struct disq_reply **reply);
 
 /* ---- Inspecting jobs and queues ----
  *
- * Strings and arrays in these results belong to the handle and are valid until the next call finishes. */
+ * The client owns the strings and arrays in these results, which are valid until the next call finishes. */
 
 struct disq_show {
     const char *id;
-    struct disq_bytes queue; /* .data is NULL if the node only knows that the job was acknowledged */
+    struct disq_bytes queue; /* .data is NULL if the node holds only an acknowledgment for the job */
     const char *state;       /* "wait-repl", "active", "queued" or "acked" */
     int64_t replicate;
     int64_t ttl_s;
-    int64_t created_at_ns; /* orders jobs by age; do not compare it with a clock */
+    int64_t created_at_ns; /* creation time; suitable for ordering jobs, but not for comparing with a clock */
     int64_t delay_s;
     int64_t retry_s;
     int64_t nacks;
     int64_t additional_deliveries;
-    const struct disq_reply *nodes_delivered; /* an array of node IDs; likewise nodes_confirmed */
+    const struct disq_reply *nodes_delivered; /* array of node IDs, as is nodes_confirmed */
     const struct disq_reply *nodes_confirmed;
-    int64_t next_requeue_ms; /* from now; -1: never */
-    int64_t next_awake_ms;   /* from now */
-    struct disq_bytes body;  /* .data is NULL if .queue.data is */
-    int64_t reserved[4];     /* 0 */
+    int64_t next_requeue_ms; /* time until the job is requeued, or -1 for never */
+    int64_t next_awake_ms;   /* time until the job's timer next fires */
+    struct disq_bytes body;  /* .data is NULL whenever queue.data is NULL */
+    int64_t reserved[4];     /* set to zero */
 };
 
-/* SHOW: to the node that delivered the job, or else as described at disq_nack. DISQ_NOJOB: the node does not
- * know the job. */
+/* Retrieves the details of a job (SHOW). The request is routed in the same way as for disq_nack. Returns
+ * DISQ_NOJOB if the node has no record of the job. */
 int disq_show(struct disq *client, const char *id, struct disq_show *show);
 
 struct disq_qstat {
-    struct disq_bytes name; /* .data is NULL, and all other fields are 0, if the node has no such queue */
-    int64_t length;         /* jobs */
+    struct disq_bytes name; /* if the queue does not exist, .data is NULL and all other fields are zero */
+    int64_t length;         /* number of queued jobs */
     int64_t age_s;
     int64_t idle_s;
-    int64_t blocked;                      /* clients that wait for a job */
-    const struct disq_reply *import_from; /* an array of node IDs */
-    int64_t import_rate;                  /* jobs per second */
+    int64_t blocked;                      /* number of clients blocked in GETJOB */
+    const struct disq_reply *import_from; /* IDs of the nodes that jobs are imported from */
+    int64_t import_rate;                  /* jobs imported per second */
     int64_t jobs_in;
     int64_t jobs_out;
     const char *pause;   /* "none", "in", "out" or "all" */
-    int64_t reserved[4]; /* 0 */
+    int64_t reserved[4]; /* set to zero */
 };
 
-/* QSTAT, to the home node. */
+/* Retrieves statistics for `queue` on the home node (QSTAT). A nonexistent queue is not an error. */
 int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat *qstat);
 
 struct disq_qscan_options {
-    int64_t count;       /* roughly how many queues each request returns. Default: 100 */
-    int64_t min_length;  /* only queues with at least this many jobs */
-    int64_t max_length;  /* only queues with at most this many jobs. 0: no limit */
-    int64_t import_rate; /* only queues that import at least this many jobs per second */
-    bool busyloop;       /* one request for everything, during which the node serves nobody else */
-    int64_t reserved[4]; /* 0 */
+    int64_t count;       /* approximate number of queues per request. Default: 100 */
+    int64_t min_length;  /* minimum queue length to match */
+    int64_t max_length;  /* maximum queue length to match, or 0 for no limit */
+    int64_t import_rate; /* minimum import rate to match, in jobs per second */
+    bool busyloop;       /* scan in a single request, which blocks the node until it completes */
+    int64_t reserved[4]; /* must be zero */
 };
 
 enum disq_state {
@@ -563,68 +570,71 @@ enum disq_state {
 };
 
 struct disq_jscan_options {
-    int64_t count;     /* roughly how many jobs each request returns. Default: 100 */
-    const char *queue; /* only jobs of this queue */
+    int64_t count;     /* approximate number of jobs per request. Default: 100 */
+    const char *queue; /* queue to match, or NULL for all queues */
     size_t queue_size;
-    unsigned states;     /* only jobs in these states: DISQ_STATE_ACTIVE | DISQ_STATE_QUEUED. 0: all */
-    bool full_jobs;      /* items are whole jobs, for disq_show_parse, instead of IDs */
-    bool busyloop;       /* as in disq_qscan_options */
-    int64_t reserved[4]; /* 0 */
+    unsigned states;     /* bitwise OR of the enum disq_state values to match, or 0 for all */
+    bool full_jobs;      /* return full job details for disq_show_parse instead of IDs */
+    bool busyloop;       /* scan in a single request, which blocks the node until it completes */
+    int64_t reserved[4]; /* must be zero */
 };
 
 struct disq_scan;
 
-/* QSCAN and JSCAN: iterate over the names of all queues, or over all jobs, of the home node:
+/* Creates an iterator over the queue names (QSCAN) or jobs (JSCAN) on the home node. Returns NULL if out of
+ * memory. Other calls may be made during a scan. Queues and jobs that are created or deleted in the meantime
+ * may be skipped or returned twice.
  *
  *     scan = disq_qscan(client, NULL);
  *     while ((rc = disq_scan_next(scan, &name)) == 0 && name != NULL)
  *         printf("%s\n", name->text);
- *     disq_scan_free(scan);
- *
- * disq_qscan and disq_jscan return NULL if there is no memory. You may make other calls during a scan. An
- * item is valid until the next disq_scan_next. Queues and jobs that are created or deleted during the scan
- * may be missing or appear twice. disq_scan_next returns DISQ_CLOSED if the client had to change its home
- * node: start again. */
+ *     disq_scan_free(scan); */
 struct disq_scan *disq_qscan(struct disq *client, const struct disq_qscan_options *options);
 struct disq_scan *disq_jscan(struct disq *client, const struct disq_jscan_options *options);
+
+/* Sets *item to the next item, or to NULL at the end of the scan. May block. The item is valid until the next
+ * disq_scan_next. Returns DISQ_CLOSED if the home node changed, in which case you must start a new scan. */
 int disq_scan_next(struct disq_scan *scan, const struct disq_reply **item);
+
+/* Frees an iterator. Does nothing if `scan` is NULL. */
 void disq_scan_free(struct disq_scan *scan);
 
-/* INFO of the home node: one section, or the default ones if `section` is NULL. *text is a string of lines
- * "name:value"; it belongs to the handle and is valid until the next call finishes. */
+/* Retrieves one INFO section from the home node, or the default sections if `section` is NULL. Sets *text to
+ * a string reply of "name:value" lines, which the client owns and which is valid until the next call
+ * finishes. */
 int disq_info(struct disq *client, const char *section, const struct disq_reply **text);
 
-/* Finds a value in the text of INFO, or of CLUSTER INFO by disq_command. No NUL follows the value; .data is
- * NULL if there is none. */
+/* Looks up the field `name` in an INFO or CLUSTER INFO reply. The result points into `text` and is not
+ * NUL-terminated. Its .data is NULL if the field is not found. */
 struct disq_bytes disq_info_field(const struct disq_reply *text, const char *name);
 
-/* AUTH: changes the password for this connection and for all later ones. A wrong password is DISQ_ERR, or
- * DISQ_NOAUTH if no node accepts a connection with it. */
+/* Sets the password for the current connection and all future ones (AUTH). If the password is wrong, returns
+ * DISQ_ERR, or DISQ_NOAUTH if the client had to connect and every node rejected the password. */
 int disq_auth(struct disq *client, const char *password);
 
-/* ---- Calls that do not block ----
+/* ---- Non-blocking calls ----
  *
- * Every call above has a disq_…_start, which takes the same arguments but no pointer for the result. It
- * returns 0, or an error if the call could not be started. Then drive the client until the call is done, and
- * fetch its result with the disq_finish_… for its type:
+ * Each blocking call has a disq_*_start variant, which takes the same arguments except for the output
+ * pointer. It returns 0, or an error if the call could not be started. Drive the client until the call is
+ * done, then finish the call by collecting its result with the matching disq_finish_* function:
  *
  *     rc = disq_getjob_start(client, "mail", NULL);
  *     while (!disq_is_done(client)) {
  *         count = disq_poll_handles(client, ready, 8);
- *         ... poll these connections, at most until disq_next_deadline(client) ...
+ *         ... poll these handles, with disq_next_deadline(client) as the deadline ...
  *         disq_process(client);
  *     }
  *     rc = disq_finish_jobs(client, &jobs);
  *
- * You can start up to options.max_pending calls before you finish the first one. Requests for the same node
- * go out in one write. Calls finish in the order in which they were started. Nothing is sent before
- * disq_process or disq_wait.
+ * Up to options.max_pending calls can be pending (started but not finished), and they must be finished in the
+ * order in which they were started. Nothing is sent until disq_process or disq_wait is called. Requests for
+ * the same node are then pipelined in a single write.
  *
- * A node handles the calls of a connection one after the other, so a GETJOB that waits for a job delays those
- * behind it. If that GETJOB has no timeout, the timeouts of the calls behind it begin at once. Give GETJOB a
- * short timeout, or a handle of its own.
+ * A node processes each connection's requests sequentially, so a blocked GETJOB delays the calls after it. If
+ * that GETJOB has no timeout, the timeouts of those calls start immediately. To avoid this, give GETJOB a
+ * short timeout or a dedicated client.
  *
- * You may make a blocking call while others are under way. It waits only for its own reply. */
+ * A blocking call may be made while other calls are pending. It waits only for its own reply. */
 
 int disq_addjob_start(struct disq *client, const char *queue, const void *body, size_t body_size,
                       const struct disq_addjob_options *options);
@@ -651,25 +661,27 @@ int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_
 int disq_info_start(struct disq *client, const char *section);
 int disq_auth_start(struct disq *client, const char *password);
 
-/* Finish the call that was started first and return what the blocking call would. DISQ_AGAIN: it is not done
- * yet. DISQ_INVALID: no call was started, or it has a result of another type. disq_finish accepts every call
- * and drops its result. */
+/* Finishes the oldest pending call and returns the same result as its blocking variant, with the same
+ * ownership rules. Returns DISQ_AGAIN if the call is not done yet, or DISQ_INVALID if no call is pending or
+ * the result has a different type. disq_finish works for any call and discards the output. */
 int disq_finish(struct disq *client);
-int disq_finish_number(struct disq *client, int64_t *number);
-int disq_finish_id(struct disq *client, char *id_out); /* the ID of the job that addjob has added */
-int disq_finish_jobs(struct disq *client, struct disq_job **jobs); /* the jobs of getjob or qpeek */
+int disq_finish_number(struct disq *client, int64_t *number);      /* for calls with an int64_t result */
+int disq_finish_id(struct disq *client, char *id_out);             /* for ADDJOB */
+int disq_finish_jobs(struct disq *client, struct disq_job **jobs); /* for GETJOB and QPEEK */
 int disq_finish_hello(struct disq *client, struct disq_hello *hello);
 
-/* For command and info. Also for show and qstat, whose replies disq_show_parse and disq_qstat_parse read; and
- * for qscan and jscan, whose replies are [cursor, [item…]]. A scan begins with the cursor "0", and ends when
- * a reply has the cursor "0". */
+/* Finishes a disq_command_start, INFO, SHOW, QSTAT, QSCAN or JSCAN call and sets *reply to the raw reply.
+ * Scan replies have the form [cursor, [item, ...]]. Start with cursor "0" and stop when "0" is returned. */
 int disq_finish_reply(struct disq *client, const struct disq_reply **reply);
+
+/* Parses a SHOW or QSTAT reply into a struct that points into `reply`. Returns 0, DISQ_INVALID if `reply` is
+ * NULL, DISQ_PROTOCOL if it is malformed, or DISQ_NOJOB if SHOW returned nil. */
 int disq_show_parse(const struct disq_reply *reply, struct disq_show *show);
 int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat *qstat);
 
-/* ---- A function for each call ----
+/* ---- Completion callbacks ----
  *
- * Instead of finishing the calls in your loop, you can give each a function and its context:
+ * Instead of finishing calls in your own loop, you can attach a callback to each call:
  *
  *     static void on_added(void *ctx, struct disq *client)
  *     {
@@ -680,80 +692,81 @@ int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat *qstat);
  *
  *     rc = disq_on_done(client, disq_addjob_start(client, "orders", body, size, NULL), on_added, order);
  *
- * Then call disq_dispatch after disq_process. The libevent adapter does that. */
+ * To run the callbacks, call disq_dispatch after disq_process. The libevent adapter does this for you. */
 
-/* Called once the call is done. May finish it with a disq_finish_… to get its result; otherwise the call is
- * finished afterwards. May start calls, make blocking ones, and free the client. */
+/* Called when a call completes. The callback can collect the result with a disq_finish_* function; otherwise
+ * the result is discarded. It may also start new calls, make blocking calls and free the client. */
 typedef void disq_done(void *ctx, struct disq *client);
 
-/* Sets the function of the call that was just started. `rc` is the result of its disq_…_start: if that is an
- * error there is no call, and `done` is never called. Returns rc.
+/* Attaches a completion callback to the call that was just started. Pass the return value of the disq_*_start
+ * function as `rc`. Returns `rc`.
  *
- * Otherwise `done` is called exactly once. If the client is freed before, disq_free calls it: the result is
- * then DISQ_CANCELLED, as it is for calls that `done` tries to start. */
+ * If `rc` is an error, `done` is never invoked. Otherwise it is invoked exactly once. If the client is freed
+ * first, disq_free invokes `done`, and both this call and any that `done` starts fail with DISQ_CANCELLED. */
 int disq_on_done(struct disq *client, int rc, disq_done *done, void *ctx);
 
-/* Calls the functions of the calls that are done, in the order in which they were started. Returns true if it
- * has stopped at one that is done but has no function: finish it. False if the first call is not done, there
- * is none, or a function has freed the client. */
+/* Invokes the callbacks of completed calls, in the order in which the calls were started. Returns true if it
+ * stopped at a completed call that has no callback, which the caller must then finish. Returns false if the
+ * oldest call is still in progress, no call is pending, or a callback freed the client. */
 bool disq_dispatch(struct disq *client);
 
 /* ---- Driving the client ---- */
 
-/* Does everything that can be done without blocking: connects, sends, receives, checks deadlines. Returns 0
- * if the first call is done or there is none, else DISQ_AGAIN. You may call it at any time. */
+/* Connects, sends, receives and checks timeouts, all without blocking. May be called at any time. Returns
+ * DISQ_AGAIN if the oldest pending call is still in progress, and 0 otherwise. */
 int disq_process(struct disq *client);
 
-/* True if the first call is done or there is none. */
+/* Returns true if the oldest pending call has completed or no call is pending. */
 bool disq_is_done(const struct disq *client);
 
-/* The number of calls that were started and not finished. */
+/* Returns the number of calls that have been started but not yet finished. */
 size_t disq_pending(const struct disq *client);
 
-/* The clock that deadlines refer to, in microseconds. */
+/* Returns the current time in microseconds, on the clock used for deadlines. */
 int64_t disq_now_us(const struct disq *client);
 
-/* Writes the connections to poll to `ready`, at most `size` of them. Returns how many there are, which may be
- * more. */
+/* Stores up to `size` entries in `ready`, each with a handle and the events to poll for. Returns the total
+ * number of handles, which may exceed `size`. */
 size_t disq_poll_handles(const struct disq *client, struct disq_ready *ready, size_t size);
 
-/* When to call disq_process even if no connection is ready, on the clock of disq_now_us. Or DISQ_NEVER. Check
- * disq_is_done before you wait: a blocking call or disq_cancel may have completed the first call. */
+/* Returns the time (see disq_now_us) at which disq_process must be called even if no handle is ready, or
+ * DISQ_NEVER. Check disq_is_done before waiting, because a blocking call or disq_cancel may already have
+ * completed the oldest call. */
 int64_t disq_next_deadline(const struct disq *client);
 
-/* Call it before you drive the client in an event loop; the libevent adapter does. From then on, host names
- * are resolved on threads, so that the loop is not blocked. DISQ_INVALID: an event loop cannot wait for this
- * environment, and disq_error_text says why. */
+/* Prepares the client for use in an event loop by moving host name resolution to background threads. The
+ * libevent adapter calls this for you. Returns 0, or DISQ_INVALID if the client's options are invalid or its
+ * environment does not support event loops; see disq_error_text. */
 int disq_use_event_loop(struct disq *client);
 
-/* Blocks until the first call is done. */
+/* Blocks until the oldest pending call completes. Returns immediately if no call is pending. */
 void disq_wait(struct disq *client);
 
-/* Blocks until all calls are done, for at most timeout_ms (0: do not block; DISQ_NO_TIMEOUT: no limit). Call
- * it before disq_free so that no ADDJOB or ACKJOB is dropped. Runs callbacks as disq_dispatch does, and also
- * waits for the calls that they start. Calls without a callback still have to be finished to get their
- * results.
+/* Waits up to `timeout_ms` for all pending calls to complete. Pass 0 to avoid blocking, or DISQ_NO_TIMEOUT to
+ * wait indefinitely. Call this before disq_free so that no ADDJOB or ACKJOB is dropped. Callbacks are invoked
+ * as in disq_dispatch, and any calls that they start are awaited too. Calls without a callback must still be
+ * finished to obtain their results.
  *
- * Returns 0 if all calls are done, even if some failed. DISQ_TIMEOUT: the remaining calls stay pending and
- * their connections stay open. DISQ_CANCELLED: a callback freed the client. DISQ_INVALID: timeout_ms is out
- * of range.
+ * Returns 0 if all calls completed, even if some failed. Returns DISQ_TIMEOUT if the timeout expired, in
+ * which case the remaining calls stay pending and their connections stay open. Returns DISQ_CANCELLED if a
+ * callback freed the client, or DISQ_INVALID if `timeout_ms` is out of range.
  *
- * Do not block an event loop with it. Instead, stop starting calls, and keep the loop running until
+ * Do not call this function from an event loop. Instead, stop starting calls and keep the loop running until
  * disq_pending returns 0 or your own timer expires. To shut down a worker, use disq_worker_stop. */
 int disq_flush(struct disq *client, int64_t timeout_ms);
 
-/* Cancels all calls. Those that were not done fail with DISQ_CANCELLED, though the node may have carried them
- * out; finish them as usual. Connections on which a reply is still expected are closed. */
+/* Cancels all calls in progress and closes any connection that is awaiting a reply. The calls fail with
+ * DISQ_CANCELLED, although the node may have executed them, and must still be finished as usual. */
 void disq_cancel(struct disq *client);
 
-/* ---- A worker ----
+/* ---- Workers ----
  *
- * A worker fetches jobs, passes them to your function and acknowledges them:
+ * A worker fetches jobs, passes them to your handler and acknowledges them:
  *
  *     static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
  *     {
  *         if (!is_address(job->body))
- *             return DISQ_JOB_DEAD; // moves to dead_queue
+ *             return DISQ_JOB_DEAD; // moves the job to dead_queue
  *         return send_mail(job->body) ? DISQ_JOB_DONE : disq_worker_retry(worker, job, 60);
  *     }
  *
@@ -761,118 +774,126 @@ void disq_cancel(struct disq *client);
  *         .queue = "mail", .handle = handle, .dead_queue = "mail-dead", .in_flight = 1000};
  *
  *     worker = disq_worker_new(client, &options);
- *     rc = disq_worker_run(worker); // until disq_worker_stop
+ *     rc = disq_worker_run(worker); // runs until disq_worker_stop
  *     disq_worker_free(worker);
  *
- * Jobs are fetched and acknowledged in batches; the acknowledgements of one batch and the request for the
- * next go out in one write. If a node fails, the worker goes on with another one. A job is acknowledged only
- * after it was handled: it may be handled twice, but it is never lost.
+ * Jobs are fetched and acknowledged in batches, and the acknowledgments for one batch are pipelined with the
+ * request for the next. If a node fails, the worker fails over to another. Processing is at-least-once: a job
+ * is acknowledged only after it has been handled, so it may be handled twice but is never dropped.
  *
- * Disque may deliver a job again after its acknowledgement, when another node had fetched it. The worker
- * remembers most of the last 8192 jobs that it has finished. If one of them comes again, it is neither
- * handled nor moved to dead_queue, but acknowledged at one more node. */
+ * Disque can redeliver an acknowledged job if another node had imported it. The worker therefore remembers
+ * most of the last 8192 jobs that it finished. If one of them is redelivered, the worker acknowledges it on
+ * one more node instead of handling it again or moving it to dead_queue. */
 
 struct disq_worker;
 
-/* What the worker does with a job that was handled. If the work may succeed later, return the result of
- * disq_worker_retry instead. */
+/* A handler's return value, which tells the worker what to do with the job. To retry the job after a delay,
+ * return the result of disq_worker_retry instead. */
 enum disq_outcome {
-    DISQ_JOB_DONE,    /* acknowledge it */
-    DISQ_JOB_FAILED,  /* put it back at once, as disq_worker_retry does with a pause of 0 */
-    DISQ_JOB_DEAD,    /* it can never succeed: move it to dead_queue, or without one, do nothing */
-    DISQ_JOB_UNACKED, /* do nothing: Disque delivers it again after its retry time */
-    DISQ_JOB_PENDING, /* nothing yet: you will call disq_worker_done */
+    DISQ_JOB_DONE,    /* success: acknowledge the job */
+    DISQ_JOB_FAILED,  /* temporary failure: requeue the job now, like disq_worker_retry with no delay */
+    DISQ_JOB_DEAD,    /* permanent failure: move the job to dead_queue if set, otherwise do nothing */
+    DISQ_JOB_UNACKED, /* do nothing, so that Disque redelivers the job after its retry time */
+    DISQ_JOB_PENDING, /* still in progress: report the outcome later with disq_worker_done */
 };
 
 struct disq_worker_options {
-    const char *queue; /* queues as in struct disq_getjob_options; there must be at least one */
+    const char *queue; /* queues to read, as for disq_getjob; at least one is required */
     size_t queue_size;
     const struct disq_bytes *queues;
     size_t queue_count;
 
-    /* Required. Handles one job, which is valid until the worker has its outcome. May make blocking calls on
-     * the client, but start no others, and not free the worker. */
+    /* Job handler (required). `job` remains valid until its outcome is reported. The handler may make
+     * blocking calls on the client, but must not start non-blocking calls or free the worker. */
     enum disq_outcome (*handle)(void *ctx, struct disq_worker *worker, const struct disq_job *job);
     void *ctx;
 
-    int64_t batch;     /* the most jobs to fetch at a time. Default: 16 */
-    int64_t in_flight; /* the most jobs to hold at a time. More than `batch` is only useful with
-                          DISQ_JOB_PENDING. Default: `batch` */
-    int64_t poll_ms;   /* how long each GETJOB waits, if no WORKING is due before. Stopping an idle worker
-                          takes as long, and so may sending the outcome of a DISQ_JOB_PENDING. Default: 1000 */
+    int64_t batch;     /* maximum number of jobs per GETJOB. Default: 16 */
+    int64_t in_flight; /* maximum number of jobs held at once. Values above `batch` are useful only
+                        * with DISQ_JOB_PENDING. Default: `batch` */
+    int64_t poll_ms;   /* GETJOB timeout, shortened if a heartbeat is due. Stopping an idle worker or
+                        * sending a pending job's outcome can take this long. Default: 1000 */
     bool fast_ack;     /* acknowledge with FASTACK instead of ACKJOB */
 
-    /* While it holds a job, the worker sends WORKING: first after half a second, then each time half of the
-     * job's retry time has passed. */
-    bool no_heartbeat; /* never send WORKING */
+    /* If true, disables heartbeats. By default, the worker sends WORKING for each job that it holds, first
+     * after 500 ms and then at intervals of half the job's retry time. */
+    bool no_heartbeat;
 
-    /* Gets the jobs that are DISQ_JOB_DEAD. If the reply to ADDJOB is lost, a job may be there twice. */
+    /* Optional dead-letter queue for DISQ_JOB_DEAD jobs. A job may be added twice if an ADDJOB reply is
+     * lost. */
     const char *dead_queue;
     size_t dead_queue_size;
 
-    /* A job that was delivered more often than this is not handled but moved to dead_queue. 0: no limit. When
-     * nodes pass a job on, some deliveries are not counted, and it is handled more often. */
+    /* Maximum deliveries per job, or 0 for no limit. A job that exceeds the limit is moved to dead_queue,
+     * which must be set, without being handled. The limit is approximate, because Disque misses some
+     * deliveries when it transfers a job between nodes. */
     int64_t deliveries_max;
 
-    /* For jobs in dead_queue; queue_size and delay_s are ignored. The default of replicate is 2 here, or 1 if
-     * there is one node. Set ttl_s: by default these jobs too are deleted after a day. */
+    /* ADDJOB options for dead_queue; queue_size and delay_s are ignored. `replicate` defaults to 2, or to 1
+     * in a single-node cluster. Consider setting ttl_s, because dead jobs otherwise expire after one day. */
     struct disq_addjob_options add;
-    int64_t reserved[8]; /* 0 */
+    int64_t reserved[8]; /* must be zero */
 };
 
-/* Creates a worker, which borrows the client: free the worker first, and have no other calls under way when
- * it runs. Options and names are copied. Returns NULL if the options are invalid or there is no memory:
- * disq_error_text(client) says why, also after disq_worker_run(NULL). */
+/* Creates a worker that uses `client`. The client must outlive the worker and must have no other pending
+ * calls while the worker runs. The options and queue names are copied. Returns NULL if the options are
+ * invalid or memory runs out. disq_error_text(client) then gives the reason, even after
+ * disq_worker_run(NULL). */
 struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worker_options *options);
 
-/* Frees the worker. Jobs that it still holds are neither acknowledged nor put back. NULL is allowed. */
+/* Frees the worker without acknowledging or requeuing its jobs. Does nothing if `worker` is NULL. */
 void disq_worker_free(struct disq_worker *worker);
 
-/* Works until disq_worker_stop, and then returns 0. Returns an error only if a retry cannot help, such as
- * DISQ_NOAUTH. */
+/* Runs the worker until disq_worker_stop is called, then returns 0. Transient errors are retried, so only
+ * permanent errors such as DISQ_NOAUTH are returned. */
 int disq_worker_run(struct disq_worker *worker);
 
-/* For your own event loop: does what can be done without blocking and handles at most one job. Returns
- * DISQ_AGAIN while the worker runs: poll the connections of disq_poll_handles, at most until
- * disq_worker_next_deadline, and call it again. Otherwise returns what disq_worker_run does. */
+/* Runs one non-blocking iteration of the worker, handling at most one job, for use in your own event loop.
+ * Returns DISQ_AGAIN while the worker is running; poll the handles from disq_poll_handles and then call this
+ * function again. Any other return value has the same meaning as for disq_worker_run. */
 int disq_worker_step(struct disq_worker *worker);
+
+/* Returns the time (see disq_now_us) by which disq_worker_step must be called again, or DISQ_NEVER. */
 int64_t disq_worker_next_deadline(struct disq_worker *worker);
 
-/* Stops the worker once the jobs that it holds are handled and acknowledged. You may call this from a signal
- * handler or another thread. Stopping takes up to poll_ms, and 1.5 s more if a node does not reply. If no
- * node replies any more, it takes up to call_timeout_ms and connect_timeout_ms more. */
+/* Asks the worker to stop after handling and acknowledging the jobs that it holds. Safe to call from a signal
+ * handler or another thread. Stopping takes up to poll_ms, plus 1.5 s if a node is unresponsive. If all nodes
+ * are unresponsive, it can take an additional call_timeout_ms + connect_timeout_ms. */
 void disq_worker_stop(struct disq_worker *worker);
 
-/* Ends a job that was DISQ_JOB_PENDING. Call disq_worker_step afterwards, or disq_libevent_update.
- * DISQ_INVALID: the job is not pending, or the outcome is DISQ_JOB_PENDING again. */
+/* Reports the outcome of a job whose handler returned DISQ_JOB_PENDING. Call disq_worker_step or
+ * disq_libevent_update afterward. Returns 0, or DISQ_INVALID if the job is not pending or `outcome` is
+ * DISQ_JOB_PENDING. */
 int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enum disq_outcome outcome);
 
-/* Has a job tried again after a pause, without blocking. Call it in the handler, and return its result, which
- * is DISQ_JOB_PENDING; or call it for a job that is pending already, as disq_worker_done.
+/* Schedules a job to be retried after `pause_s` seconds, without blocking. Always returns DISQ_JOB_PENDING,
+ * which a handler should return in turn. Can also be used instead of disq_worker_done for a pending job.
  *
- * The worker keeps the job for that time, and then puts it back into its queue by NACK; sooner if the worker
- * stops. Disque delivers the oldest job first: after a pause of 0 the worker mostly gets it again at once,
- * and newer jobs wait. deliveries_max counts these tries. The job takes one of the in_flight places
- * meanwhile. If all are taken by such jobs, one of them comes again after its retry time instead, to make
- * room: set in_flight to more than the number of jobs that may wait. This needs heartbeats, and so does a
- * pause that is longer than the retry time. If all nodes that have the job crash meanwhile, it is lost, like
- * any other job. */
+ * The worker holds the job until the delay elapses or the worker stops, and then requeues it with NACK. Each
+ * retry counts toward deliveries_max. Because Disque delivers the oldest job first, a job retried with no
+ * delay usually comes straight back, ahead of newer jobs.
+ *
+ * A delayed job occupies an in_flight slot. If delayed jobs fill every slot, the worker releases one of them,
+ * and Disque redelivers it after its retry time. To avoid this, set in_flight higher than the expected number
+ * of delayed jobs. Releasing a slot requires heartbeats, as does a delay longer than the retry time. Like any
+ * other job, a delayed job is lost if all nodes that hold it crash. */
 enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t pause_s);
 
-/* Sends the WORKING commands that are due. Call it from a handler that takes longer than half a second, as
- * often as you can: the retry time of the job began when it was queued. */
+/* Sends any heartbeats (WORKING) that are due. A handler that runs for more than 500 ms should call this as
+ * often as possible, because the job's retry timer started when the job was queued. */
 void disq_worker_heartbeat(struct disq_worker *worker);
 
 struct disq_worker_counts {
-    int64_t done;
-    int64_t failed;  /* put back, to be tried again */
-    int64_t unacked; /* includes jobs that could not be put back or moved to dead_queue */
-    int64_t dead;    /* moved to dead_queue */
+    int64_t done;    /* jobs handled successfully */
+    int64_t failed;  /* jobs requeued for another attempt */
+    int64_t unacked; /* jobs left unacknowledged, including those that could not be requeued or moved */
+    int64_t dead;    /* jobs moved to dead_queue */
     int64_t heartbeats;
-    int64_t held;        /* jobs that the worker holds now */
-    int64_t reserved[4]; /* 0 */
+    int64_t held;        /* jobs currently held by the worker */
+    int64_t reserved[4]; /* set to zero */
 };
 
+/* Returns a snapshot of the worker's counters, or all zeros if `worker` is NULL. */
 struct disq_worker_counts disq_worker_counts(const struct disq_worker *worker);
 
 #pragma GCC diagnostic pop

@@ -2,37 +2,35 @@
 #ifndef MOCKD_CLOCK_H
 #define MOCKD_CLOCK_H
 
-/* One virtual clock for a whole test: for the cluster, for libevent, and for every client in its loop.
+/* A virtual clock shared by the cluster, libevent and every client in the event loop.
  *
- * A program that is linked with this library (-lmockd-clock) can choose that clock:
+ * To use it, link the test with -lmockd-clock and set options.set_clock:
  *
  *     struct mockd_serve_options options = {
  *         .cluster = {.nodes = 3}, .base = base, .set_clock = mockd_set_clock};
  *     struct mockd_server *server = mockd_serve(&options, error, sizeof(error));
  *
- * While such a server exists, time stands still on its thread as long as anything in the loop has something
- * to do, and then jumps to the next timer. So minutes pass in milliseconds, timeouts of clients end when they
- * should, and every run is the same. If somebody always has something to do, such as a client that sends
- * GETJOB NOHANG in a loop, time passes about as fast as on a real machine.
+ * While the server exists, time on its thread is paused as long as the loop has work to do, and then skips to
+ * the next timer. Minutes of virtual time pass in milliseconds, client timeouts expire on schedule, and runs
+ * are deterministic. If the loop is never idle, for example because a client polls with GETJOB NOHANG, time
+ * advances at roughly the rate that it would on a real machine.
  *
- * The cluster always has something to do, so these never return: event_base_loop with EVLOOP_NONBLOCK, and
- * event_base_dispatch, unless a callback calls event_base_loopbreak. Use EVLOOP_ONCE or mockd_server_run.
+ * The library overrides clock_gettime, gettimeofday, time, timespec_get, poll, getentropy, getrandom and
+ * timerfd_settime for the whole process, including shared libraries, so link it only into tests. These
+ * functions behave normally on other threads and when no such server exists.
  *
- * Runs are the same only with epoll, which libevent uses by default on Linux: with poll and select it serves
- * connections in random order.
- *
- * The library replaces clock_gettime, gettimeofday, time, timespec_get, poll, getentropy, getrandom and
- * timerfd_settime in the whole program, also for its shared libraries. Only tests should link it. Without
- * such a server, and on other threads, these functions do what they always do.
- *
- * Timers of the kernel know only the machine's time. So alarm and setitimer can end a test that hangs; a
- * timerfd, which would never end, stops the program with a reason.
- *
- * A call that blocks, such as disq_getjob, cannot get an answer, as the cluster runs on the same thread. It
- * ends with its timeout, and stderr says why. hiredis' redisCommand has no timeout by default, and never
- * ends. sleep, usleep and nanosleep do not let virtual time pass: use a timer of the loop.
- *
- * A thread can have one such server at a time: mockd_serve refuses another one until it is freed. */
+ * Limitations:
+ * - The cluster always has a pending event, so event_base_loop with EVLOOP_NONBLOCK and event_base_dispatch
+ *   never return unless a callback calls event_base_loopbreak. Use EVLOOP_ONCE or mockd_server_run instead.
+ * - Determinism requires epoll, which is libevent's default backend on Linux. The poll and select backends
+ *   service connections in random order.
+ * - Kernel timers use real time, so alarm and setitimer can still interrupt a hung test. Arming a timerfd
+ *   aborts the program with an error message, because the timer would never fire in virtual time.
+ * - A blocking call such as disq_getjob never receives a reply, because the cluster runs on the same thread.
+ *   The call times out, and a warning is printed to stderr. hiredis' redisCommand has no timeout by default,
+ *   so it hangs.
+ * - sleep, usleep and nanosleep do not advance virtual time. Use a libevent timer instead.
+ * - Each thread can have only one such server at a time. mockd_serve refuses to create a second one. */
 
 #include "mockd/serve.h"
 
@@ -40,11 +38,11 @@
 extern "C" {
 #endif
 
-#pragma GCC visibility push(default) /* the library hides all other symbols */
+#pragma GCC visibility push(default) /* all other library symbols are hidden */
 
-/* For mockd_serve_options.set_clock; mockd_serve calls it. Sets all clocks that this thread reads, but not
- * those of processor time and the kernel's timers: microseconds since 1970, or 0 for the machine's time. When
- * virtual time begins, `seed` decides which random numbers getentropy and getrandom return until it ends. */
+/* Sets the calling thread's clocks to `now_us` (microseconds since the Unix epoch), or restores real time if
+ * `now_us` is 0. CPU-time clocks and kernel timers are not affected. When virtual time starts, `seed` seeds
+ * getentropy and getrandom. Intended for use as mockd_serve_options.set_clock. */
 void mockd_set_clock(int64_t now_us, uint64_t seed);
 
 #pragma GCC visibility pop

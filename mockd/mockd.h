@@ -2,9 +2,9 @@
 #ifndef MOCKD_H
 #define MOCKD_H
 
-/* mockd: a simulated cluster of Disque 1.0-rc1 nodes, in your process and in virtual time.
+/* mockd: an in-process simulation of a Disque 1.0-rc1 cluster that runs in virtual time.
  *
- * Create a cluster, connect to its nodes, send requests in the Redis protocol, and let time pass:
+ * Create a cluster, connect to a node, send requests in the Redis protocol (RESP) and advance the clock:
  *
  *     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3, .seed = 7});
  *     struct mockd_conn *conn = mockd_connect(cluster, "A");
@@ -13,16 +13,16 @@
  *     ssize_t n = mockd_recv(conn, bytes, sizeof bytes);   // "+D-...\r\n"
  *     return mockd_free(cluster) != 0;                     // fails if a step is unfinished
  *
- * Time: the cluster has its own clock. Nodes work only during mockd_run, mockd_advance and mockd_step. All
- * times are in microseconds. The same seed and the same calls give the same bytes.
+ * Time: each cluster has its own clock, in microseconds. Nodes run only during mockd_run, mockd_advance and
+ * mockd_step. The simulation is deterministic: the same seed and calls always produce identical output.
  *
- * Nodes are named A, B ... Z, AA, AB ... and numbered from 0.
+ * Nodes are named A, B, ..., Z, AA, AB, ... and indexed from 0.
  *
- * Threads: use a cluster, and everything that belongs to it, from one thread at a time. mockd/serve.h runs a
- * cluster on its own thread, for clients that block, and connects clients that need descriptors.
+ * Thread safety: a cluster and its connections must be used by only one thread at a time. For clients that
+ * block or need file descriptors, see mockd/serve.h, which can run a cluster on a background thread.
  *
- * Memory: pointers that you pass in are copied or used only during the call, unless the function says
- * otherwise. Out of memory ends the process. */
+ * Memory: unless documented otherwise, pointer arguments only need to remain valid until the function
+ * returns. The library aborts the process if it runs out of memory. */
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -33,364 +33,371 @@
 extern "C" {
 #endif
 
-#pragma GCC visibility push(default) /* the library hides all other symbols */
+#pragma GCC visibility push(default) /* all other library symbols are hidden */
 
-struct mockd;         /* a cluster */
-struct mockd_conn;    /* a client's connection to a node */
-struct mockd_outcome; /* why something failed */
+struct mockd;         /* a simulated cluster */
+struct mockd_conn;    /* a client connection to a node */
+struct mockd_outcome; /* the result of a step, including error details */
 
 /* ---- Errors ---- */
 
-/* Functions that return int or ssize_t return one of these if they fail. */
+/* Error codes, returned by functions whose return type is int or ssize_t. */
 enum mockd_error {
-    MOCKD_AGAIN = -1,    /* nothing to read yet, or the step is not finished */
-    MOCKD_RESET = -2,    /* the connection was reset, or the server has ended */
-    MOCKD_TIMEOUT = -3,  /* the deadline was reached first */
-    MOCKD_LIVELOCK = -4, /* the nodes and clients never stop working at one instant of time */
-    MOCKD_INVALID = -5,  /* an argument is invalid, or does not fit the state of the cluster */
-    MOCKD_FAILED = -6,   /* a step found something other than expected, or a node cannot start */
+    MOCKD_AGAIN = -1,    /* no data is available yet, or the step is still in progress */
+    MOCKD_RESET = -2,    /* the connection was reset, or the server was shut down */
+    MOCKD_TIMEOUT = -3,  /* the deadline expired */
+    MOCKD_LIVELOCK = -4, /* nodes and clients never become idle, so the clock cannot advance */
+    MOCKD_INVALID = -5,  /* an argument is invalid, or not allowed in the cluster's current state */
+    MOCKD_FAILED = -6,   /* a step's expectation was not met, or a node failed to start */
 };
 
-/* Marks a destructor whose result is the test's verdict. GCC warns even if the call is cast to void, so write
- * `(void)!mockd_free(cluster)` to discard one result, or compile with -DMOCKD_CHECK_RESULT= to discard all.
- */
+/* Marks a destructor whose return value indicates whether the test passed. GCC warns even if the result is
+ * cast to void. Write `(void)!mockd_free(cluster)` to ignore one result, or compile with
+ * -DMOCKD_CHECK_RESULT= to disable the warning. */
 #ifndef MOCKD_CHECK_RESULT
 #define MOCKD_CHECK_RESULT __attribute__((warn_unused_result))
 #endif
 
 /* ---- Creating a cluster ---- */
 
-/* The cluster's clock starts at this time: microseconds since 1970. */
+/* Initial value of the cluster's clock, in microseconds since the Unix epoch. */
 #define MOCKD_EPOCH_US INT64_C(1700000000000000)
 
-/* How time passes in a cluster that the daemon or mockd_serve serves. mockd_run needs no clock. */
+/* Clock mode for a cluster run by the daemon or by mockd_serve. It has no effect on mockd_run. */
 enum mockd_clock {
-    MOCKD_WALL,   /* as on the machine's clock */
-    MOCKD_MANUAL, /* only while a step waits, such as `advance` at the control port */
-    MOCKD_AUTO,   /* also while a client waits for a reply that only needs time: the clock jumps to it */
+    MOCKD_WALL,   /* time follows the system clock */
+    MOCKD_MANUAL, /* time advances only during a step, such as `advance` on the control port */
+    MOCKD_AUTO,   /* like MOCKD_MANUAL, but time also skips ahead when a client is waiting on a timer */
 };
 
-/* 0 means the default, which each comment names first. */
+/* Cluster options. A zero field selects the default. */
 struct mockd_options {
-    int nodes;             /* 1; at most 1000 */
-    uint64_t seed;         /* 1; of everything random, such as IDs */
-    int64_t link_delay_us; /* 1000; how long a message takes from node to node. Negative: no time. If the
-                              cluster is served: 20, or no time if its clock can stand still */
-    int base_port;         /* 7711; node i has the port base_port + i, at most 65535 */
-    bool no_jitter;        /* true: without the random +-250 ms that Disque adds to some times */
-    bool no_join;          /* true: the nodes do not know each other; false: they have already met */
-    bool check_delivery;   /* true: records all jobs, which the steps `check delivery` and `drain` need */
-    bool record;           /* true: records requests, replies and steps, which mockd_save needs, and the step
-                                   `expect` if it has arguments */
-    bool allow_unfinished; /* true: mockd_free succeeds even if a step is unfinished */
-    const char *config;    /* the configuration file of each node: lines of NAME VALUE, as CONFIG SET accepts
-                              them. NULL: the nodes have no file, and CONFIG REWRITE fails */
+    int nodes;             /* number of nodes, at most 1000. Default: 1 */
+    uint64_t seed;         /* seed for all randomness, including IDs. Default: 1 */
+    int64_t link_delay_us; /* one-way latency between nodes, or negative for none. Default: 1000; for a served
+                              cluster, 20 with a real-time clock and none otherwise */
+    int base_port;         /* node i uses port base_port + i, at most 65535. Default: 7711 */
+    bool no_jitter;        /* disable the +/-250 ms of jitter that Disque adds to some timers */
+    bool no_join;          /* start the nodes standalone instead of joined into a cluster */
+    bool check_delivery;   /* track every job; required by the `check delivery` and `drain` steps */
+    bool record;           /* record requests, replies and steps; required by mockd_save, and by `expect`
+                              steps that match arguments */
+    bool allow_unfinished; /* let mockd_free succeed even if a step is unfinished */
+    const char *config;    /* contents of each node's configuration file, as NAME VALUE lines accepted by
+                              CONFIG SET. If NULL, there is no file and CONFIG REWRITE fails */
 
     enum mockd_clock clock;
 
-    /* For MOCKD_AUTO: 5000000. A connected client that has got a job may be at work on it. Before time jumps
-     * past the RETRY of that job, all clients must have been silent for this much real time. Negative: none.
-     */
+    /* Real time for which all clients must be idle before MOCKD_AUTO skips past the RETRY time of a delivered
+     * job, which a client may still be processing. A negative value disables the wait. Default: 5000000 */
     int64_t idle_timeout_us;
 
-    /* Called with each line of the event log, which is described below. NULL: there is no log. The line has
-     * no newline, and is valid until the function returns.
+    /* Callback for each line of the event log (see below), or NULL to disable logging. `line` has no trailing
+     * newline and is valid only during the callback.
      *
-     * The function may look at the cluster, but not change it: it is called in the middle of a change.
-     * mockd_run, mockd_advance, mockd_step and mockd_step_run then do nothing and return MOCKD_INVALID, and
-     * mockd_connect returns NULL. It must not use connections, end the log or free the cluster. */
+     * The callback runs in the middle of a state change, so it may inspect the cluster but not modify it.
+     * Within the callback, mockd_run, mockd_advance, mockd_step and mockd_step_run fail with MOCKD_INVALID,
+     * and mockd_connect returns NULL. The callback must not use connections, end the log or free the
+     * cluster. */
     void (*on_event)(void *ctx, const char *line);
     void *event_ctx;
 };
 
-/* The event log has one line for each thing that happens. A line begins with the cluster's time, as
- * SECONDS.MICROSECONDS since 1970:
+/* The event log contains one line per event. Each line starts with the cluster time, formatted as
+ * SECONDS.MICROSECONDS since the Unix epoch:
  *
  *     1700000000.002000 A.worker > "PING"
  *
- *     cluster 3                        the log begins: a new cluster of 3 nodes
+ *     cluster 3                        start of the log: a 3-node cluster was created
  *
  * Steps and faults:
  *     step crash A                     a step was run
- *     chaos crash A                    the step `chaos` ran this step
- *     failed crash A                   the step that was run last has failed
- *     fault 1 begins partition A | B   a fault or a background client begins, and has the number 1
+ *     chaos crash A                    a step was run by `chaos`
+ *     failed crash A                   the most recent step failed
+ *     fault 1 begins partition A | B   a fault or background client started and was assigned number 1
  *     fault 1 ends
  *
  * Nodes:
- *     A up                             A was started; `down`: it crashed or was shut down
- *     A down with a file               likewise; A has an append-only file, and may load jobs from it
- *     A frozen                         also `thawed`, `refuses` (new connections), `accepts`
- *     A skew MICROSECONDS              A's clock is that far ahead of the cluster's
- *     A cannot start: REASON
- *     A link B lost                    A's connection to B was closed, or A gave it up
+ *     A up                             A started; `down` means that it crashed or was shut down
+ *     A down with a file               A went down, leaving an append-only file to reload jobs from
+ *     A frozen                         also `thawed`, `refuses` (new connections) and `accepts`
+ *     A skew MICROSECONDS              A's clock is ahead of the cluster's by this amount
+ *     A cannot start: REASON           also `cannot go on:` if a running node exits with an error
+ *     A link B lost                    A's connection to B was closed or abandoned
  *     A node B fail                    A marked B as failing; also `fail?`, `well`, `known`, `noaddr`
- *                                      (B has no known address) and `forgotten`
- *     time waits for A.worker          the clock jumps no further: this client may be at work on a job
+ *                                      (B's address is unknown) and `forgotten`
+ *     time waits for A.worker          the clock is paused because this client may be processing a job
  *     A queue "q" made                 A created the queue; also `dropped`
- *     A job ID STATE in "q" by CAUSE   A has a new job, of the queue "q"
- *     A job ID STATE by CAUSE          STATE is new: `wait-repl`, `active`, `queued`, `acked` or `gone`
+ *     A job ID STATE in "q" by CAUSE   A stored a new job for queue "q"
+ *     A job ID STATE by CAUSE          the job entered `wait-repl`, `active`, `queued`, `acked` or `gone`
  *
- * Clients, by node and name, or by their number in CLIENT LIST if they have no name of their own:
- *     A.worker connected               also `closed` by the client, or `reset` by the node
- *     A.worker > "ADDJOB" "q" ...      a request, which A reads; long arguments are cut
- *     A.worker waits with "ACKJOB" ... a request that A reads later: it is frozen or has paused its clients
- *     A.worker refused with "..."   the node is down or refuses connections, so nothing was sent
- *     A.worker < $5 hello              a reply: its lines joined by blanks, unprintable bytes as \xHH
- *                                      ($A.port is the port of A, if the system has chosen it)
- *     A.worker fault close by fault 1  fault 1 was applied to its request, which did not run
- *     A.worker fault execute-then close by fault 1   it did run
- *     A.worker released                a reply that a fault has delayed continues
- *     A.worker failed: REASON          its ADDJOB got too few copies
+ * Clients, identified by node and client name, or by their CLIENT LIST ID if unnamed:
+ *     A.worker connected               also `closed` (by the client) and `reset` (by the node)
+ *     A.worker > "ADDJOB" "q" ...      A read a request; long arguments are truncated
+ *     A.worker waits with "ACKJOB" ... the request is deferred because A is frozen or has paused its clients
+ *     A.worker refused with "..."      the request was not sent because A is down or refusing connections
+ *     A.worker < $5 hello              a reply, with lines joined by spaces and unprintable bytes as \xHH
+ *                                      ($A.port stands for A's port if it was assigned by the system)
+ *     A.worker fault close by fault 1  fault 1 was triggered, and the request was not executed
+ *     A.worker fault execute-then close by fault 1   fault 1 was triggered after the request was executed
+ *     A.worker released                a reply delayed by a fault was released
+ *     A.worker failed: REASON          the client's ADDJOB did not reach enough replicas
  *
- * Messages between nodes, numbered by #N; PING and PONG are left out:
+ * Messages between nodes, numbered #N (PING and PONG are omitted):
  *     A->B SETACK ID #7                A sent the message
- *     A=>B SETACK ID #7                B received it
- *     A->B lost #7 by CAUSE            CAUSE: a fault; `down` or `closed`; `unknown`: B does not know A
- *     A->B held #7 by fault 1          also `late`: B receives the message later
- *     A->B released #7                 the message continues
+ *     A=>B SETACK ID #7                B received the message
+ *     A->B lost #7 by CAUSE            CAUSE is a fault, `down`, `closed` or `unknown` (B does not know A)
+ *     A->B held #7 by fault 1          the message was held; `late` means that it was delayed
+ *     A->B released #7                 the held message was released
  *
- * The CAUSE of a job's state is one of:
- *     A.worker ACKJOB                  a client's command
- *     A.worker closed                  a client has disconnected; also `timeout`: its command took too long;
- *                                      and `fault`: a fault began while it waited
- *     SETACK #7                        a message
- *     DELAY, RETRY, TTL                this time has passed
- *     GC, maxmemory, appendonly        garbage collection, lack of memory, loading the append-only file
+ * The CAUSE of a job state change is one of:
+ *     A.worker ACKJOB                  a client command
+ *     A.worker closed                  the client disconnected; also `timeout` (its command timed out)
+ *                                      and `fault` (a fault started while it was blocked)
+ *     SETACK #7                        a message from another node
+ *     DELAY, RETRY, TTL                the corresponding timer expired
+ *     GC, maxmemory, appendonly        garbage collection, memory pressure, or loading the append-only file
  *
- * The log ends with notes about clients, and a line for each job that was delivered twice or more, lost,
- * never delivered or left over, in the order in which the jobs were added. docs/troubleshooting.md explains
- * them:
+ * The log ends with diagnoses: notes about clients, and one line for each job that was delivered more than
+ * once, lost, never delivered or left over, in the order in which the jobs were added. See
+ * docs/troubleshooting.md for details.
  *
- *     why twice ID: ...                A.worker took longer than RETRY to acknowledge it, for instance
- *     why lost ID: ...                 no node has it any more, and no client ever got it
- *     why left ID: ...                 it is still queued or kept, and no client got it, or got it again
- *     why note A.worker: ...           its command failed, or it added a job twice
+ *     why duplicate ID: ...            the job was redelivered, for example because its ACKJOB came late
+ *     why lost ID: ...                 the job was never delivered and no longer exists on any node
+ *     why leftover ID: ...             the job is still stored, awaiting delivery or redelivery
+ *     why note A.worker: ...           the client's command failed, or the client added a job twice
  *
- * Each is followed by the events that it speaks of. TIME+2 is the third event of that time:
- *     why events TIME TIME+2 ... [advice=TOPIC]   TOPIC selects the advice that the HTML report shows */
+ * Each diagnosis is followed by the events that it cites. TIME+2 denotes the third event logged at TIME:
+ *     why events TIME TIME+2 ... [advice=TOPIC]   TOPIC selects the advice shown in the HTML report */
 
-/* Returns NULL if mockd_new accepts the options, or a constant string that says what is wrong. */
+/* Validates `options`. Returns NULL if they are valid, or a static error message otherwise. */
 const char *mockd_options_check(const struct mockd_options *options);
 
-/* Creates a cluster. NULL for `options` means all defaults. Returns NULL if the options are invalid, see
- * mockd_options_check. Free it with mockd_free. */
+/* Creates a cluster, using the defaults if `options` is NULL. Returns NULL if the options are invalid;
+ * mockd_options_check gives the reason. Free the cluster with mockd_free. */
 struct mockd *mockd_new(const struct mockd_options *options);
 
-/* Frees a cluster with its connections and faults. Does nothing if `cluster` is NULL. Returns 0, or
- * MOCKD_FAILED if a step is unfinished (see mockd_unfinished) and options.allow_unfinished is not set. The
- * step is printed to stderr, and the test should fail because it did not exercise what it claims to. */
+/* Frees a cluster, including its connections and faults. Does nothing if `cluster` is NULL. Returns 0, or
+ * MOCKD_FAILED if a step is unfinished (see mockd_unfinished) and options.allow_unfinished is not set. In
+ * that case the step is printed to stderr, and the test should fail because it did not run as intended. */
 MOCKD_CHECK_RESULT int mockd_free(struct mockd *cluster);
 
-/* Ends the event log with the lines that begin with `why`. Later events are not logged. mockd_free calls this
- * too. */
+/* Appends the `why` diagnoses to the event log and stops logging. mockd_free calls this automatically. */
 void mockd_end_log(struct mockd *cluster);
 
-/* The syntax of options as text. The first step of a scenario, `new` at the control port and the functions
- * below take them. */
+/* Syntax of the cluster options in text form, as accepted by the first step of a scenario, the control port's
+ * `new` command and mockd_options_parse. */
 #define MOCKD_OPTIONS_USAGE                                                                                  \
     "N [seed=S] [jitter=on|off] [joined=yes|no] [link_delay=DURATION] "                                      \
     "[check_delivery=yes|no] [config.NAME=VALUE ...]"
 
-/* The same for a cluster that is served. */
+/* Syntax of the options for a served cluster, which also include the clock settings. */
 #define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [idle_timeout=DURATION]"
 
-/* Sets the options that the words of such a line name; the others keep their values. Returns 0, or
- * MOCKD_INVALID: then outcome->word is the index of the wrong word, and outcome->text says what is wrong.
- * Always sets *config to the string that options->config points to, or NULL; free it with free(). */
+/* Parses the arguments in `argv` into `options`, leaving unspecified options unchanged. Returns 0, or
+ * MOCKD_INVALID with the index of the offending argument in outcome->word and a message in outcome->text.
+ * Even on failure, sets *config to NULL or to a new string for options->config, which the caller must
+ * free(). */
 int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
                         struct mockd_outcome *outcome);
 
 /* ---- Time ---- */
 
-/* The cluster's time: microseconds since 1970. */
+/* Returns the cluster time in microseconds since the Unix epoch. */
 int64_t mockd_now_us(const struct mockd *cluster);
 
-/* Runs the cluster until done(ctx) returns true, or until the time is deadline_us.
+/* Runs the cluster until done(ctx) returns true or the cluster time reaches `deadline_us`. Each iteration:
  *
- * Repeats three steps: the nodes and clients do everything that can be done at this instant; done is called;
- * the clock jumps to the next timer. If the deadline has already passed, the clock does not move.
+ * 1. Runs the nodes and clients until no work remains at the current time.
+ * 2. Calls `done`, unless it is NULL.
+ * 3. Advances the clock to the next timer. The clock does not move if the deadline has already passed.
  *
- * Returns 0 if done returned true, MOCKD_TIMEOUT at the deadline, or MOCKD_LIVELOCK. If `done` is NULL the
- * cluster runs until the deadline, and the result is then 0. */
+ * Returns 0 if `done` returned true, MOCKD_TIMEOUT if the deadline was reached first, or MOCKD_LIVELOCK. If
+ * `done` is NULL, reaching the deadline counts as success. */
 int mockd_run(struct mockd *cluster, int64_t deadline_us, bool (*done)(void *ctx), void *ctx);
 
-/* Runs the cluster for duration_us. With 0 it handles the requests that were sent, and the clock stands
- * still. Returns 0, MOCKD_LIVELOCK, or MOCKD_INVALID if the duration is negative. */
+/* Runs the cluster for `duration_us`. A duration of 0 processes pending requests without advancing the clock.
+ * Returns 0, MOCKD_LIVELOCK, or MOCKD_INVALID if the duration is negative or would overflow the clock. */
 int mockd_advance(struct mockd *cluster, int64_t duration_us);
 
 /* ---- Nodes ---- */
 
+/* Returns the number of nodes, including those that are down. */
 int mockd_node_count(const struct mockd *cluster);
 
-/* The name ("A"), the ID (40 hexadecimal digits), and the address of a node. The strings are valid until the
- * cluster is freed. For an index that is out of range they are NULL, and the port is -1. */
+/* These functions return a node's name ("A"), ID (40 hexadecimal digits), host and port. The strings are
+ * valid until the cluster is freed. If `index` is out of range, the result is NULL, or -1 for the port. */
 const char *mockd_node_name(const struct mockd *cluster, int index);
 const char *mockd_node_id(const struct mockd *cluster, int index);
 const char *mockd_node_host(const struct mockd *cluster, int index);
 int mockd_node_port(const struct mockd *cluster, int index);
 
-/* Returns the index of the node with this name ("A", also "A.worker") or address ("127.0.0.1:7711"), or -1.
- */
+/* Looks up a node by name ("A" or "A.worker") or address ("127.0.0.1:7711"). Returns its index, or -1 if
+ * there is no such node. */
 int mockd_node_index(const struct mockd *cluster, const char *name);
 
-/* False after a crash or a stop, until the node is restarted. */
+/* Returns true if the node is running, or false if it is down or `index` is out of range. */
 bool mockd_node_is_up(const struct mockd *cluster, int index);
 
 /* ---- Client connections ---- */
 
-/* Connects a client in memory. `node` is the node's name ("A"), its address ("127.0.0.1:7711"), or its name
- * and a name for the connection ("A.worker"). Returns NULL if there is no such node, or it is down or refuses
- * connections.
- * The connection belongs to the cluster; close it with mockd_close. */
+/* Opens an in-memory client connection. `node` is a node name ("A"), an address ("127.0.0.1:7711"), or a node
+ * name followed by a connection name ("A.worker"). Returns NULL if the node does not exist, is down or is
+ * refusing connections. The connection is valid until mockd_close or mockd_free. */
 struct mockd_conn *mockd_connect(struct mockd *cluster, const char *node);
 
-/* Sends bytes to the node, which reads them when the cluster runs. Returns size, or MOCKD_RESET. */
+/* Sends `size` bytes, which the node reads the next time the cluster runs. Returns `size` or MOCKD_RESET. */
 ssize_t mockd_send(struct mockd_conn *conn, const void *bytes, size_t size);
 
-/* Reads at most `size` bytes that the node has sent. Returns how many; 0 if the node has closed the
- * connection; MOCKD_AGAIN if there is nothing to read yet; or MOCKD_RESET. */
+/* Reads up to `size` bytes from the node without blocking. Returns the number of bytes read, 0 if the node
+ * closed the connection, MOCKD_AGAIN if no data is available, or MOCKD_RESET. */
 ssize_t mockd_recv(struct mockd_conn *conn, void *bytes, size_t size);
 
-/* False if mockd_recv would return MOCKD_AGAIN. */
+/* Returns true unless mockd_recv would return MOCKD_AGAIN. */
 bool mockd_is_readable(const struct mockd_conn *conn);
 
-/* Closes and frees the connection. The node notices when the cluster runs. NULL is fine. */
+/* Closes and frees a connection. The node detects the disconnect the next time the cluster runs. Does nothing
+ * if `conn` is NULL. */
 void mockd_close(struct mockd_conn *conn);
 
 /* ---- Steps: faults and checks ----
  *
- * A step is a line of the scenario language: "partition A | B C", "drop A->B SETACK x2", "check converged
- * within 5s". Scenarios, the daemon's control port and these functions take the same steps. docs/scenarios.md
- * explains them. */
+ * A step is one line of the scenario language, such as "partition A | B C", "drop A->B SETACK x2" or
+ * "check converged within 5s". Scenario files, the daemon's control port and the functions below all accept
+ * the same steps. See docs/scenarios.md for the full list. */
 
-/* Runs a script of one or more steps, one per line; blank lines and # comments are skipped. The cluster runs
- * for as long as each step takes, and then finishes the work that is due at that instant. Stops at the first
- * step that fails. A script with a syntax error is rejected before any step runs.
+/* Runs a script of steps, one per line, skipping blank lines and # comments. The cluster runs until each step
+ * completes, and then finishes any work due at that time. Execution stops at the first failing step. A script
+ * with a syntax error is rejected before any step runs.
  *
- * Returns 0, MOCKD_INVALID, MOCKD_FAILED or MOCKD_LIVELOCK. An invalid step changes nothing and is printed to
- * stderr with the reason. */
+ * Returns 0, MOCKD_INVALID, MOCKD_FAILED or MOCKD_LIVELOCK. An invalid step has no effect, and is printed to
+ * stderr along with the reason. */
 __attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const char *script);
 
-/* Returns the 1-based line number of the step at which the last mockd_step stopped, or 0 if it had no steps.
- */
+/* Returns the 1-based line number at which the last mockd_step stopped, or 0 if its script had no steps. */
 int mockd_last_line(const struct mockd *cluster);
 
-/* What came of the last step. After a failure mockd_last_message returns the reason or what was expected, and
- * mockd_last_actual returns what was found instead, or "". After success mockd_last_message returns the
- * result of a step that has one, such as `hits`, or "". Valid until the next step. Why a job was lost or came
- * twice is in the event log. */
+/* These functions describe the result of the last step. After a failure, mockd_last_message returns the
+ * reason or the expected value, and mockd_last_actual returns the actual value or "". After a success,
+ * mockd_last_message returns the output of a step such as `hits`, or "". Both strings are valid until the
+ * next step. To find out why a job was lost or redelivered, see the event log. */
 const char *mockd_last_message(struct mockd *cluster);
 const char *mockd_last_actual(struct mockd *cluster);
 
-/* The syntax of step 0, 1 ...; NULL after the last. */
+/* Returns the static usage string of the step type at the 0-based `index`, or NULL if out of range. */
 const char *mockd_step_usage(int index);
 
-/* The end-of-run check that scn, mockd_free and `check finished` apply. Returns the text of an unfinished
- * step, or NULL if there is none: a fault that never triggered and is not `optional`, a running background
- * client, `chaos` without a `settle`, or a step that `after` has not run yet. mockd_last_message returns the
- * reason. The text is valid until the cluster is used again. */
+/* Performs the end-of-run check used by scn, mockd_free and `check finished`. Returns the text of an
+ * unfinished step, or NULL if there is none. Unfinished steps are faults that never triggered (unless
+ * `optional`), running background clients, `chaos` without a `settle`, and steps still scheduled by `after`.
+ * mockd_last_message gives the reason. The text is valid until the next call on the cluster. */
 const char *mockd_unfinished(struct mockd *cluster);
 
-/* ---- Steps in parts, for programs that have their own loop ---- */
+/* ---- Low-level step API, for programs with their own event loop ---- */
 
 struct mockd_step;
 
-/* The result of reading or running a step. */
+/* The result of parsing or running a step. */
 struct mockd_outcome {
-    int line;            /* mockd_server_step: 1-based line number of the step at which the script stopped */
-    int word;            /* after MOCKD_INVALID: the index of the wrong word, from 0 */
-    int offset;          /* where the error is in that word, if only a part of a value is wrong */
-    int64_t again_at_us; /* after MOCKD_AGAIN: the cluster's time at which to run the step again */
-    char text[300];      /* why the step failed, or what was expected; after success its result, or "" */
-    char got[300];       /* after MOCKD_FAILED: what was found, or "" */
+    int line;            /* 1-based line number at which mockd_server_step stopped */
+    int word;            /* 0-based index of the offending argument, after MOCKD_INVALID */
+    int offset;          /* offset of the error within that argument, if only part of it is invalid */
+    int64_t again_at_us; /* cluster time at which to run the step again, after MOCKD_AGAIN */
+    char text[300];      /* failure reason or expected value; on success, the step's output or "" */
+    char got[300];       /* actual value after MOCKD_FAILED, or "" */
 };
 
-/* Reads a step from its words, for a cluster of that many nodes. Returns NULL if it is invalid; the outcome
- * says why. Free it with mockd_step_free. */
+/* Parses a step from `argc` arguments, for a cluster of `nodes` nodes. If the step is invalid, returns NULL
+ * and describes the error in *outcome. Free the step with mockd_step_free. */
 struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv,
                                   struct mockd_outcome *outcome);
 
-/* Reads a step from a line, which is split at blanks; quotes, "..." or '...', keep blanks in a word. */
+/* Like mockd_step_new, but splits `line` at spaces. Single or double quotes preserve spaces. */
 struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
                                     struct mockd_outcome *outcome);
 
-/* Frees a step. What the step began continues. NULL is fine. */
+/* Frees a step without canceling any fault or client that it started. Does nothing if `step` is NULL. */
 void mockd_step_free(struct mockd_step *step);
 
-/* Runs a step without running the cluster. Returns 0 if it is finished, after which it must not run again;
- * MOCKD_AGAIN if it has to be run again at outcome->again_at_us; or an error. */
+/* Runs a step without running the cluster, and fills in *outcome. Returns 0 if the step completed,
+ * MOCKD_AGAIN if it must be run again at outcome->again_at_us, or another error. Do not run a completed step
+ * again. */
 int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome);
 
-/* The number of the fault or background client that the step has begun, from 1; 0: none. */
+/* Returns the 1-based number of the fault or background client started by `step`, or 0 if there is none. */
 uint64_t mockd_step_fault(const struct mockd_step *step);
 
-/* Returns why a test should not end yet because of this fault or client, such as "it was never hit"; or NULL.
- */
+/* Returns the reason why the fault or background client numbered `fault` is unfinished (for example, the
+ * fault never triggered), or NULL if it does not prevent the test from ending. */
 const char *mockd_fault_unfinished(const struct mockd *cluster, uint64_t fault);
 
-/* ---- What has happened ---- */
+/* ---- Recordings and the event log ---- */
 
-/* Returns what has happened so far, as a scenario that `scn run` replays: requests, replies, steps, and the
- * time between them. Passwords are replaced by password1, password2 ... Free it with free(). Returns NULL
- * without options.record. mockd_save of mockd/serve.h writes it to a file. */
+/* Returns the requests, replies, steps and delays recorded so far, as a scenario that `scn run` can replay.
+ * Passwords are replaced with password1, password2 and so on. The caller must free() the string. Returns NULL
+ * unless options.record is set. To write the scenario to a file, use mockd_save in mockd/serve.h. */
 char *mockd_transcript(struct mockd *cluster);
 
-/* Notes a request that a client could not send, because the node of this name has refused the connection:
- * mockd_connect has returned NULL. The request is an array of the Redis protocol. It is then in the event
- * log, and in the recording. */
+/* Adds an unsent request to the event log and the recording. Call this after mockd_connect returned NULL for
+ * `name` because the node refused the connection. `request` is a RESP array of `size` bytes. */
 void mockd_record_refused(struct mockd *cluster, const char *name, const void *request, size_t size);
 
-/* Bytes that may contain NULs. No NUL follows them. */
+/* A byte string that may contain NULs and is not NUL-terminated. */
 struct mockd_bytes {
     const char *data;
     size_t size;
 };
 
-/* Returns the event log so far, with a NUL after each line. Of a long log it has only the first event and the
- * last 16 MB. It is empty without options.on_event. Valid until the cluster is used again. */
+/* Returns the event log as a sequence of NUL-terminated lines, valid until the next call on the cluster. A
+ * long log is reduced to its first event and last 16 MB. The log is empty unless options.on_event is set. */
 struct mockd_bytes mockd_events(struct mockd *cluster);
 
-/* ---- Looking inside ----
+/* ---- Inspecting cluster state ----
  *
- * These functions also work if a node is down or frozen. They change nothing. Strings and bytes are valid
- * until the cluster is used again. They return 0, or MOCKD_INVALID if there is no such thing. */
+ * These functions have no side effects and work even if a node is down or frozen. `node` is a node index. The
+ * strings and bytes that they return are valid until the next call on the cluster. */
 
-/* A node. If it is down, all fields are 0. */
+/* The state of a node. All fields are false while the node is down. */
 struct mockd_node {
     bool is_up;
-    bool is_frozen;   /* the step `freeze` has frozen it */
-    bool is_refusing; /* the step `refuse` has made it refuse connections */
+    bool is_frozen;   /* set by the `freeze` step */
+    bool is_refusing; /* set by the `refuse` step */
 };
-int mockd_inspect_node(const struct mockd *cluster, int node, struct mockd_node *seen);
 
-/* A node's copy of a job. */
+/* Stores the state of a node in *info. Returns 0, or MOCKD_INVALID if there is no such node. */
+int mockd_inspect_node(const struct mockd *cluster, int node, struct mockd_node *info);
+
+/* One node's replica of a job. */
 struct mockd_job {
     char id[41];
     struct mockd_bytes queue;
     const char *state; /* "wait-repl", "active", "queued" or "acked" */
     uint32_t retry_s;
-    int64_t requeued_at_us; /* when it will be queued again, in the cluster's time; -1: never */
+    int64_t requeued_at_us; /* cluster time of the next requeue, or -1 for never */
 };
-int mockd_inspect_job(const struct mockd *cluster, int node, const char *id, struct mockd_job *seen);
 
-/* Iterates over the jobs of a node, the oldest first. Start with *seen set to zero, and pass the same struct
- * again. Returns false after the last job, and if the job in *seen no longer exists. */
-bool mockd_next_job(const struct mockd *cluster, int node, struct mockd_job *seen);
+/* Stores a node's replica of job `id` in *job. Returns 0, or MOCKD_INVALID if there is no such replica. */
+int mockd_inspect_job(const struct mockd *cluster, int node, const char *id, struct mockd_job *job);
+
+/* Iterates over a node's jobs, oldest first. Zero-initialize *job and pass the same struct to each call.
+ * Returns false if there are no more jobs, or if the previously returned job no longer exists. */
+bool mockd_next_job(const struct mockd *cluster, int node, struct mockd_job *job);
 
 enum mockd_event_kind {
-    MOCKD_EVENT_OTHER,   /* also a message about nodes, such as FAIL */
-    MOCKD_EVENT_SENT,    /* `from` sends a message to the node */
-    MOCKD_EVENT_REQUEST, /* the node reads a request of the client `from` */
-    MOCKD_EVENT_CHANGE,  /* the node gets a message, replies, changes a job, or its view of another node */
+    MOCKD_EVENT_OTHER,   /* any other event, including membership messages such as FAIL */
+    MOCKD_EVENT_SENT,    /* `from` sent a message to `node` */
+    MOCKD_EVENT_REQUEST, /* `node` read a request from the client `from` */
+    MOCKD_EVENT_CHANGE,  /* `node` received a message, sent a reply, or updated a job or peer */
 };
 
-/* What the last line of the event log says. Call it in on_event only. */
+/* A structured view of an event log line. */
 struct mockd_event {
     enum mockd_event_kind kind;
-    const char *node, *from, *word; /* `word` is the type of the message, or the command */
+    const char *node, *from, *word; /* `word` is the message type or command name */
 };
-void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *seen);
+
+/* Stores the event that is currently being logged in *event. May be called only from options.on_event. */
+void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *event);
 
 #pragma GCC visibility pop
 

@@ -2,8 +2,8 @@
 #ifndef MOCKD_SERVE_H
 #define MOCKD_SERVE_H
 
-/* Clusters for clients that need descriptors or real ports, and for those that block. The functions of
- * mockd.h work on all clusters, unless this header says otherwise. */
+/* Support for clients that block or that need file descriptors or real TCP ports. Unless noted otherwise, the
+ * functions in mockd.h also work on the clusters described here. */
 
 #include "mockd/mockd.h"
 
@@ -11,22 +11,21 @@
 extern "C" {
 #endif
 
-#pragma GCC visibility push(default) /* the library hides all other symbols */
+#pragma GCC visibility push(default) /* all other library symbols are hidden */
 
-/* Like mockd_connect, for code that needs a file descriptor. Returns one end of a socket pair, which the
- * caller closes, or -1. The node reads and writes the other end while the cluster runs. */
+/* Like mockd_connect, but returns one end of a socket pair, or -1 on failure. The caller must close the
+ * descriptor. The node services the other end whenever the cluster runs. */
 int mockd_connect_fd(struct mockd *cluster, const char *node);
 
-/* Writes what has happened in the cluster so far to a file, as a scenario that `scn run` replays: requests,
- * replies, steps, and the time between them. Needs options.record. Passwords are replaced by password1,
- * password2 ... Replaces an older recording, but no other file, and none that is read-only. Returns 0 or
- * MOCKD_FAILED; mockd_last_message then says why. */
+/* Writes the recording to `path` as a scenario that `scn run` can replay; see mockd_transcript. Requires
+ * options.record. Passwords are replaced with password1, password2 and so on. An existing file is overwritten
+ * only if it is a writable recording. Returns 0, or MOCKD_FAILED with the reason in mockd_last_message. */
 int mockd_save(struct mockd *cluster, const char *path);
 
-/* ---- A cluster at real ports ----
+/* ---- Serving a cluster over TCP ----
  *
- * A client that blocks, such as plain hiredis, cannot share a thread with the cluster. mockd_serve starts a
- * thread that serves a cluster at real TCP ports:
+ * A blocking client, such as synchronous hiredis, cannot share a thread with the cluster. mockd_serve
+ * therefore starts a server thread that runs the cluster on real TCP ports:
  *
  *     struct mockd_serve_options options = {.cluster = {.nodes = 3}};
  *     struct mockd_server *server = mockd_serve(&options, NULL, 0);
@@ -35,75 +34,76 @@ int mockd_save(struct mockd *cluster, const char *path);
  *     ...
  *     return mockd_server_free(server) != 0 || rc != 0;
  *
- * A client that runs in libevent's loop, such as hiredis' async API, needs no thread: set options.base, and
- * the cluster runs in that loop too.
+ * A libevent-based client, such as asynchronous hiredis, needs no extra thread. Set options.base to run the
+ * cluster in the client's event loop.
  *
- * Such a run depends on the speed of the machine, unless the cluster shares the loop and the clock of the
- * program: see options.set_clock. After fork, the child must not use the server, as the thread exists only in
- * the parent. */
+ * A served cluster is deterministic only if it shares both the event loop and the clock with the program; see
+ * options.set_clock. A child process must not use the server after fork(), because the server thread exists
+ * only in the parent. */
 struct mockd_server;
 struct event_base;
 
-/* 0 means the default. */
+/* Server options. A zero field selects the default. */
 struct mockd_serve_options {
-    /* The cluster. If base_port is 0, the system chooses a free port for each node. on_event is called by the
-     * serving thread, and during mockd_serve and mockd_server_free. With MOCKD_MANUAL and MOCKD_AUTO the
-     * steps `hits` and `expect` first give clients real time: as much as `within` says, 10 s at most. */
+    /* Cluster options. If base_port is 0, the system assigns each node a free port. on_event is called on the
+     * server thread, and also from mockd_serve and mockd_server_free. With MOCKD_MANUAL or MOCKD_AUTO, the
+     * `hits` and `expect` steps first wait for clients in real time, for the `within` duration but at most 10
+     * s. */
     struct mockd_options cluster;
 
-    double speed; /* 1; cluster time per real time, from 0.001 to 1000. Only with MOCKD_WALL */
+    double speed; /* ratio of cluster time to real time, 0.001 to 1000; requires MOCKD_WALL. Default: 1 */
 
-    /* The cluster runs whenever the program runs this base, which must outlive the server. With MOCKD_AUTO,
-     * time jumps as soon as the base has nothing else to do. NULL: the cluster runs on a thread of its own.
-     */
+    /* Event loop to run the cluster in, or NULL to start a server thread. The base must outlive the server.
+     * With MOCKD_AUTO, the clock skips ahead as soon as the loop is idle. */
     struct event_base *base;
 
-    /* mockd_set_clock of mockd/clock.h: the cluster, libevent and all clients in `base` share one virtual
-     * clock, which jumps when none of them has anything to do. Then the same program and the same seed give
-     * the same event log. It starts at MOCKD_EPOCH_US, so start the cluster before any timer of `base`, and
-     * run all clients in `base`: the clock does not wait for other threads or processes. Needs MOCKD_WALL.
-     * The cluster is recorded. Ends with mockd_server_free. NULL: each has its own clock. */
+    /* Set to mockd_set_clock (mockd/clock.h) to make the cluster, libevent and all clients in `base` share
+     * one virtual clock until mockd_server_free. The clock skips ahead whenever they are all idle, and the
+     * same program and seed always produce the same event log. Requires `base`, MOCKD_WALL and the default
+     * speed, and implies cluster.record. The clock starts at MOCKD_EPOCH_US, so call mockd_serve before
+     * adding any timers. Run all clients in `base`, because the clock does not wait for other threads or
+     * processes. */
     void (*set_clock)(int64_t now_us, uint64_t seed);
 };
 
-/* Starts to serve a new cluster. On failure, for instance because a port is in use or libev overrides
- * libevent's functions, returns NULL and writes the reason into `error` if error_size is not 0. */
+/* Creates a cluster and starts serving it, using the defaults if `options` is NULL. On failure, returns NULL
+ * and stores a message of at most `error_size` bytes in `error`. Possible causes include invalid options, a
+ * port in use, and libev overriding libevent's symbols. Free the server with mockd_server_free. */
 struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size);
 
-/* Closes all connections, ends the thread and frees the cluster. Returns what mockd_free does: MOCKD_FAILED
- * if a step is unfinished. Calls by other threads that still wait return MOCKD_RESET. Must not be called by
- * the serving thread. NULL is fine. */
+/* Closes all connections, stops the server thread and frees the cluster. Calls still blocked in other threads
+ * return MOCKD_RESET. Returns 0, or MOCKD_FAILED if a step is unfinished (see mockd_free). Must not be called
+ * from the server thread. Does nothing if `server` is NULL. */
 MOCKD_CHECK_RESULT int mockd_server_free(struct mockd_server *server);
 
-/* The port of a node at 127.0.0.1, or -1 if there is no such node. */
+/* Returns the port on 127.0.0.1 of the node with index `node`, or -1 if there is no such node. */
 int mockd_server_port(const struct mockd_server *server, int node);
 
-/* Any thread may call the functions below, except the serving thread itself: in on_event, or in the fn of
- * mockd_server_call, they do nothing and return MOCKD_INVALID, or -1. They return when the serving thread has
- * done the work.
+/* The functions below are thread-safe and block until the server thread has handled the request. If called
+ * from the server thread itself (in on_event or a mockd_server_call callback), they fail with MOCKD_INVALID.
  *
- * With options.base, call them on the thread that runs the base, also in its callbacks. A step that takes
- * time runs the base meanwhile. In a callback of the base, such a step returns MOCKD_INVALID. */
+ * If options.base is set, call them only from the thread that runs the event loop. A step that takes time
+ * runs the loop while it waits, so such a step fails with MOCKD_INVALID if called from an event callback. */
 
-/* Runs a script like mockd_step, and stores the line number and result of the last step in *outcome. If
- * `outcome` is NULL, prints any failure to stderr instead. */
+/* Runs a script like mockd_step, with the same return values, and stores the line number and result of the
+ * last step in *outcome. If `outcome` is NULL, failures are printed to stderr instead. */
 __attribute__((warn_unused_result)) int mockd_server_step(struct mockd_server *server, const char *script,
                                                           struct mockd_outcome *outcome);
 
-/* Calls fn(cluster, ctx) on the serving thread, and returns 0. fn may use all functions above on the cluster,
- * except those that run or free it: mockd_run, mockd_advance, mockd_step and mockd_free.
- * fn must return: no longjmp, no exception. */
+/* Calls fn(cluster, ctx) on the server thread and returns 0. `fn` may use any function that takes the
+ * cluster, except for mockd_run, mockd_advance, mockd_step and mockd_free. It must return normally, without
+ * calling longjmp or throwing an exception. */
 int mockd_server_call(struct mockd_server *server, void (*fn)(struct mockd *cluster, void *ctx), void *ctx);
 
-/* With options.base: runs the base until done(ctx) returns true, which is called after each turn of the loop,
- * or until limit_us have passed. Returns 0, MOCKD_TIMEOUT, or MOCKD_INVALID in a callback of the base. If
- * `done` is NULL the base runs for that time, and the result is then 0. */
+/* Runs options.base until done(ctx) returns true or `limit_us` microseconds elapse, calling `done` once per
+ * loop iteration. Returns 0 or MOCKD_TIMEOUT; if `done` is NULL, reaching the limit counts as success.
+ * Returns MOCKD_INVALID if there is no base, `limit_us` is negative, or the caller is an event callback. */
 int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)(void *ctx), void *ctx);
 
-/* For a test that has failed. Returns a text that says why jobs were lost, came twice or are left over, and
- * why clients wait; then what clients and steps have done, as a scenario; then the last events. Free it with
- * free(). Complete only with options.set_clock, or with options.cluster.on_event and is_recorded. NULL if the
- * cluster cannot be asked now. */
+/* Returns a report for debugging a failed test, or NULL if the cluster cannot be queried right now. The
+ * report contains diagnoses for lost, duplicate and leftover jobs and for blocked clients, followed by a
+ * transcript and the latest events. A full report requires either options.set_clock or both cluster.on_event
+ * and cluster.record. The caller must free() the string. */
 char *mockd_server_report(struct mockd_server *server);
 
 #pragma GCC visibility pop

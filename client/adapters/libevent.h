@@ -2,18 +2,18 @@
 #ifndef DISQ_ADAPTERS_LIBEVENT_H
 #define DISQ_ADAPTERS_LIBEVENT_H
 
-/* Runs a disq client or worker in a libevent loop. Everything is in this header, so that the library itself
- * does not depend on libevent.
+/* Runs a disq client or worker in a libevent loop. The adapter is header-only so that libdisq itself does not
+ * depend on libevent.
  *
  *     adapter = disq_libevent_new(base, client, NULL, NULL);
  *     disq_on_done(client, disq_addjob_start(client, "mail", "hello", 5, NULL), on_added, NULL);
  *     disq_libevent_update(adapter);
  *     event_base_dispatch(base);
  *
- * Call disq_libevent_update whenever you have used the client or worker outside of its callbacks: you may
- * have started calls, and a blocking call or disq_cancel may have completed others.
+ * Call disq_libevent_update after using the client or worker outside its callbacks, because you may have
+ * started new calls, and a blocking call or disq_cancel may have completed others.
  *
- * For a worker, use disq_libevent_new_worker. */
+ * For a worker, use disq_libevent_new_worker. Use an adapter only from its event loop's thread. */
 
 #include "client/disq.h"
 
@@ -24,27 +24,28 @@
 extern "C" {
 #endif
 
-/* For calls without a function of their own (disq_on_done): the oldest call is done. Finish it; rc is 0. For
- * a worker: it has ended, with this rc. May start calls. May also free the adapter, and after it the worker
- * and the client. */
+/* Completion callback. For a client, it is invoked with `rc` 0 when the oldest call completes and has no
+ * disq_on_done callback, and it must finish that call. For a worker, it is invoked with the result of
+ * disq_worker_step when the worker stops. The callback may start new calls. It may also free the adapter,
+ * followed by the worker and the client. */
 typedef void disq_libevent_done(void *ctx, int rc);
 
 struct disq_libevent {
     struct event_base *base;
     struct disq *client;
-    struct disq_worker *worker;  /* or NULL */
-    disq_libevent_done *on_done; /* NULL: finish the calls without a function */
+    struct disq_worker *worker;  /* NULL if the adapter drives only a client */
+    disq_libevent_done *on_done; /* if NULL, the results of calls without a callback are discarded */
     void *ctx;
     struct event *timer;
-    struct event **events; /* those that are pending */
+    struct event **events; /* pending I/O events, one per connection */
     size_t count;
-    bool is_stepping; /* on_done may be running, so that the adapter must not be freed yet */
-    bool is_freed;    /* on_done freed the adapter */
+    bool is_stepping; /* a callback may be running, so freeing the adapter must be deferred */
+    bool is_freed;    /* a callback called disq_libevent_free */
 };
 
 static inline void disq_libevent_update(struct disq_libevent *adapter);
 
-/* Removes all events. The library may close a descriptor only when no event uses it. */
+/* Removes all events from the loop, so that the client can safely close their descriptors. */
 static inline void disq_libevent_disarm(struct disq_libevent *adapter)
 {
     for (; adapter->count > 0; adapter->count--)
@@ -54,8 +55,8 @@ static inline void disq_libevent_disarm(struct disq_libevent *adapter)
     event_del(adapter->timer);
 }
 
-/* False if the worker has ended. */
-static inline bool disq_libevent_work(struct disq_libevent *adapter)
+/* Steps the client or worker and invokes its callbacks. Returns false if the worker has stopped. */
+static inline bool disq_libevent_step(struct disq_libevent *adapter)
 {
     if (adapter->worker != NULL) {
         int rc = disq_worker_step(adapter->worker);
@@ -65,8 +66,8 @@ static inline bool disq_libevent_work(struct disq_libevent *adapter)
         return rc == DISQ_AGAIN;
     }
     disq_process(adapter->client);
-    /* `left` ends the loop if on_done does not finish its call. */
-    for (size_t left = disq_pending(adapter->client); left > 0 && !adapter->is_freed; left--) {
+    /* Bound the loop in case on_done does not finish its call. */
+    for (size_t remaining = disq_pending(adapter->client); remaining > 0 && !adapter->is_freed; remaining--) {
         if (!disq_dispatch(adapter->client) || adapter->is_freed)
             break;
         if (adapter->on_done != NULL)
@@ -80,17 +81,17 @@ static inline bool disq_libevent_work(struct disq_libevent *adapter)
 static inline void disq_libevent_on_event(evutil_socket_t fd, short what, void *arg)
 {
     struct disq_libevent *adapter = (struct disq_libevent *)arg;
-    bool goes_on;
+    bool is_running;
 
     (void)fd;
     (void)what;
     disq_libevent_disarm(adapter);
     adapter->is_stepping = true;
-    goes_on = disq_libevent_work(adapter);
+    is_running = disq_libevent_step(adapter);
     adapter->is_stepping = false;
     if (adapter->is_freed)
         free(adapter);
-    else if (goes_on)
+    else if (is_running)
         disq_libevent_update(adapter);
 }
 
@@ -98,13 +99,13 @@ static inline bool disq_libevent_watch(struct disq_libevent *adapter)
 {
     size_t count = disq_poll_handles(adapter->client, NULL, 0);
     struct disq_ready *ready = (struct disq_ready *)calloc(count + 1, sizeof(*ready));
-    bool is_complete;
+    bool ok;
 
     adapter->events = (struct event **)calloc(count + 1, sizeof(*adapter->events));
-    is_complete = ready != NULL && adapter->events != NULL;
-    if (is_complete)
+    ok = ready != NULL && adapter->events != NULL;
+    if (ok)
         disq_poll_handles(adapter->client, ready, count);
-    for (size_t i = 0; i < count && is_complete; i++) {
+    for (size_t i = 0; i < count && ok; i++) {
         short what = (short)((ready[i].events & DISQ_READABLE ? EV_READ : 0) |
                              (ready[i].events & DISQ_WRITABLE ? EV_WRITE : 0));
         struct event *event =
@@ -112,13 +113,13 @@ static inline bool disq_libevent_watch(struct disq_libevent *adapter)
 
         if (event != NULL)
             adapter->events[adapter->count++] = event;
-        is_complete = event != NULL && event_add(event, NULL) == 0;
+        ok = event != NULL && event_add(event, NULL) == 0;
     }
     free(ready);
-    return is_complete;
+    return ok;
 }
 
-/* When to work again though no connection is ready: at once if a call is done that on_done was not told. */
+/* Returns the time at which to run even without I/O. A completed call must be dispatched immediately. */
 static inline int64_t disq_libevent_deadline(const struct disq_libevent *adapter)
 {
     if (adapter->worker != NULL)
@@ -128,30 +129,30 @@ static inline int64_t disq_libevent_deadline(const struct disq_libevent *adapter
     return disq_next_deadline(adapter->client);
 }
 
-/* Adds events for what the client waits for now. If there is no memory for them, tries again after 10 ms.
- * NULL is allowed. */
+/* Registers events for the client's current connections and deadline. If that fails, for example for lack of
+ * memory, the adapter retries after 10 ms. Does nothing if `adapter` is NULL. */
 static inline void disq_libevent_update(struct disq_libevent *adapter)
 {
-    enum { LOOK_AGAIN_US = 10000 };
-    int64_t deadline_us, left_us;
-    struct timeval left;
+    enum { RETRY_DELAY_US = 10000 };
+    int64_t deadline_us, timeout_us;
+    struct timeval timeout;
 
     if (adapter == NULL)
         return;
     deadline_us = disq_libevent_deadline(adapter);
-    left_us = deadline_us != DISQ_NEVER ? deadline_us - disq_now_us(adapter->client) : DISQ_NEVER;
+    timeout_us = deadline_us != DISQ_NEVER ? deadline_us - disq_now_us(adapter->client) : DISQ_NEVER;
     disq_libevent_disarm(adapter);
-    if (!disq_libevent_watch(adapter) && left_us > LOOK_AGAIN_US)
-        left_us = LOOK_AGAIN_US;
-    if (left_us == DISQ_NEVER)
+    if (!disq_libevent_watch(adapter) && timeout_us > RETRY_DELAY_US)
+        timeout_us = RETRY_DELAY_US;
+    if (timeout_us == DISQ_NEVER)
         return;
-    left_us = left_us > 0 ? left_us : 0;
-    left.tv_sec = (time_t)(left_us / 1000000);
-    left.tv_usec = (suseconds_t)(left_us % 1000000);
-    event_add(adapter->timer, &left);
+    timeout_us = timeout_us > 0 ? timeout_us : 0;
+    timeout.tv_sec = (time_t)(timeout_us / 1000000);
+    timeout.tv_usec = (suseconds_t)(timeout_us % 1000000);
+    event_add(adapter->timer, &timeout);
 }
 
-/* Frees the adapter, but neither the client nor the worker. NULL is allowed. */
+/* Frees the adapter, but not the client or worker. Does nothing if `adapter` is NULL. */
 static inline void disq_libevent_free(struct disq_libevent *adapter)
 {
     if (adapter == NULL)
@@ -165,9 +166,9 @@ static inline void disq_libevent_free(struct disq_libevent *adapter)
         free(adapter);
 }
 
-/* `on_done` may be NULL if all calls have functions of their own. Returns NULL if there is no memory, the
- * client's options are invalid, or its environment does not allow it, as that of a lab: disq_error_text says
- * so. Free it with disq_libevent_free. */
+/* Creates an adapter that drives `client` from `base`, both of which must outlive it. `on_done` may be NULL
+ * if every call has its own callback. Returns NULL if out of memory or if disq_use_event_loop fails, as it
+ * does for a lab client (see disq_error_text). Free the adapter with disq_libevent_free. */
 static inline struct disq_libevent *disq_libevent_new(struct event_base *base, struct disq *client,
                                                       disq_libevent_done *on_done, void *ctx)
 {
@@ -187,7 +188,8 @@ static inline struct disq_libevent *disq_libevent_new(struct event_base *base, s
     return NULL;
 }
 
-/* The same for a worker, which starts as soon as the loop runs. `on_done` may be NULL. */
+/* Like disq_libevent_new, but drives `worker`, which starts as soon as the loop runs. `client` must be the
+ * worker's client, and `on_done` may be NULL. Returns NULL if `worker` is NULL. */
 static inline struct disq_libevent *disq_libevent_new_worker(struct event_base *base, struct disq *client,
                                                              struct disq_worker *worker,
                                                              disq_libevent_done *on_done, void *ctx)

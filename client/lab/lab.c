@@ -9,11 +9,11 @@
 
 enum { NAME_SIZE = 128 };
 
-#define TIMEOUT_US (86400 * INT64_C(1000000))
+#define DEFAULT_WAIT_BUDGET_US (86400 * INT64_C(1000000))
 
-enum { READINGS_MAX = 1000 }; /* of the clock at one instant, before time passes by itself */
+enum { CLOCK_READS_MAX = 1000 }; /* clock reads allowed at one instant before time is forced to advance */
 
-/* An environment for connections with a certain name. It is the ctx of its own functions. */
+/* An environment whose connections share a name. Passed as `ctx` to the environment's callbacks. */
 struct named_env {
     struct lab_state *state;
     struct disq_env env;
@@ -22,21 +22,21 @@ struct named_env {
 };
 
 struct lab_state {
-    struct lab lab; /* must be first: pointers to it are cast */
+    struct lab lab; /* must be first, because struct lab pointers are cast to struct lab_state */
     uint64_t random;
-    int (*poll)(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us); /* does not wait */
-    struct mockd_conn **conns; /* by their handles; NULL: the handle is free. Not used for sockets */
+    int (*poll)(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us); /* non-blocking */
+    struct mockd_conn **conns; /* in-memory connections, indexed by handle; NULL marks a free handle */
     size_t size;
-    size_t open_count;  /* connections in memory: the environments are needed until they are closed */
-    int64_t waited_us;  /* how long all clients have waited */
-    int64_t read_at_us; /* the time that a client has read last */
-    int64_t since_us;   /* since when no client has waited */
-    int readings;       /* since then */
+    size_t open_count;     /* open in-memory connections, which keep this struct alive after lab_free */
+    int64_t waited_us;     /* total time that clients have spent waiting */
+    int64_t read_at_us;    /* time returned by the most recent clock read */
+    int64_t busy_since_us; /* time at which clients last stopped waiting */
+    int clock_reads;       /* clock reads since busy_since_us */
     struct named_env *envs;
 
-    void (*on_event)(void *ctx, const char *line); /* the function of the options, or NULL */
+    void (*on_event)(void *ctx, const char *line); /* the user's callback, or NULL */
     void *event_ctx;
-    bool says_why; /* writes the lines that begin with `why` to stderr */
+    bool budget_exhausted; /* the wait budget ran out, so `why` lines are copied to stderr */
 };
 
 static struct lab_state *state_of(void *ctx)
@@ -46,55 +46,54 @@ static struct lab_state *state_of(void *ctx)
     return env->state;
 }
 
-/* ---- The limit ---- */
+/* ---- Wait budget ---- */
 
 static void on_event(void *ctx, const char *line)
 {
     const struct lab_state *state = ctx;
-    const char *why = state->says_why ? strstr(line, " why ") : NULL;
+    const char *diagnosis = state->budget_exhausted ? strstr(line, " why ") : NULL;
 
-    if (why != NULL && strncmp(why, " why events ", 12) != 0)
-        fprintf(stderr, "lab:%s\n", why);
+    if (diagnosis != NULL && strncmp(diagnosis, " why events ", 12) != 0)
+        fprintf(stderr, "lab:%s\n", diagnosis);
     if (state->on_event != NULL)
         state->on_event(state->event_ctx, line);
 }
 
-/* The clients have waited too long. */
-static void give_up(struct lab_state *state)
+/* Reports that the wait budget is exhausted and prints the diagnoses. Only the first call has an effect. */
+static void report_budget_exhausted(struct lab_state *state)
 {
-    if (state->says_why)
+    if (state->budget_exhausted)
         return;
     fprintf(stderr,
-            "lab: clients have waited for %" PRId64 " s of virtual time, and may not wait any longer: see "
-            "patience_us in lab.h\n",
+            "lab: wait budget exhausted after %" PRId64 " s of virtual time; see wait_budget_us in lab.h\n",
             state->waited_us / 1000000);
-    state->says_why = true;
+    state->budget_exhausted = true;
     mockd_end_log(state->lab.cluster);
 }
 
-/* Clients read the clock in each call. One that never waits, such as a program that sends GETJOB NOHANG in a
- * loop, would read the same time for ever: so it passes, first as fast as on a real machine, then faster. */
+/* Returns the cluster time. A client that never blocks, such as one polling with GETJOB NOHANG, would stall
+ * the clock, so repeated reads force time to advance, at a realistic rate at first and then faster. */
 static int64_t now_us(void *ctx)
 {
     struct lab_state *state = state_of(ctx);
-    int64_t at_us = mockd_now_us(state->lab.cluster), passes_us;
+    int64_t at_us = mockd_now_us(state->lab.cluster), step_us;
 
     if (at_us != state->read_at_us) {
-        state->since_us = at_us;
-        state->readings = 0;
-    } else if (++state->readings > READINGS_MAX && state->lab.wait_budget_us != DISQ_NEVER) {
-        passes_us = 10 + (at_us - state->since_us) / 1000;
-        mockd_advance(state->lab.cluster, passes_us);
-        state->waited_us += passes_us;
+        state->busy_since_us = at_us;
+        state->clock_reads = 0;
+    } else if (++state->clock_reads > CLOCK_READS_MAX && state->lab.wait_budget_us != DISQ_NEVER) {
+        step_us = 10 + (at_us - state->busy_since_us) / 1000;
+        mockd_advance(state->lab.cluster, step_us);
+        state->waited_us += step_us;
         if (state->waited_us > state->lab.wait_budget_us) {
-            give_up(state);
+            report_budget_exhausted(state);
             abort();
         }
     }
     return state->read_at_us = mockd_now_us(state->lab.cluster);
 }
 
-/* SplitMix64 */
+/* Returns the next value from a SplitMix64 generator. */
 static uint64_t next_random(void *ctx)
 {
     uint64_t z = state_of(ctx)->random += UINT64_C(0x9e3779b97f4a7c15);
@@ -104,7 +103,7 @@ static uint64_t next_random(void *ctx)
     return z ^ (z >> 31);
 }
 
-/* Adds the environment's name to that of the node: "A.worker". Faults and the event log use it. */
+/* Returns the connection name used by faults and the event log, such as "A.worker", or else `address`. */
 static const char *full_name(const struct named_env *env, const char *address, char name[NAME_SIZE])
 {
     const struct mockd *cluster = env->state->lab.cluster;
@@ -116,22 +115,22 @@ static const char *full_name(const struct named_env *env, const char *address, c
     return name;
 }
 
-/* Connections in memory. */
+/* ---- In-memory connections ---- */
 
-/* Returns a free handle, or a negative error. */
+/* Returns an unused handle, growing the table if necessary, or DISQ_NO_MEMORY. */
 static int find_handle(struct lab_state *state)
 {
-    struct mockd_conn **larger;
+    struct mockd_conn **conns;
     size_t handle = 0;
 
     while (handle < state->size && state->conns[handle] != NULL)
         handle++;
     if (handle < state->size)
         return (int)handle;
-    larger = realloc(state->conns, (handle + 1) * sizeof(*larger));
-    if (larger == NULL)
+    conns = realloc(state->conns, (handle + 1) * sizeof(*conns));
+    if (conns == NULL)
         return DISQ_NO_MEMORY;
-    state->conns = larger;
+    state->conns = conns;
     return (int)state->size++;
 }
 
@@ -155,8 +154,9 @@ static struct mockd_conn *conn_of(const struct lab_state *state, int handle)
     return handle >= 0 && (size_t)handle < state->size ? state->conns[handle] : NULL;
 }
 
-/* The errors of mockd_send and mockd_recv are those of a disq_env. */
-static_assert((int)MOCKD_AGAIN == (int)DISQ_AGAIN && (int)MOCKD_RESET == (int)DISQ_RESET, "they differ");
+/* Errors from mockd_send and mockd_recv are passed to the client without translation. */
+static_assert((int)MOCKD_AGAIN == (int)DISQ_AGAIN && (int)MOCKD_RESET == (int)DISQ_RESET,
+              "mockd and disq error codes must match");
 
 static ssize_t memory_send(void *ctx, int handle, const void *bytes, size_t size)
 {
@@ -174,7 +174,7 @@ static ssize_t memory_recv(void *ctx, int handle, void *bytes, size_t size)
 
 static void free_state(struct lab_state *state);
 
-/* After lab_free the cluster has closed the connection already. */
+/* Closes a connection. After lab_free, the cluster has already closed it, so only the handle is released. */
 static void memory_close(void *ctx, int handle)
 {
     struct lab_state *state = state_of(ctx);
@@ -188,7 +188,7 @@ static void memory_close(void *ctx, int handle)
         free_state(state);
 }
 
-/* A connection in memory is always writable. One that is closed is ready for everything. Does not wait. */
+/* Polls without blocking. In-memory connections are always writable, and closed ones are also readable. */
 static int memory_poll(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     for (size_t i = 0; i < count; i++) {
@@ -199,8 +199,9 @@ static int memory_poll(void *ctx, struct disq_ready *ready, size_t count, int64_
     return 0;
 }
 
-/* Connections by pairs of sockets. The cluster serves its ends before it lets time pass, so that its event
- * log is the same as with connections in memory. */
+/* ---- Socket pair connections ----
+ *
+ * The cluster services its sockets before advancing time, so both transports produce the same log. */
 
 static int socket_connect(void *ctx, const char *address)
 {
@@ -210,19 +211,19 @@ static int socket_connect(void *ctx, const char *address)
     return fd >= 0 ? fd : DISQ_REFUSED;
 }
 
-/* Waiting, for both kinds of connections. */
+/* ---- Waiting (both transports) ---- */
 
-struct waiting {
+struct wait_state {
     struct lab_state *state;
     struct disq_ready *ready;
     size_t count;
     int ready_count;
 };
 
-/* poll also reports closed connections that the client does not wait for: ignore those. */
+/* Returns true if any requested event is ready. Ignores unrequested events, such as hangups. */
 static bool is_ready(void *ctx)
 {
-    struct waiting *waiting = ctx;
+    struct wait_state *waiting = ctx;
 
     waiting->ready_count = 0;
     waiting->state->poll(waiting->state, waiting->ready, waiting->count, 0);
@@ -236,23 +237,23 @@ static bool is_ready(void *ctx)
 static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     struct lab_state *state = state_of(ctx);
-    struct waiting waiting = {.state = state, .ready = ready, .count = count};
-    int64_t begun_us = mockd_now_us(state->lab.cluster),
-            left_us = state->lab.wait_budget_us - state->waited_us;
-    bool is_limited = left_us < deadline_us - begun_us;
-    int rc = mockd_run(state->lab.cluster, is_limited ? begun_us + left_us : deadline_us, is_ready, &waiting);
+    struct wait_state waiting = {.state = state, .ready = ready, .count = count};
+    int64_t start_us = mockd_now_us(state->lab.cluster),
+            remaining_us = state->lab.wait_budget_us - state->waited_us;
+    bool is_limited = remaining_us < deadline_us - start_us;
+    int rc =
+        mockd_run(state->lab.cluster, is_limited ? start_us + remaining_us : deadline_us, is_ready, &waiting);
 
-    state->waited_us += mockd_now_us(state->lab.cluster) - begun_us;
+    state->waited_us += mockd_now_us(state->lab.cluster) - start_us;
     if (rc == MOCKD_TIMEOUT && is_limited)
-        give_up(state);
+        report_budget_exhausted(state);
     else if (rc == 0 || rc == MOCKD_TIMEOUT)
         return waiting.ready_count;
     return DISQ_TIMEOUT;
 }
 
-/* The environments. */
+/* ---- Environments ---- */
 
-/* NULL if there is no memory. */
 const struct disq_env *lab_env(struct lab *lab, const char *name)
 {
     struct lab_state *state = (struct lab_state *)lab;
@@ -274,10 +275,10 @@ const struct disq_env *lab_env(struct lab *lab, const char *name)
     return &found->env;
 }
 
-/* `env` says how to connect, send, receive and close. Its `wait` only polls: the deadline is always over. */
-static struct lab *make(const struct mockd_options *options, struct disq_env env)
+/* Creates a lab that uses the I/O callbacks in `env`. env.wait is used only for non-blocking polls. */
+static struct lab *create_lab(const struct mockd_options *options, struct disq_env env)
 {
-    struct mockd_options logged = options != NULL ? *options : (struct mockd_options){0};
+    struct mockd_options cluster_options = options != NULL ? *options : (struct mockd_options){0};
     struct lab_state *state = calloc(1, sizeof(*state));
     const struct disq_env *unnamed;
 
@@ -287,32 +288,30 @@ static struct lab *make(const struct mockd_options *options, struct disq_env env
     env.wait = wait_ready;
     env.now_us = now_us;
     env.random = next_random;
-    env.no_loop =
-        "an event loop cannot wait for a lab, whose time is virtual: serve the cluster in the loop, by "
-        "mockd_serve";
+    env.no_loop = "a lab runs in virtual time and cannot be used with an event loop; use mockd_serve instead";
     state->lab.env = env;
-    state->lab.wait_budget_us = TIMEOUT_US;
-    state->on_event = logged.on_event;
-    state->event_ctx = logged.event_ctx;
-    logged.on_event = on_event;
-    logged.event_ctx = state;
+    state->lab.wait_budget_us = DEFAULT_WAIT_BUDGET_US;
+    state->on_event = cluster_options.on_event;
+    state->event_ctx = cluster_options.event_ctx;
+    cluster_options.on_event = on_event;
+    cluster_options.event_ctx = state;
     unnamed = lab_env(&state->lab, "");
-    if (unnamed == NULL || (state->lab.cluster = mockd_new(&logged)) == NULL) {
+    if (unnamed == NULL || (state->lab.cluster = mockd_new(&cluster_options)) == NULL) {
         (void)!lab_free(&state->lab);
         return NULL;
     }
     state->lab.env = *unnamed;
-    state->random = options != NULL && options->seed > 0 ? options->seed : 1; /* as mockd_new does */
+    state->random = options != NULL && options->seed > 0 ? options->seed : 1; /* same default as mockd_new */
     return &state->lab;
 }
 
 struct lab *lab_new(const struct mockd_options *options)
 {
-    return make(options, (struct disq_env){.connect = memory_connect,
-                                           .send = memory_send,
-                                           .recv = memory_recv,
-                                           .close = memory_close,
-                                           .wait = memory_poll});
+    return create_lab(options, (struct disq_env){.connect = memory_connect,
+                                                 .send = memory_send,
+                                                 .recv = memory_recv,
+                                                 .close = memory_close,
+                                                 .wait = memory_poll});
 }
 
 struct lab *lab_new_libevent(const struct mockd_options *options)
@@ -323,7 +322,7 @@ struct lab *lab_new_libevent(const struct mockd_options *options)
     env.connect = socket_connect;
     env.resolve = NULL;
     env.recv_until = NULL;
-    return make(options, env);
+    return create_lab(options, env);
 }
 
 static void free_state(struct lab_state *state)

@@ -2,15 +2,15 @@
 #ifndef LAB_H
 #define LAB_H
 
-/* Connects libdisq to a simulated cluster in the same process. Tests are then single-threaded, run in virtual
- * time and need no network:
+/* Connects libdisq to a simulated cluster in the same process, so that tests are single-threaded, run in
+ * virtual time and need no network:
  *
  *     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 3, .seed = 7});
  *     struct disq *client = disq_new(&(struct disq_options){.nodes = "A,B", .env = &lab->env});
  *
- * Time passes only while a client waits, or in mockd_advance. Only if clients make hundreds of calls without
- * waiting, it passes by itself: so a loop that asks again and again does not stop it. The address of a node
- * is its name, or its host and port as in the reply to HELLO. */
+ * Time advances while a client is blocked and during mockd_advance. It also advances if clients make hundreds
+ * of calls without blocking, so that a busy-polling loop cannot stall the clock. Nodes are addressed by name,
+ * or by the host and port reported by HELLO. Use a lab and its clients from only one thread at a time. */
 
 #include "client/disq.h"
 #include "mockd/serve.h"
@@ -19,36 +19,37 @@
 extern "C" {
 #endif
 
-#pragma GCC visibility push(default) /* everything else in the library is hidden */
+#pragma GCC visibility push(default) /* all other library symbols are hidden */
 
 struct lab {
     struct mockd *cluster;
-    struct disq_env env; /* may be copied. Valid until lab_free and until its connections are closed */
+    struct disq_env env; /* may be copied; valid until the lab is freed and all connections are closed */
 
-    /* How much time clients may wait, all together. Then their calls fail with DISQ_TIMEOUT, and the reason
-     * is written to stderr: a test whose job was lost does not run for ever. A program that goes on asking
-     * without waiting is ended by abort(). Default: a day, after which Disque forgets a job. DISQ_NEVER: no
-     * limit, and time passes only while somebody waits.
+    /* Total virtual time that all clients combined may spend waiting, so that a test that loses a job does
+     * not hang. Once the budget is exhausted, calls fail with DISQ_TIMEOUT and a diagnosis is printed to
+     * stderr. A program that keeps busy-polling is aborted. DISQ_NEVER removes the limit, and also stops
+     * busy-polling from advancing the clock. Default: one day, which is Disque's default job TTL.
      *
-     * The event log is kept for that reason, also without options.on_event. It takes 10 us for each job; if
-     * you have millions of them, end it by mockd_end_log. */
+     * To produce the diagnosis, the lab keeps an event log even if options.on_event is NULL. Logging costs
+     * about 10 us per job, so call mockd_end_log if a test processes millions of jobs. */
     int64_t wait_budget_us;
 };
 
-/* Creates a cluster and an environment that connects to it. Returns NULL if the options are invalid:
- * mockd_options_check tells why. */
+/* Creates a cluster and a client environment that connects to it. `options` may be NULL. Returns NULL if out
+ * of memory or if the options are invalid (see mockd_options_check). Free the lab with lab_free. */
 struct lab *lab_new(const struct mockd_options *options);
 
-/* The same, but each connection is a pair of sockets (mockd_connect_fd), and its handle is a file descriptor.
- * A node that resets such a connection only closes it. */
+/* Like lab_new, but each connection is a socket pair (see mockd_connect_fd) and each handle is a file
+ * descriptor. A connection reset appears to the client as a normal close. */
 struct lab *lab_new_libevent(const struct mockd_options *options);
 
-/* Returns an environment whose connections have this name: a fault on A.worker meets those of "worker". The
- * lab owns it. */
+/* Returns an environment whose connections are named `name`, so that faults can target them (for example, as
+ * A.worker). The lab owns the environment. Returns NULL if out of memory. */
 const struct disq_env *lab_env(struct lab *lab, const char *name);
 
-/* Frees the lab and its cluster. Free the clients first, or call only disq_free and disq_worker_free on them
- * afterwards. `lab` may be NULL. Returns what mockd_free does: MOCKD_FAILED if a step is unfinished. */
+/* Frees the lab and its cluster. Afterward, the only valid operation on its clients and workers is to free
+ * them. Returns 0, or MOCKD_FAILED if a step is unfinished (see mockd_free). Does nothing if `lab` is
+ * NULL. */
 MOCKD_CHECK_RESULT int lab_free(struct lab *lab);
 
 #pragma GCC visibility pop
