@@ -9,8 +9,8 @@
 
 enum { GC_MIN_MS = 1000, GC_MAX_MS = 180000, GC_COUNT_MAX = 10 };
 
-/* Sets the time of the next try, which doubles each time. The caller calls job_rearm, once it is certain that
- * the job is kept. */
+/* Schedules the next garbage collection attempt, with exponential backoff. The caller must call job_rearm
+ * unless it drops the job. */
 static void schedule_gc(struct job *job)
 {
     int64_t period_ms = (int64_t)GC_MIN_MS << job->gc_count;
@@ -30,9 +30,12 @@ static void become_acked(struct job *job)
     schedule_gc(job);
 }
 
-/* Drops the job if all holders have confirmed, else sends SETACK to the others. Sends that of a dummy ACK to
- * all nodes. Returns false if it was dropped. Disque only compares the sizes of the two sets, so a node that
- * imported the job without being in `holders` counts as a holder too (S-05). */
+/* Attempts to garbage-collect the job, and returns false if the job was dropped. The job is dropped once all
+ * holders have confirmed the ACK. Until then, SETACK is sent to the unconfirmed holders (or to all
+ * unconfirmed nodes for a dummy ACK).
+ *
+ * Disque compares only the sizes of the two sets, so a confirmation from a node that imported the job counts
+ * even if that node is not in `holders` (S-05). */
 static bool collect(struct job *job)
 {
     struct node *node = job_node(job);
@@ -66,7 +69,7 @@ static void collect_now(struct job *job)
         job_rearm(job);
 }
 
-/* Keeps a dummy ACK: the node does not have the job, but tells those that do. */
+/* Creates a dummy ACK for an unknown job, so that the acknowledgment still reaches the job's holders. */
 static void make_dummy(struct node *node, const struct job_id *id)
 {
     struct bytes nothing = {"", 0};
@@ -95,7 +98,8 @@ bool ack_by_command(struct node *node, const struct job_id *id)
         collect_now(job);
         return false;
     }
-    /* An ACK ends the wait of ADDJOB. Disque crashes later (S-30). */
+    /* An early ACK completes replication and unblocks ADDJOB. Real Disque later crashes in this case
+     * (S-30). */
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return true;
     become_acked(job);
@@ -112,15 +116,15 @@ bool ack_fast(struct node *node, const struct job_id *id)
         message_broadcast(node, message_about_job(MSG_DELJOB, id, 0, 0));
         return false;
     }
-    /* In JOB_WAIT_REPL, node_drop_job sends DELJOB. */
+    /* If the job is still being replicated, node_drop_job sends the DELJOB. */
     if (job->state != JOB_WAIT_REPL)
         message_send_to_holders(job, MSG_DELJOB, 0);
     node_drop_job(job, GONE_FASTACK);
     return true;
 }
 
-/* As in Disque, the append-only file is written (by node_serve_and_flush) before GOTACK can arrive. If that
- * fails, GOTACK is sent all the same. */
+/* Sends GOTACK. As in Disque, the append-only file is flushed (by node_serve_and_flush) before the message
+ * can arrive, and the message is sent even if the flush fails. */
 static void send_gotack(struct node *node, struct peer *to, const struct job_id *id, bool is_known)
 {
     message_send(node, to, message_about_job(MSG_GOTACK, id, 0, is_known));
@@ -129,7 +133,7 @@ static void send_gotack(struct node *node, struct peer *to, const struct job_id 
 void ack_on_setack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
-    size_t may_have = message->number; /* how many nodes may have the job, as the sender knows */
+    size_t may_have = message->number; /* number of holders known to the sender */
 
     if (job == NULL) {
         send_gotack(node, sender, &message->job_id, false);
@@ -143,13 +147,13 @@ void ack_on_setack(struct node *node, struct peer *sender, const struct message 
         send_gotack(node, sender, &message->job_id, true);
         return;
     }
-    /* This node knows more holders than the sender, so it collects the job. */
-    if (may_have == 0) /* the sender has only a dummy ACK, and drops it now */
+    /* This node knows of more holders than the sender does, so it takes over garbage collection. */
+    if (may_have == 0) /* GOTACK makes the sender drop its dummy ACK */
         send_gotack(node, sender, &message->job_id, true);
     collect_now(job);
 }
 
-/* True if this node has sent SETACK to the other holders: nodes_confirmed then has at least this node. */
+/* Returns true if this node has started garbage collection, which adds it to nodes_confirmed. */
 static bool is_collecting(const struct job *job)
 {
     return !node_set_is_empty(&job->nodes_confirmed);
@@ -165,7 +169,7 @@ void ack_on_gotack(struct node *node, struct peer *sender, const struct message 
         return;
     has_no_holder = node_set_is_empty(&job->holders);
     if (has_no_holder && is_known) {
-        node_drop_job(job, GONE_ACKED); /* the sender collects the job */
+        node_drop_job(job, GONE_ACKED); /* the sender takes over garbage collection */
         return;
     }
     if (is_known || node_set_has(&job->holders, sender->index)) {

@@ -4,22 +4,23 @@
 
 #include "mockd/node/message.h"
 
-/* Acknowledgements: ACKJOB, FASTACK, and what Disque calls garbage collection (§5.3, §5.4, §6.4, §8.7).
+/* Job acknowledgment (ACKJOB, FASTACK) and garbage collection (§5.3, §5.4, §6.4, §8.7).
  *
- * A node keeps an acknowledged job until every node that may hold a copy has confirmed the ACK. Otherwise a
- * holder that has not heard of it would queue its copy again. Until then it sends SETACK to those that have
- * not answered with GOTACK, at intervals that double. After the last GOTACK it sends them DELJOB, and all
- * drop the job. A node that gets an ACKJOB for a job that it does not have keeps a dummy ACK, until one node
- * says that it has the job, all say that they have not, or the job's TTL is over. It keeps none if it is
- * alone or leaving, or if the ID says that the job is delivered at most once. */
+ * A node keeps an acknowledged job until every holder has confirmed the ACK, because a holder that missed the
+ * ACK would requeue its replica. The node resends SETACK with exponential backoff until each holder replies
+ * GOTACK. It then sends DELJOB, and all holders drop the job.
+ *
+ * ACKJOB for an unknown job creates a dummy ACK, unless the node is alone or leaving or the job is
+ * at-most-once. The dummy ACK is dropped when a holder is found, when every node has reported that it does
+ * not have the job, or when the TTL expires. */
 
-/* ACKJOB of one ID (§5.3). Returns true if the node had the job and it was not acknowledged yet. */
+/* Implements ACKJOB for one job (§5.3). Returns true if the job was known and not yet acknowledged. */
 bool ack_by_command(struct node *node, const struct job_id *id);
 
-/* FASTACK of one ID (§5.4). Returns true if the node had the job. */
+/* Implements FASTACK for one job (§5.4). Returns true if the job was known. */
 bool ack_fast(struct node *node, const struct job_id *id);
 
-/* The timer of an acknowledged job: tries to collect it. May free the job. */
+/* Retries garbage collection when an acknowledged job's timer fires. May free the job. */
 void ack_on_timer(struct job *job);
 
 message_fn ack_on_setack, ack_on_gotack, ack_on_deljob;

@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* A file that is larger than twice its first size and this is written anew. */
+/* The append-only file is rewritten when it exceeds twice its base size plus this margin. */
 enum { GROWN_BYTES = 64 << 20 };
 
 static const char cannot_write[] = "its append-only file cannot be written";
@@ -24,7 +24,7 @@ static void write_loadjob(struct buffer *file, const struct job *job)
     buffer_fini(&record);
 }
 
-/* Writes the file anew, with the jobs that exist. Returns 0 or an errno. */
+/* Rewrites the append-only file from the active and queued jobs. Returns 0 or an errno value. */
 static int rewrite(struct node *node)
 {
     struct buffer file = {0};
@@ -79,9 +79,9 @@ bool aof_review(struct node *node)
 
 /* ---- Loading ---- */
 
-enum { ARGS = 2 }; /* how many words each command has, with its name */
+enum { ARGS = 2 }; /* arguments per command, including the command name */
 
-/* Adds the job, unless it has expired or the node has it. Returns false if it cannot be read. */
+/* Loads a serialized job, skipping expired jobs and duplicates. Returns false if the record is malformed. */
 static bool load_job(struct node *node, struct bytes record)
 {
     struct job *job = wire_read_job(node, &record, 0);
@@ -95,8 +95,8 @@ static bool load_job(struct node *node, struct bytes record)
     return record.size == 0;
 }
 
-/* Reads and runs a command. Returns 1; 0 if it is incomplete, because the machine stopped while it was
- * written; or -1 if it is invalid. */
+/* Parses and replays the next command in `file`. Returns 1 on success, 0 if the command is truncated (for
+ * example, by a crash during the write), or -1 if it is invalid. */
 static int run_next_command(struct node *node, struct bytes *file)
 {
     struct token size, name, arg;
@@ -135,7 +135,8 @@ const char *aof_start(struct node *node)
         return "its append-only file is broken";
     if (rc == 0)
         disk_truncate(node->disk, DISK_JOBS, done);
-    /* Jobs that were deleted have no influence on when the others are queued: a recording lacks them. */
+    /* Restore the jitter RNG and reschedule the jobs. Recordings omit deleted jobs, so those jobs must not
+     * affect the timing of the others. */
     node->jitter = jitter;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE) {

@@ -7,28 +7,28 @@
 struct job;
 struct node;
 
-/* The append-only file, from which a node loads its jobs when it restarts (§12). It contains the
- * commands LOADJOB and DELJOB. On the node's disk it is DISK_JOBS. */
+/* State of the append-only file (AOF), from which a node restores its jobs after a restart (§12). The file is
+ * a log of LOADJOB and DELJOB commands, stored as DISK_JOBS. */
 struct aof {
     bool is_on;
-    size_t base_size; /* the file's size when it was loaded or written anew */
+    size_t base_size; /* file size in bytes after the last load or rewrite */
 };
 
-/* Appends LOADJOB or DELJOB, if the file is on. aof_flush writes it. */
+/* These functions buffer a LOADJOB or DELJOB command for aof_flush if the AOF is enabled. */
 void aof_add(const struct job *job);
 void aof_remove(const struct job *job);
 
-/* Writes what was appended. Called after each command and message, before anybody is answered. If the file
- * cannot be written, the node ends. */
+/* Writes buffered commands to the AOF. Called after each command and message, before any reply is sent. The
+ * node exits if the write fails. */
 void aof_flush(struct node *node);
 
-/* Call after appendonly was changed. If the file cannot be written, sets appendonly to "no" and returns
- * false. */
+/* Applies a change to the appendonly setting. If the AOF cannot be locked or written, resets the setting to
+ * "no" and returns false. */
 bool aof_review(struct node *node);
 
-/* For a node that starts: loads the jobs if appendonly is on. Each LOADJOB adds a copy as if another node had
- * sent it, each DELJOB drops one. A last command that was not written to its end is left out. Returns NULL,
- * or why the node cannot start. */
+/* Replays the AOF at startup if appendonly is enabled. LOADJOB adds a job as a replica, and DELJOB removes
+ * it. A truncated final command is discarded. Returns NULL on success, or an error message if the node cannot
+ * start. */
 const char *aof_start(struct node *node);
 
 #endif

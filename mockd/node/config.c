@@ -8,19 +8,19 @@
 
 enum { VALUES_MAX = 4 };
 
-/* Twice the node timeout, in microseconds, must fit in 64 bits. */
+/* Upper bound on the node timeout, chosen so that twice the timeout in microseconds fits in an int64_t. */
 #define NODE_TIMEOUT_MAX_MS (INT64_MAX / 4000)
 
-/* A row of the table of parameters: a text, one of some words, a size with a unit, or a number. */
+/* Definition of a configuration parameter. Its value is a string, a keyword, a size or an integer. */
 struct parameter {
     const char *word;
-    int64_t number;   /* the default */
-    const char *text; /* the default of a text; else NULL */
+    int64_t number;   /* default for non-string parameters */
+    const char *text; /* default for string parameters; NULL for other types */
     int64_t min;
     int64_t max;
-    const char *values[VALUES_MAX]; /* the possible words; the number is an index */
+    const char *values[VALUES_MAX]; /* allowed keywords; the value is stored as an index into this array */
     bool is_size;
-    bool is_fixed; /* CONFIG SET cannot change it */
+    bool is_fixed; /* cannot be changed with CONFIG SET */
 };
 
 /* clang-format off */
@@ -50,7 +50,7 @@ static const struct parameter parameters[CONFIG_COUNT] = {
 };
 /* clang-format on */
 
-/* Only read_size uses them: the first that fits counts. */
+/* Unit suffixes accepted by parse_size. */
 static const struct {
     const char *name;
     int64_t bytes;
@@ -173,9 +173,9 @@ void config_show(const struct config *config, enum config_name name, struct buff
         buffer_printf(out, "%" PRId64, config->numbers[name]);
 }
 
-/* ---- The configuration file ---- */
+/* ---- Configuration file ---- */
 
-/* Parameters of disque-server that have no effect here. */
+/* Returns true for Disque parameters that mockd accepts but ignores. */
 static bool is_ignored(struct bytes word)
 {
     static const char *const words[] = {"activerehashing",
@@ -206,7 +206,8 @@ static bool is_ignored(struct bytes word)
     return false;
 }
 
-/* Finds the parameter of a line, and its value: the other words, without their quotes. -1: there is none. */
+/* Parses one configuration line and appends its unquoted arguments to `value`. Returns the parameter, or -1
+ * if the line does not set one. Sets *is_valid to false if the line is invalid. */
 static int read_line(struct bytes text, struct buffer *value, bool *is_good)
 {
     struct bytes trimmed = bytes_trim(text);
@@ -220,7 +221,7 @@ static int read_line(struct bytes text, struct buffer *value, bool *is_good)
     *is_good = true;
     if (!bytes_has_prefix(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
         name = result == LINE_WORD ? config_find(word) : -1;
-        /* Ignoring "yes" would lose the jobs that the setting is meant to restore. */
+        /* Reject "yes", because ignoring it would lose the jobs that this setting is meant to restore. */
         must_be_off = result == LINE_WORD && bytes_is_word(word, "aof-enqueue-jobs-once");
         *is_good = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
         for (result = line_next_word(&line, &word), *is_good &= result == LINE_WORD; result == LINE_WORD;

@@ -5,7 +5,7 @@
 #include "mockd/base/bytes.h"
 #include "mockd/node/disk.h"
 
-/* The parameters of a node that have an effect (§3.1). */
+/* Configuration parameters that mockd implements (§3.1). */
 enum config_name {
     CONFIG_REQUIREPASS,
     CONFIG_MAXMEMORY,
@@ -15,7 +15,7 @@ enum config_name {
     CONFIG_CLUSTER_NODE_TIMEOUT,
     CONFIG_MAXMEMORY_POLICY,
     CONFIG_APPENDONLY,
-    /* These are read only when disque-server starts. */
+    /* The remaining parameters are read only at disque-server startup. */
     CONFIG_PORT,
     CONFIG_DAEMONIZE,
     CONFIG_BIND,
@@ -28,19 +28,19 @@ enum config_name {
     CONFIG_COUNT,
 };
 
-/* The values of maxmemory-policy. */
+/* Values of the maxmemory-policy parameter. */
 enum eviction_policy { EVICT_ACKS, EVICT_NOTHING };
 
-/* The values of one node's parameters. */
+/* A node's current configuration. */
 struct config {
-    int64_t numbers[CONFIG_COUNT];     /* numbers; of words, the index of the word */
-    struct buffer texts[CONFIG_COUNT]; /* texts */
+    int64_t numbers[CONFIG_COUNT];     /* numeric values and keyword indexes */
+    struct buffer texts[CONFIG_COUNT]; /* string values */
 };
 
 enum config_result {
     CONFIG_DONE,
-    CONFIG_UNSUPPORTED, /* unknown, or cannot be set */
-    CONFIG_INVALID,     /* invalid value */
+    CONFIG_UNSUPPORTED, /* unknown or read-only parameter */
+    CONFIG_INVALID,
 };
 
 /* Sets all parameters to their defaults. */
@@ -57,27 +57,28 @@ static inline struct bytes config_text(const struct config *config, enum config_
     return buffer_bytes(&config->texts[name]);
 }
 
-/* Returns the parameter of this name, in any case, or -1. */
+/* Looks up a parameter by name, ignoring case. Returns -1 if there is no such parameter. */
 int config_find(struct bytes word);
 
-/* CONFIG SET. */
+/* Implements CONFIG SET for one parameter. */
 enum config_result config_set(struct config *config, struct bytes word, struct bytes value);
 
-/* True if CONFIG SET accepts all these lines of NAME VALUE. */
+/* Returns true if all the "NAME VALUE" lines are valid and none changes a startup-only parameter. */
 bool config_accepts(struct bytes lines);
 
-/* The parameter's name: "maxmemory" … */
+/* Returns the parameter's name, such as "maxmemory". */
 const char *config_parameter_name(enum config_name name);
 
 bool config_is_default(const struct config *config, enum config_name name);
 
-/* Appends the value as CONFIG GET shows it. */
+/* Appends the parameter's value to `out`, formatted as for CONFIG GET. */
 void config_show(const struct config *config, enum config_name name, struct buffer *out);
 
-/* Reads the lines of a configuration file. Stops at a bad one and returns it; else returns no data. */
+/* Parses and applies a configuration file. Stops at the first invalid line and returns it. On success, the
+ * result's `data` is NULL. */
 struct bytes config_read(struct config *config, struct bytes text);
 
-/* CONFIG REWRITE: replaces the file on the disk, if there is one. Returns 0 or an errno. */
+/* Implements CONFIG REWRITE. The configuration file must exist. Returns 0 or an errno value. */
 int config_save(const struct config *config, struct disk *disk);
 
 #endif

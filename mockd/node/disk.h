@@ -4,20 +4,21 @@
 
 #include "mockd/base/bytes.h"
 
-/* The files of a node, which survive its restart. The contents are kept in memory. A file may also have a
- * path on this machine, where every change is written. Functions that can fail return 0 or an errno. */
+/* A node's persistent files, which survive restarts. Contents are held in memory and can optionally be
+ * mirrored to files on the host. Functions that return int return 0 or an errno value. */
 enum disk_file {
-    DISK_CONFIG,     /* the configuration file; exists only if the node was started with one */
-    DISK_NODES_CONF, /* nodes.conf */
-    DISK_JOBS,       /* the append-only file */
+    DISK_CONFIG,     /* configuration file; exists only if the node was started with one */
+    DISK_NODES_CONF, /* cluster membership (nodes.conf) */
+    DISK_JOBS,       /* append-only file */
     DISK_FILE_COUNT,
 };
 
-/* Where a file is on this machine: see server/host_files.h. Functions return 0 or an errno. */
+/* Backend that mirrors a file to the host (see server/host_files.h). `append` and `replace` return 0 or an
+ * errno value. */
 struct disk_backend {
     char *path;
-    size_t size; /* how many bytes were written there so far */
-    int fd;      /* -1: it is not open, and the next write replaces the file */
+    size_t size; /* number of bytes written to the host file */
+    int fd;      /* -1 if the file is not open, in which case the next write replaces it */
     int (*append)(struct disk_backend *place, struct bytes bytes);
     int (*replace)(struct disk_backend *place, struct bytes bytes);
     void (*truncate)(struct disk_backend *place, size_t size);
@@ -28,7 +29,7 @@ struct disk_backend {
 struct stored_file {
     bool exists;
     struct buffer bytes;
-    struct disk_backend *place; /* owned; NULL: in memory only */
+    struct disk_backend *place; /* owned; NULL if the file exists only in memory */
 };
 
 struct disk {
@@ -37,34 +38,33 @@ struct disk {
 
 void disk_fini(struct disk *disk);
 
-/* The path, or NULL. */
+/* Returns the file's path on the host, or NULL if the file exists only in memory. */
 const char *disk_path(const struct disk *disk, enum disk_file file);
 
 bool disk_has(const struct disk *disk, enum disk_file file);
 
-/* Valid until the file is changed. */
+/* Returns the file's contents, which remain valid until the file is modified. */
 static inline struct bytes disk_bytes(const struct disk *disk, enum disk_file file)
 {
     return buffer_bytes(&disk->files[file].bytes);
 }
 
-/* Where to append in memory, until disk_flush. Creates the file if it does not exist. */
+/* Returns the file's buffer for appending, creating the file if necessary. Call disk_flush afterward. */
 struct buffer *disk_buffer(struct disk *disk, enum disk_file file);
 
-/* Writes to the path what was appended. After an error the next call tries again. */
+/* Writes appended data to the host file. If the write fails, the next call retries it. */
 int disk_flush(struct disk *disk, enum disk_file file);
 
-/* Keeps other servers from claiming the file at the path, until this process ends. Creates the file if it
- * does not exist. Returns false if another server has claimed it. */
+/* Locks the host file until this process exits, creating the file if necessary. Returns false if another
+ * server holds the lock. */
 bool disk_claim(struct disk *disk, enum disk_file file);
 
-/* Truncates a file. */
 void disk_truncate(struct disk *disk, enum disk_file file, size_t size);
 
-/* Deletes a file. An empty file remains at its path. */
+/* Deletes a file. The host file, if any, is truncated rather than removed. */
 void disk_delete(struct disk *disk, enum disk_file file);
 
-/* Replaces the whole file. After an error the old one is still there. */
+/* Replaces the file's contents. On failure, the old contents are preserved. */
 int disk_replace(struct disk *disk, enum disk_file file, struct bytes bytes);
 
 #endif

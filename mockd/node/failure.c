@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-enum { REPORT_TIMEOUTS = 2 }; /* a report is valid for this many node timeouts */
+enum { REPORT_TIMEOUTS = 2 }; /* lifetime of a failure report, in node timeouts */
 
 static void set_health(struct peer *peer, bool is_suspected, bool is_failed)
 {
@@ -36,8 +36,8 @@ static struct report *find_report(const struct peer *peer, const struct peer *by
     return NULL;
 }
 
-/* Marks a suspected node as failed if most nodes, this one included, suspect it. Reports of nodes that were
- * forgotten do not count. */
+/* Records a failure report and discards reports that have expired or came from forgotten nodes. Marks the
+ * peer as failed if this node suspects it and a majority of the cluster agrees. */
 void failure_report(struct peer *peer, const struct peer *by)
 {
     int64_t now_ms = node_now_ms(peer->node);
@@ -72,7 +72,7 @@ void failure_withdraw(struct peer *peer, const struct peer *by)
         *report = peer->reports[--peer->report_count];
 }
 
-/* The flag is set even if this node can reach the other one. The next PONG clears it. */
+/* Handles FAIL by marking the peer as failed, even if it is reachable. Its next PONG clears the flag. */
 void failure_on_fail(struct node *node, struct peer *sender, const struct message *message)
 {
     struct peer *peer = peer_find_met(node, message->node_id.text);

@@ -4,18 +4,18 @@
 
 #include "mockd/node/message.h"
 
-/* Which nodes are failing (§7.6).
+/* Failure detection (§7.6).
  *
- * A node that does not answer is suspected (flag "fail?"). It has failed (flag "fail") when most nodes
- * suspect it. Failing nodes are not asked to hold copies, and HELLO shows them with a bad priority. */
+ * An unresponsive node is first suspected (flag "fail?") and then marked as failed (flag "fail") once a
+ * majority suspects it. In both states, the node receives no new replicas and HELLO deprioritizes it. */
 
-/* The node has not answered for the node timeout. */
+/* Marks a peer as suspected. Called when the peer has not replied within the node timeout. */
 void failure_suspect(struct peer *peer);
 
-/* The node has answered. */
+/* Marks a peer as healthy. Called when the peer replies with PONG. */
 void failure_clear(struct peer *peer);
 
-/* Gossip from `by` says that the node is failing, or that it is not. */
+/* These functions record or withdraw a report, gossiped by node `by`, that `peer` is failing. */
 void failure_report(struct peer *peer, const struct peer *by);
 void failure_withdraw(struct peer *peer, const struct peer *by);
 

@@ -13,13 +13,13 @@ enum {
     BROADCAST_MAX_MS = 30000,
     REQUEST_MIN_MS = 25,
     REQUEST_MAX_MS = 2000,
-    SOURCE_S = 5, /* a node stays a source for this long after its last job, counted in whole unix seconds */
+    SOURCE_S = 5, /* a source expires this many seconds (in whole Unix seconds) after its last job */
     RATE_WINDOW_MS = 5000,
     RATE_PERIOD_MS = 1000,
     RATE_MIN_MS = 50,
     ASK_MIN = 5,
-    ASK_MAX = 100, /* a real server can crash if it is asked for more (B-01) */
-    DOUBLINGS = 8, /* enough to reach both maximum intervals */
+    ASK_MAX = 100, /* larger requests can crash a real Disque server (B-01) */
+    DOUBLINGS = 8, /* enough doublings for both backoff intervals to reach their maximum */
 };
 
 uint32_t federation_import_rate(const struct queue *queue)
@@ -49,8 +49,8 @@ static void count_import(struct queue *queue)
     imports->current++;
 }
 
-/* The node with this index has given the queue a job. So it is soon asked again; and if it is a new source,
- * all nodes are. */
+/* Records that the peer at `index` supplied a job, and resets the backoff for requests to known sources. If
+ * the peer is a new source, also resets the broadcast backoff. */
 static void remember_source(struct queue *queue, size_t index)
 {
     struct imports *imports = &queue->imports;
@@ -67,7 +67,7 @@ static void remember_source(struct queue *queue, size_t index)
     imports->requests = 0;
 }
 
-/* True if the interval since the last NEEDJOBS is over. It doubles with each one that was sent. */
+/* Returns true if the backoff interval has elapsed. The interval doubles with each NEEDJOBS sent. */
 static bool is_interval_over(int64_t now_ms, int64_t last_at_ms, int64_t first_ms, unsigned times,
                              int64_t max_ms)
 {
@@ -116,7 +116,7 @@ void federation_need(struct queue *queue, enum federation_why why)
         ask_sources(queue, now_ms, rate);
 }
 
-/* Gives away as many jobs as are wanted, but at most half of the queue, and at least one. */
+/* Handles NEEDJOBS by exporting the requested number of jobs, capped at half the queue (minimum one). */
 void federation_on_needjobs(struct node *node, struct peer *sender, const struct message *message)
 {
     struct queue *queue = queue_find(node, buffer_bytes(&message->data));
@@ -138,7 +138,8 @@ void federation_on_needjobs(struct node *node, struct peer *sender, const struct
     message_send(node, sender, gift);
 }
 
-/* Takes the copy, and queues the job even if it is acknowledged here, as Disque does (S-31). */
+/* Imports a job and takes ownership of `replica`. As in Disque, the job is queued even if this node has
+ * already marked it as acknowledged (S-31). */
 static void import_job(struct node *node, struct peer *sender, struct job *copy)
 {
     struct job *job = node_find_job(node, &copy->id);

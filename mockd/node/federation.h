@@ -6,22 +6,22 @@
 
 struct queue;
 
-/* Jobs for clients of other nodes (§10).
+/* Federation moves jobs to the nodes where consumers are waiting (§10).
  *
- * A node whose clients ask for jobs that it does not have sends NEEDJOBS: to all nodes at first, then to
- * those that have sent it jobs. They answer with some of theirs in YOURJOBS. */
+ * When clients read from an empty queue, the node broadcasts NEEDJOBS. Peers that have jobs reply with
+ * YOURJOBS and become the queue's sources, which the node then polls directly. */
 
-/* What a queue knows about the jobs that came from other nodes. */
+/* Per-queue state for importing jobs from other nodes. */
 struct imports {
     struct source {
-        size_t index; /* the node's index in node->peers */
+        size_t index; /* index into node->peers */
         int64_t last_at_s;
     } * sources;
     size_t source_count;
-    int64_t broadcast_at_ms; /* last NEEDJOBS to all nodes */
-    int64_t request_at_ms;   /* last NEEDJOBS to the sources */
-    unsigned broadcasts;     /* how many there were since a new source was found */
-    unsigned requests;       /* how many there were since a job came */
+    int64_t broadcast_at_ms; /* time of the last NEEDJOBS broadcast */
+    int64_t request_at_ms;   /* time of the last NEEDJOBS sent to known sources */
+    unsigned broadcasts;     /* broadcasts sent since a new source was last found */
+    unsigned requests;       /* requests sent to known sources since the last import */
     int64_t current_start_at_ms;
     int64_t previous_start_at_ms;
     uint32_t current; /* jobs imported since current_start_at_ms */
@@ -30,13 +30,13 @@ struct imports {
 
 enum federation_why {
     NEED_WAITING,      /* a client found the queue empty */
-    NEED_REACHED_ZERO, /* a client took the last job */
+    NEED_REACHED_ZERO, /* a client fetched the last job in the queue */
 };
 
-/* Sends NEEDJOBS, unless the last one was sent too recently (§10.1). */
+/* Requests jobs from other nodes by sending NEEDJOBS, subject to exponential backoff (§10.1). */
 void federation_need(struct queue *queue, enum federation_why why);
 
-/* Jobs per second that come from other nodes (§10.3). */
+/* Returns the queue's recent import rate in jobs per second (§10.3). */
 uint32_t federation_import_rate(const struct queue *queue);
 
 message_fn federation_on_needjobs, federation_on_yourjobs;

@@ -43,7 +43,8 @@ void handshake_accept(struct node *node, int bus_index)
     heartbeat_wake(node);
 }
 
-/* A node of another process may have any bytes as its ID, but nodes.conf contains IDs as words. */
+/* Returns true if the ID is printable ASCII without spaces, as nodes.conf requires. A remote node can send
+ * arbitrary bytes as its ID. */
 static bool is_plain_id(const struct node_id *id)
 {
     for (size_t i = 0; i < NODE_ID_SIZE; i++)

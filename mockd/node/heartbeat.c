@@ -11,7 +11,8 @@ enum { PING_TICKS = 10, PING_SAMPLE = 5, FIRST_TICK_US = 1000 };
 
 /* ---- Gossip ---- */
 
-/* A heartbeat contains gossip about a tenth of the nodes, at least 3. For each there are 3 random draws. */
+/* A heartbeat describes a tenth of the known nodes (at least 3), with a budget of 3 random draws per
+ * entry. */
 enum { GOSSIP_PART = 10, GOSSIP_MIN = 3, GOSSIP_DRAWS = 3 };
 
 static void add_gossip_about(struct message *message, struct peer *peer)
@@ -29,9 +30,9 @@ static void add_gossip_about(struct message *message, struct peer *peer)
     };
 }
 
-/* Makes a heartbeat with gossip about random nodes. `candidates` is how many may still be added: at first all
- * but this node and the receiver. Two details are as in Disque: a node that cannot be in gossip lowers that
- * number each time that it is drawn, and the first third of the draws accepts failing nodes only. */
+/* Creates a heartbeat with gossip about randomly chosen nodes. `candidates` counts the nodes that can still
+ * be added, initially all but the sender and the receiver. As in Disque, an ineligible node decrements the
+ * count every time it is drawn, and the first third of the draws accept only failing nodes. */
 static struct message *heartbeat_new(struct node *node, enum message_type type)
 {
     struct message *message = message_new(type);
@@ -60,8 +61,8 @@ static struct message *heartbeat_new(struct node *node, enum message_type type)
     return message;
 }
 
-/* Begins a handshake. The limit keeps a hostile node from making this one connect all the time. Gossip from
- * another process has no bus_index, and its address may be invalid. */
+/* Starts a handshake with a gossiped address. The handshake limit stops a malicious peer from triggering
+ * unbounded connections. Addresses from other processes have no bus_index and must be validated. */
 static void meet_address(struct node *node, const struct address *address)
 {
     if (!handshake_has_room(node))
@@ -88,7 +89,7 @@ static void process_gossip(struct peer *sender, const struct gossip *gossip)
         failure_report(peer, sender);
     else
         failure_withdraw(peer, sender);
-    /* A failing node for which there is another address may have moved there. */
+    /* If the gossip lists a different address for a failing peer, the peer may have moved. */
     if (peer_is_failing(peer) && !address_equal(&peer->address, &gossip->address))
         meet_address(node, &gossip->address);
 }
@@ -107,8 +108,8 @@ static bool needs_channel(const struct peer *peer)
     return peer != peer->node->self && !peer->has_no_address && !bus_is_open(&peer->channel);
 }
 
-/* Opens channels and sends the first message. If an older PING got no PONG, its time is kept: otherwise a
- * node that is down would never be suspected. */
+/* Connects to all disconnected peers and sends each a PING or MEET. The timestamp of an outstanding PING is
+ * preserved, because otherwise a node that is down would never be suspected. */
 static void open_channels(struct node *node)
 {
     for (size_t i = 0; i < node->known_count; i++) {
@@ -125,7 +126,7 @@ static void open_channels(struct node *node)
     }
 }
 
-/* Of PING_SAMPLE random nodes, sends a PING to the one whose last PONG is the oldest. */
+/* Samples PING_SAMPLE random nodes and pings the one whose last PONG is oldest. */
 static void ping_random_node(struct node *node)
 {
     struct peer *oldest = NULL;
@@ -142,7 +143,7 @@ static void ping_random_node(struct node *node)
         ping(oldest, MSG_PING);
 }
 
-/* When to close a channel on which a PING got no PONG. A new channel may work. */
+/* Returns the time at which to close and reopen the peer's channel if its PING is still unanswered. */
 static int64_t give_up_at_ms(const struct peer *peer)
 {
     int64_t waited_ms = peer->ping_sent_at_ms + node_timeout_ms(peer->node) / 2;
@@ -161,7 +162,7 @@ static int64_t ping_at_ms(const struct peer *peer)
     return peer->pong_received_at_ms + node_timeout_ms(peer->node) / 2 + 1;
 }
 
-/* What a tick does for one node. */
+/* Runs the per-tick checks for a peer: sends a PING if one is due and handles PING timeouts. */
 static void check_peer(struct peer *peer)
 {
     int64_t now_ms = node_now_ms(peer->node);
@@ -181,8 +182,8 @@ static void check_peer(struct peer *peer)
         failure_suspect(peer);
 }
 
-/* When `check_peer` or open_channels has something to do for this node. A time in the past means the next
- * tick. */
+/* Returns the time at which the peer next needs attention from the heartbeat timer. A time in the past means
+ * the next tick. */
 static int64_t due_at_ms(const struct peer *peer)
 {
     int64_t suspect_ms;
@@ -230,8 +231,8 @@ void heartbeat_start(struct node *node)
     clock_arm(node->clock, &node->heartbeat, clock_now_us(node->clock) + FIRST_TICK_US);
 }
 
-/* A node learns its own address from the first PING and from each MEET: it is the address that the other node
- * has connected to. */
+/* Learns this node's own address from the address that the sender connected to. This happens on the first
+ * PING and on every MEET. */
 static void learn_own_address(struct node *node, const struct message *message)
 {
     if (message->type != MSG_MEET && node->self->address.host[0] != '\0')
@@ -241,15 +242,15 @@ static void learn_own_address(struct node *node, const struct message *message)
         memcpy(node->self->address.host, message->reached, HOST_SIZE);
 }
 
-/* Checks the ID of a heartbeat that came back on the channel to `peer`. Returns false if another node sent
- * it. */
+/* Verifies the sender of a heartbeat received on the outbound channel to `peer`, completing any pending
+ * handshake. Returns false if the sender is not `peer`. */
 static bool identify(struct peer *peer, struct peer *sender, const struct message *message)
 {
     if (peer->is_in_handshake)
         return handshake_complete(peer, sender, &message->sender);
     if (memcmp(peer->id.text, message->sender.text, NODE_ID_SIZE) == 0)
         return true;
-    /* A node with another ID is at the address of this one, whose address is now unknown. */
+    /* A different node now occupies the peer's address, so mark the address as unknown. */
     peer_log(peer, "noaddr");
     peer->has_no_address = true;
     peer->address = (struct address){.bus_index = -1};
@@ -260,12 +261,12 @@ static bool identify(struct peer *peer, struct peer *sender, const struct messag
 void heartbeat_receive(struct node *node, struct peer *sender, const struct message *message)
 {
     assert(message_is_heartbeat(message));
-    /* The message came on the channel that this node has opened to `peer`; NULL: on another one. */
+    /* `peer` is NULL unless the message arrived on one of this node's outbound channels. */
     struct peer *peer =
         message->base.is_back ? container_of(message->base.connection->channel, struct peer, channel) : NULL;
 
     if (message->type != MSG_PONG) {
-        /* Unknown nodes get a PONG too. */
+        /* Reply with PONG even if the sender is unknown. */
         learn_own_address(node, message);
         if (sender == NULL && message->type == MSG_MEET)
             handshake_accept(node, message->base.from);
@@ -282,7 +283,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
         return;
     if (peer == NULL && message->type == MSG_PING && sender->address.bus_index != message->base.from)
         peer_move(sender, address_on_bus(node->bus, message->base.from));
-    /* A node that was told to meet itself gets its own MEET, which may be older than CLUSTER LEAVING. */
+    /* Ignore the flag in a MEET that this node sent to itself, because it may predate CLUSTER LEAVING. */
     if (sender != node->self && sender->is_leaving != message->sender_is_leaving) {
         sender->is_leaving = message->sender_is_leaving;
         membership_changed(node);

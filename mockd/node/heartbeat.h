@@ -5,20 +5,20 @@
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
 
-/* PING, PONG and MEET with their gossip, and the tick that sends them (§7.5, §7.6).
+/* Heartbeats (PING, PONG and MEET), gossip and the cluster timer (§7.5, §7.6).
  *
- * Disque has a tick every 100 ms. Here the timer is armed only for ticks that do something: every tenth,
- * which sends a PING to a random node, and those that open a connection, send a due PING, or suspect a node.
- * A node that knows no others has no ticks. */
+ * Disque runs a tick every 100 ms. mockd skips idle ticks and arms the timer only to open a connection, send
+ * a scheduled PING, suspect a peer, or ping a random node (every tenth tick). A node without peers does not
+ * tick at all. */
 
-/* For node->heartbeat. */
+/* Runs one cluster tick. This is the callback for the node->heartbeat timer. */
 void heartbeat_on_timer(struct timer *timer);
 
-/* Call when a node has started. It takes the nodes in its nodes.conf for reachable, and connects to them at
- * the first tick, after a millisecond, as Disque does. */
+/* Starts the heartbeat timer at node startup. As in Disque, the peers listed in nodes.conf are assumed to be
+ * reachable, and the node connects to them on the first tick, 1 ms later. */
 void heartbeat_start(struct node *node);
 
-/* Call after a change that the next tick must see. */
+/* Ensures that the next tick is not skipped. Call this after a state change that the tick must handle. */
 static inline void heartbeat_wake(struct node *node)
 {
     int64_t next_us = node_tick_at_us(node, TICK_US, 0);

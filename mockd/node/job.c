@@ -66,8 +66,8 @@ void job_log(const struct job *job, const char *what)
     log_event(job_node(job)->log, EVENT_JOB, .node = job_node(job)->name, .word = what, .job = job->id.text);
 }
 
-/* From wait-repl to active, from there to queued and back, and in the end to acked. YOURJOBS queues an
- * acknowledged job again (S-31). */
+/* Valid transitions are wait-repl to active, active to queued and back, and active to acked. YOURJOBS can
+ * also requeue an acknowledged job (S-31). */
 void job_set_state(struct job *job, enum job_state to)
 {
     assert(to == JOB_ACTIVE ? job->state != JOB_ACKED
@@ -119,7 +119,7 @@ void job_on_timer(struct timer *timer)
     node_serve_and_flush(node);
 }
 
-/* ---- The jobs of a node ---- */
+/* ---- Job table ---- */
 
 bool node_keeps_new_jobs(const struct node *node)
 {
@@ -144,7 +144,7 @@ void node_add_job(struct job *job, enum node_event why)
     job_event(job, why);
     map_add(&node->jobs, job);
     age_list_add(&node->jobs_by_age, &job->by_age);
-    /* Only this event names the queue. Later events of the job do not. */
+    /* The queue name is logged only in this first event for the job. */
     log_event(node->log, EVENT_JOB, .node = node->name, .word = job_state_name(job->state),
               .job = job->id.text, .retry_s = job->retry_s, .delay_s = job->delay_s,
               .ttl_s = job->etime_s - node_now_s(node),

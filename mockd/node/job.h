@@ -14,129 +14,129 @@ struct node;
 struct queue;
 
 enum job_state {
-    JOB_WAIT_REPL, /* created here; its ADDJOB waits for copies on other nodes */
-    JOB_ACTIVE,    /* not in the queue: delayed, delivered, dequeued, or a copy of another node's job */
-    JOB_QUEUED,    /* it is in this node's queue */
-    JOB_ACKED,     /* acknowledged; kept until all other holders know */
+    JOB_WAIT_REPL, /* created on this node; ADDJOB is blocked until replication completes */
+    JOB_ACTIVE,    /* not queued: delayed, delivered, dequeued or held as a replica */
+    JOB_QUEUED,    /* queued on this node, awaiting delivery */
+    JOB_ACKED,     /* acknowledged; kept until all holders confirm the ACK */
     JOB_STATE_COUNT,
 };
 
 enum job_flag {
-    /* Some node has queued it before, or is about to. So if this node queues it now, that is another
-     * delivery, and the other holders get QUEUED. Disque's BCAST_QUEUED. */
+    /* The job has been (or is about to be) queued on some node, so queueing it again counts as a redelivery
+     * and sends QUEUED to the other holders. Corresponds to Disque's BCAST_QUEUED. */
     JOB_WAS_QUEUED = 1,
-    JOB_BCAST_WILLQUEUE = 2, /* tell the other holders before it is queued, by WILLQUEUE */
-    JOB_DELIVERED = 4,       /* fetched here, by a client or for another node; not part of copies */
+    JOB_BCAST_WILLQUEUE = 2, /* send WILLQUEUE to the other holders before requeueing */
+    JOB_DELIVERED = 4,       /* fetched from this node by a client or a peer; not replicated */
 };
 
-/* A node sends WILLQUEUE this long before it queues a job again. */
+/* Time between sending WILLQUEUE and requeueing the job. */
 enum { JOB_WILLQUEUE_LEAD_MS = 500 };
 
-/* The client whose ADDJOB waits until enough nodes have a copy. */
+/* A client that is blocked in ADDJOB until replication completes. */
 struct replication_waiter {
-    /* Called at most once, and not after a timeout. The job is NULL if it was removed before. */
+    /* Called at most once, and never after a timeout. `job` is NULL if the job was dropped first. */
     void (*on_replicated)(struct replication_waiter *waiter, struct job *job);
 };
 
-/* A job as one node knows it (§6.1). The node owns it. job_node and job_event, which only tells
- * listeners what has happened, are in node.h; what queues it, such as job_start, is in replication.h. There
- * may be a million jobs, so fields are ordered to leave no gaps. */
+/* One node's record of a job (§6.1), owned by that node. Fields are ordered to avoid padding, because a node
+ * may hold millions of jobs. See node.h for job_node and job_event, and replication.h for the functions that
+ * queue a job. */
 struct job {
     struct job_id id;
-    int64_t ctime_ns;                /* when it was added */
-    int64_t qtime_ms;                /* when it is queued (again); 0: never, see job_may_be_queued */
-    struct node_set holders;         /* nodes that may have a copy; SHOW's nodes-delivered */
-    struct node_set nodes_confirmed; /* those that have confirmed the copy, or the ACK */
+    int64_t ctime_ns;                /* creation time */
+    int64_t qtime_ms;                /* next enqueue time, or 0 for never (see job_may_be_queued) */
+    struct node_set holders;         /* nodes that may hold a replica (nodes-delivered in SHOW) */
+    struct node_set nodes_confirmed; /* nodes that have confirmed replication or the ACK */
     union {
-        struct replication_waiter *replication_waiter; /* JOB_WAIT_REPL */
-        struct queue *in_queue;                        /* JOB_QUEUED: the queue that has the job */
-        int64_t gc_at_ms;                              /* JOB_ACKED: when to ask the other holders again */
+        struct replication_waiter *replication_waiter; /* JOB_WAIT_REPL: the blocked client */
+        struct queue *in_queue;                        /* JOB_QUEUED: the containing queue */
+        int64_t gc_at_ms;                              /* JOB_ACKED: time of the next SETACK retry */
     };
-    struct age_node by_age; /* links the job into node->jobs_by_age */
-    struct map_link by_id;  /* links the job into node->jobs */
-    struct timer timer;     /* fires at job_awake_ms */
-    uint32_t etime_s;       /* when it expires */
+    struct age_node by_age; /* entry in node->jobs_by_age */
+    struct map_link by_id;  /* entry in node->jobs */
+    struct timer timer;     /* fires at the time returned by job_wakeup_ms */
+    uint32_t etime_s;       /* expiration time */
     uint32_t delay_s;
-    uint32_t retry_s; /* 0: delivered at most once */
+    uint32_t retry_s; /* retry interval; 0 for at-most-once delivery */
     uint32_t nacks;
-    uint32_t redeliveries; /* how often it was delivered after the first time */
-    uint32_t client;       /* the number of the client that got it here last; 0: none */
+    uint32_t redeliveries; /* number of deliveries after the first */
+    uint32_t client;       /* ID of the last local client to receive the job, or 0 */
     uint32_t queue_size;
     uint32_t body_size;
-    uint16_t repl;    /* how many copies are wanted, on all nodes together */
-    uint8_t state;    /* enum job_state; only job_set_state changes it once a node has the job */
-    uint8_t flags;    /* a sum of enum job_flag */
-    uint8_t gc_count; /* how often the ACK was sent again */
-    bool is_dummy;    /* an ACK of a job that this node never had: no queue, no body */
-    char data[];      /* the queue's name, then the body */
+    uint16_t repl;    /* replication factor (total number of replicas) */
+    uint8_t state;    /* enum job_state; after node_add_job, change only via job_set_state */
+    uint8_t flags;    /* bitmask of enum job_flag */
+    uint8_t gc_count; /* number of garbage collection attempts, used for backoff */
+    bool is_dummy;    /* dummy ACK for an unknown job; has no queue name or body */
+    char data[];      /* queue name followed by the job body */
 };
 
-/* Makes a job, all of whose times are 0. Pass it to node_add_job. */
+/* Allocates a job with all time fields set to 0. The caller registers it with node_add_job. */
 struct job *job_new(struct node *node, const struct job_id *id, enum job_state state, struct bytes queue,
                     struct bytes body);
 
-/* For a job that is in no node and no queue. Accepts NULL. */
+/* Frees a job that is not registered with a node or queued. Does nothing if `job` is NULL. */
 void job_free(struct job *job);
 
 struct bytes job_queue_name(const struct job *job);
 struct bytes job_body(const struct job *job);
 
-/* "wait-repl", "active", "queued" or "acked" */
+/* Returns the state's name: "wait-repl", "active", "queued" or "acked". */
 const char *job_state_name(enum job_state state);
 
-/* Tells the event log that the job is in this state, or `gone`. */
+/* Logs a state change for the job. `state` is a state name, or "gone" if the job was deleted. */
 void job_log(const struct job *job, const char *what);
 
-/* Changes the state, and empties nodes_confirmed. */
+/* Sets the job's state, logs the change and clears nodes_confirmed. */
 void job_set_state(struct job *job, enum job_state to);
 
-/* With RETRY 0 a job is queued only once: by the node of its ADDJOB, or one that got it in YOURJOBS. After
- * that, and on nodes that have a copy, it is never queued. With another RETRY it is queued again and again
- * until it is acknowledged. */
+/* Returns true if this node may still queue the job. A job with RETRY 0 is queued only once, by the node that
+ * received ADDJOB or imported the job, and never by a node that merely holds a replica. Any other job is
+ * requeued until it is acknowledged. */
 static inline bool job_may_be_queued(const struct job *job)
 {
     return job->qtime_ms != 0;
 }
 
-/* A delay or retry time in ms. Disque multiplies in 32 bits, so 4294968 s and more wrap around (S-04). */
+/* Converts a DELAY or RETRY to milliseconds. As in Disque, values from 4294968 s overflow 32 bits (S-04). */
 static inline int64_t job_span_ms(uint32_t span_s)
 {
     return (uint32_t)(span_s * 1000u);
 }
 
-/* When the job's timer must fire: to queue it again, expire it, or the like (§9.1). */
+/* Returns the time of the job's next timer event, such as a requeue or expiration (§9.1). */
 int64_t job_awake_ms(const struct job *job);
 
-/* -250 … +249 ms, by which a time is changed so that nodes do not act at once. 0 if jitter is off. */
+/* Returns a random offset of -250 to 249 ms to desynchronize node timers, or 0 if jitter is disabled. */
 int64_t job_jitter_ms(const struct job *job);
 
-/* Sets the job's timer. Call it after a change of a field that job_awake_ms reads. */
+/* Rearms the job's timer. Call this after changing any field that job_wakeup_ms depends on. */
 void job_rearm(struct job *job);
 
-/* What that timer does (§9.1): the job has expired, or its ACK is sent again, or it is queued again. */
+/* Handles the job's timer (§9.1) by expiring the job, resending its ACK or requeueing it. */
 void job_on_timer(struct timer *timer);
 
-/* Tells the client of the ADDJOB, if it still waits, that there are enough copies or will never be:
+/* Notifies the client blocked in ADDJOB, if any, that replication succeeded or failed. The callback is
  * reply_to_addjob in command/addjob.c. */
 void job_end_waiting(struct job *job, bool is_achieved);
 
-/* ---- The jobs of a node ----
+/* ---- Job table ----
  *
- * It finds them by their IDs and walks through them by age. A job belongs to the node from node_add_job on,
- * and node_drop_job is the only end that it has. */
+ * A node indexes its jobs by ID and lists them by age. The node takes ownership of a job in node_add_job,
+ * after which the job must be removed with node_drop_job. */
 
-/* False if the node is leaving or its memory is tight: then only other nodes keep the jobs that its clients
- * add (§11.1, §11.2). */
+/* Returns false if the node is leaving or low on memory. In that case, jobs added by its clients are stored
+ * only on other nodes (§11.1, §11.2). */
 bool node_keeps_new_jobs(const struct node *node);
 
-/* The job with this ID, or NULL. */
+/* Returns the job with the given ID, or NULL if the node has no such job. */
 struct job *node_find_job(const struct node *node, const struct job_id *id);
 
-/* Adds a job to its node and arms its timer. `why` is ADDED_... */
+/* Registers a job with its node and arms the job's timer. `reason` is one of the ADDED_* events. */
 void node_add_job(struct job *job, enum node_event why);
 
-/* Removes a job and frees it. `why` is GONE_... If its ADDJOB still waits for copies, the client gets an
- * error, and the copies are deleted (§5.1). */
+/* Removes and frees a job. `reason` is one of the GONE_* events. If the job is still being replicated, the
+ * blocked ADDJOB fails and the replicas are deleted (§5.1). */
 void node_drop_job(struct job *job, enum node_event why);
 
 #endif

@@ -13,7 +13,7 @@ static int compare_age(const struct job *a, const struct job *b)
     return memcmp(a->id.text, b->id.text, JOB_ID_SIZE);
 }
 
-/* The place where a job is, or belongs. */
+/* Returns the job's index in the array, or its insertion point if the job is not present. */
 static size_t find_place(const struct job_array *jobs, const struct job *job)
 {
     struct job *const *oldest;
@@ -37,8 +37,8 @@ static size_t find_place(const struct job_array *jobs, const struct job *job)
     return low;
 }
 
-/* Leaves free slots on both sides of the jobs. As many as a quarter of the jobs are added before they are
- * used up again, so each job moves a few times at most. */
+/* Ensures that both ends of the array have a free slot. Recentering leaves room for at least count / 4
+ * insertions at each end, so its amortized cost is constant. */
 static void make_room(struct job_array *jobs)
 {
     size_t start;

@@ -6,21 +6,21 @@
 
 struct job;
 
-/* The jobs of a queue by creation time, then by ID. All zero is empty.
+/* A queue's jobs, sorted by creation time and then by ID. A zero-initialized array is empty.
  *
- * Most jobs are added at the end of the array and removed at its start, which moves no others. Elsewhere
- * either the older or the younger jobs move, whichever are fewer: clients fetch the oldest jobs, so those
- * that are queued again belong near the start. */
+ * Appending at the tail and removing from the head, the common cases, move no other elements. Other
+ * operations shift whichever side is shorter. This keeps requeueing cheap, because requeued jobs are usually
+ * old and belong near the head. */
 struct job_array {
     struct job **slots;
-    size_t start; /* the slot of the oldest job; the slots before it are free */
+    size_t start; /* index of the oldest job; earlier slots are unused */
     size_t count;
-    size_t capacity; /* how many slots there are */
+    size_t capacity; /* number of allocated slots */
 };
 
 void job_array_add(struct job_array *jobs, struct job *job);
 
-/* The job must be in the array. */
+/* Removes a job, which must be in the array. */
 void job_array_remove(struct job_array *jobs, const struct job *job);
 
 #endif

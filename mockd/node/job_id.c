@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-/* Offsets in an ID. */
+/* Byte offsets of the fields in a job ID. */
 enum { AT_PREFIX = 2, AT_RANDOM = 11, AT_TTL = 36 };
 
 enum { RANDOM_GROUPS = 6, MAX_MINUTES = 65535 };
@@ -31,7 +31,7 @@ struct node_id node_id_new_salted(struct rng *rng, uint64_t salt)
     return unique;
 }
 
-/* The TTL is an int in Disque, so it wraps around (S-04). */
+/* Disque stores the TTL in a 32-bit int, so large values wrap around (S-04). */
 struct job_id job_id_new(struct rng *rng, const struct node_id *creator, int64_t ttl_s, bool at_most_once)
 {
     static const char digits[] = "0123456789abcdef";
@@ -50,8 +50,8 @@ struct job_id job_id_new(struct rng *rng, const struct node_id *creator, int64_t
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         words[i] = rng_next(rng);
     memcpy(h, words, sizeof(h));
-    /* Like Disque, this takes the fourth character of a group from the first byte of the next group, so it is
-     * not base64 (S-03). */
+    /* This encoding is not quite base64. As in Disque, the fourth character of each group comes from the
+     * first byte of the next group (S-03). */
     for (const unsigned char *group = h; group < h + sizeof(h) - 1; group += 3) {
         *text++ = alphabet[group[0] >> 2];
         *text++ = alphabet[(group[0] << 4 | group[1] >> 4) & 63];

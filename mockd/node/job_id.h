@@ -9,33 +9,33 @@
 #define NODE_ID_SIZE     40
 #define NODE_PREFIX_SIZE 8
 
-/* D-PPPPPPPP-RRRRRRRRRRRRRRRRRRRRRRRR-TTTT (§4): the start of the creating node's ID, 24 random characters,
- * and the TTL in minutes, in hexadecimal. There is no NUL at the end. */
+/* A job ID of the form D-PPPPPPPP-RRRRRRRRRRRRRRRRRRRRRRRR-TTTT (§4), not NUL-terminated. P is a prefix of
+ * the creating node's ID, R is random, and T is the TTL in minutes, in hexadecimal. */
 struct job_id {
     char text[JOB_ID_SIZE];
 };
 
-/* 40 hexadecimal digits and a NUL. */
+/* A node ID, stored as a NUL-terminated string of 40 hexadecimal digits. */
 struct node_id {
     char text[NODE_ID_SIZE + 1];
 };
 
 struct node_id node_id_new(struct rng *rng);
 
-/* Likewise; but if `salt` is not 0, only the first characters come from `rng`, whose seed another process may
- * have too. They decide the order in which HELLO and CLUSTER NODES list the nodes of this process, which is
- * thus the same in every run. */
+/* Generates a node ID that is unique even across processes with the same seed, provided that `salt` is
+ * nonzero. The first three characters do not depend on the salt, so that HELLO and CLUSTER NODES list this
+ * process's nodes in the same order on every run. */
 struct node_id node_id_new_salted(struct rng *rng, uint64_t salt);
 
 struct job_id job_id_new(struct rng *rng, const struct node_id *creator, int64_t ttl_s, bool at_most_once);
 
-/* Returns false if this is not an ID. As Disque does, it checks the length and four characters only. */
+/* Parses a job ID, returning false if it is invalid. Like Disque, checks only the length, "D" and dashes. */
 bool job_id_parse(struct bytes bytes, struct job_id *id);
 
-/* The TTL in the ID. Characters that are not digits count as 0. */
+/* Returns the TTL encoded in the ID. Invalid hexadecimal digits are treated as 0. */
 unsigned job_id_ttl_minutes(const struct job_id *id);
 
-/* An odd TTL means that the job is delivered at least once, an even one at most once. */
+/* Returns true if the ID's TTL field is odd, which denotes at-least-once delivery. */
 bool job_id_is_at_least_once(const struct job_id *id);
 
 static inline struct bytes job_id_bytes(const struct job_id *id)

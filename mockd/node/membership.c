@@ -8,7 +8,7 @@
 
 enum { BARRED_MS = 60000, PINGS_A_TICK = 16 };
 
-/* membership_join sends no messages, but counts those that two nodes exchange when they meet. */
+/* Number of messages in a handshake. membership_join adds them to the statistics without sending them. */
 enum { MESSAGES_TO_JOIN = 2 };
 
 enum { PRIORITY_GOOD = 1, PRIORITY_DISCONNECTED = 5, PRIORITY_SUSPECTED = 10, PRIORITY_BAD = 100 };
@@ -25,8 +25,8 @@ void membership_join(struct node *node, const struct node *other)
     else
         peer = peer_add(node, &other->self->id, &address);
     node->self->address = address_on_bus(node->bus, node->self->address.bus_index);
-    /* The time of the last PONG is spread over half a node timeout. Otherwise all nodes would ping each other
-     * at the same tick: a million PINGs in a cluster of a thousand nodes. */
+    /* Stagger the last-PONG times across half a node timeout. Otherwise all nodes would ping each other on
+     * the same tick, which means a million PINGs in a 1,000-node cluster. */
     age_ms = (int64_t)(peer->index / PINGS_A_TICK) * TICK_US / 1000;
     peer->pong_received_at_ms = node_now_ms(node) - (period_ms > 0 ? age_ms % period_ms : 0);
     node->messages_sent += MESSAGES_TO_JOIN;
@@ -103,7 +103,7 @@ void membership_review(struct node *node)
     for (size_t i = 0; i < node->known_count; i++)
         if (membership_is_reachable(node->known[i]))
             node->reachable[node->reachable_count++] = node->known[i];
-    /* If nodes.conf cannot be written, the next tick tries again. */
+    /* If saving nodes.conf fails, retry on the next tick. */
     if (disk_path(node->disk, DISK_NODES_CONF) != NULL && nodes_conf_save(node) != 0)
         membership_changed(node);
 }

@@ -4,36 +4,36 @@
 
 #include "mockd/node/node.h"
 
-/* Which nodes a node knows, and which of them it can ask to hold copies (§7.3, §7.4, §7.7). */
+/* Cluster membership: the known nodes and the reachable subset used for replication (§7.3, §7.4, §7.7). */
 
-/* Makes a node know another one without a handshake, as if they had met long ago. */
+/* Adds `other` as an established peer of `node`, bypassing the handshake. */
 void membership_join(struct node *node, const struct node *other);
 
-/* CLUSTER FORGET: forgets a node. For a minute, gossip about it is ignored (§7.7). */
+/* Implements CLUSTER FORGET: removes the peer and ignores gossip about it for one minute (§7.7). */
 void membership_forget(struct node *node, struct peer *peer);
 
-/* True if gossip about this node is ignored because it was forgotten. */
+/* Returns true if the node ID is temporarily banned from gossip because of a recent CLUSTER FORGET. */
 bool membership_is_barred(const struct node *node, const struct node_id *id);
 
-/* CLUSTER RESET: forgets all other nodes. With HARD the node also gets a new ID. */
+/* Implements CLUSTER RESET: forgets all peers. A hard reset also assigns the node a new ID. */
 void membership_reset(struct node *node, bool is_hard);
 
-/* The number of known nodes, this one included. Handshakes do not count (§7.3). */
+/* Returns the number of known nodes, including this node but excluding pending handshakes (§7.3). */
 size_t membership_size(const struct node *node);
 
-/* Has the next tick call membership_review. */
+/* Marks the list of reachable nodes as stale, so that the next tick rebuilds it. */
 void membership_changed(struct node *node);
 
-/* Updates the list of reachable nodes and saves nodes.conf, if membership_changed was called. */
+/* Rebuilds the list of reachable nodes and saves nodes.conf. Does nothing unless the list is stale. */
 void membership_review(struct node *node);
 
-/* True if this node can ask the other one to hold a copy (§7.4). */
+/* Returns true if the peer is eligible to receive replicas (§7.4). */
 bool membership_is_reachable(const struct peer *peer);
 
-/* Returns an array of the *count reachable nodes in random order (§7.4). The caller frees it. */
+/* Returns the reachable peers in random order (§7.4) and sets *count. The caller must free the array. */
 struct peer **membership_shuffle(struct node *node, size_t *count);
 
-/* The priority that HELLO shows; lower is better. */
+/* Returns the peer's priority as reported by HELLO. Lower values are better. */
 int membership_priority(const struct peer *peer);
 
 #endif

@@ -8,7 +8,7 @@
 
 enum { TIGHT_PERCENT = 75, FULL_PERCENT = 95 };
 
-enum { MISSES_MAX = 11 }; /* jobs in a row that cannot be evicted, after which eviction gives up */
+enum { MISSES_MAX = 11 }; /* eviction stops after this many consecutive non-evictable jobs */
 
 void memory_review(struct node *node)
 {
@@ -33,8 +33,8 @@ void memory_count(struct node *node, int64_t bytes)
     memory_review(node);
 }
 
-/* Tries the oldest jobs first. (Disque picks jobs at random.) Acknowledged jobs can be evicted, and
- * at-most-once jobs that were delivered. */
+/* Evicts jobs oldest first, whereas Disque picks them at random. Only acknowledged jobs and delivered
+ * at-most-once jobs can be evicted. */
 bool memory_make_room(struct node *node)
 {
     struct age_node *next;

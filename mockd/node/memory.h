@@ -7,32 +7,32 @@
 
 struct node;
 
-/* How much memory a node uses, and eviction (§11.1). The number is computed, not measured, so that tests of
- * maxmemory do not depend on the machine's malloc. The sizes below are those of a real server.
+/* Memory accounting and eviction (§11.1). Usage is calculated rather than measured, so that maxmemory tests
+ * do not depend on the host's allocator. The sizes below match a real Disque server.
  *
- * job.c and queue.c call memory_count, and memory.c calls them: to evict jobs, and because unused
- * queues are dropped earlier when memory is tight. */
+ * job.c and queue.c report their usage with memory_account. This module calls back into them to evict jobs
+ * and to expire idle queues sooner when memory is low. */
 enum {
     MEMORY_NODE_BYTES = 900 * 1024,
-    MEMORY_JOB_BYTES = 644,   /* plus its queue's name and its body */
-    MEMORY_QUEUE_BYTES = 512, /* plus its name */
+    MEMORY_JOB_BYTES = 644,   /* per-job overhead, excluding the queue name and body */
+    MEMORY_QUEUE_BYTES = 512, /* per-queue overhead, excluding the name */
 };
 
-/* How much of maxmemory is used: node->memory_level. */
+/* Memory pressure level, based on the percentage of maxmemory in use. */
 enum memory_level {
     MEMORY_FINE,
-    MEMORY_TIGHT, /* above 75 %: takes no copies; ADDJOB stores the job on other nodes */
-    MEMORY_FULL,  /* above 95 %: evicts jobs, and refuses commands that need memory */
+    MEMORY_TIGHT, /* above 75%: replicas are rejected, and ADDJOB stores jobs on other nodes only */
+    MEMORY_FULL,  /* above 95%: jobs are evicted, and commands that allocate memory are rejected */
 };
 
-/* Adds to the used memory; a negative number is freed memory. */
+/* Adds `bytes` to the node's memory usage. Pass a negative value when memory is freed. */
 void memory_count(struct node *node, int64_t bytes);
 
-/* Call after maxmemory was changed. */
+/* Recomputes node->memory_level. Call this after changing maxmemory. */
 void memory_review(struct node *node);
 
-/* Called before each command. If memory is full, evicts jobs. Returns false if it is still full; the command
- * is then refused if it needs memory. With maxmemory 0 nothing is evicted or refused (S-20). */
+/* Evicts jobs if memory is full. Called before each command. Returns false if memory is still full, in which
+ * case commands that allocate are rejected. Always returns true if maxmemory is 0 (S-20). */
 bool memory_make_room(struct node *node);
 
 #endif

@@ -42,7 +42,7 @@ static void message_free(struct bus_message *base)
 
 struct message *message_new(enum message_type type)
 {
-    struct message *message = xmalloc(sizeof(*message)); /* is faster than xcalloc */
+    struct message *message = xmalloc(sizeof(*message)); /* faster than xcalloc */
 
     memset(message, 0, sizeof(*message));
     message->base = (struct bus_message){.kind = (int)type, .free = message_free};
@@ -87,7 +87,7 @@ struct message *message_clone(const struct message *message)
     return clone;
 }
 
-/* The message is sent or has arrived, as `kind` says. */
+/* Logs a message as sent or received, depending on `kind`. */
 static void log_message(struct log *log, enum event_kind kind, const char *from, const char *to,
                         const struct message *message)
 {
@@ -103,7 +103,7 @@ static void log_message(struct log *log, enum event_kind kind, const char *from,
               .message = message->base.number);
 }
 
-/* Logged messages get a number, which is logged again when they arrive. */
+/* Logs an outgoing message and assigns it a sequence number, which is logged again on arrival. */
 static void log_sending(struct log *log, const char *from, const char *to, struct message *message)
 {
     if (!log_is_on(log) || message->type <= MSG_PONG)
@@ -142,7 +142,7 @@ void message_log_arrival(const struct message *message, struct log *log)
                 message);
 }
 
-/* During a handshake only heartbeats are sent. */
+/* Only heartbeats can be sent to a peer whose handshake is still in progress. */
 void message_send(struct node *node, struct peer *to, struct message *message)
 {
     struct bus_message *base = &message->base;

@@ -5,7 +5,7 @@
 #include "mockd/node/job.h"
 #include "mockd/node/peer.h"
 
-/* The messages between nodes (§8) in the order of Disque's numbers, and the function that handles each. */
+/* Cluster bus message types (§8) and their handlers, in the order of Disque's type codes. */
 /* clang-format off */
 #define MESSAGES(X) \
     X(MSG_PING,      "PING",      heartbeat_receive) \
@@ -31,61 +31,60 @@ enum message_type {
     MESSAGES(TYPE)
 #undef TYPE
         MSG_TYPE_COUNT,
-    MSG_IGNORED = MSG_TYPE_COUNT, /* from another process: invalid, or of another version */
+    MSG_IGNORED = MSG_TYPE_COUNT, /* invalid or wrong-version message from another process */
 };
 
 enum message_flag {
-    MSG_NOREPLY = 1,    /* REPLJOB: do not send GOTJOB back */
-    MSG_INCR_NACKS = 2, /* QUEUED: because of a NACK */
-    MSG_INCR_DELIV = 4, /* QUEUED: one more delivery */
+    MSG_NOREPLY = 1,    /* REPLJOB: do not reply with GOTJOB */
+    MSG_INCR_NACKS = 2, /* QUEUED: increment the job's NACK count */
+    MSG_INCR_DELIV = 4, /* QUEUED: increment the job's redelivery count */
 };
 
-/* How the sender of gossip sees the node. The numbers are Disque's. */
+/* A node's status as seen by the sender of the gossip. The values match Disque's. */
 enum gossip_flag {
     GOSSIP_SUSPECTED = 1,
     GOSSIP_FAILED = 2,
-    GOSSIP_NO_ADDRESS = 16, /* never sent, but heeded */
+    GOSSIP_NO_ADDRESS = 16, /* honored when received, but never sent */
     GOSSIP_LEAVING = 128,
 };
 
-/* What a heartbeat says about a third node. */
+/* A gossip entry in a heartbeat, describing the sender's view of another node. */
 struct gossip {
     struct node_id id;
     struct address address;
-    uint16_t flags;            /* a sum of enum gossip_flag */
-    uint32_t ping_sent_ms;     /* the lowest 32 bits of peer->ping_sent_at_ms */
-    uint32_t pong_received_ms; /* the lowest 32 bits of peer->pong_received_at_ms */
+    uint16_t flags;            /* bitmask of enum gossip_flag */
+    uint32_t ping_sent_ms;     /* low 32 bits of peer->ping_sent_at_ms */
+    uint32_t pong_received_ms; /* low 32 bits of peer->pong_received_at_ms */
 };
 
 struct message {
-    struct bus_message base; /* base.kind is the type */
+    struct bus_message base; /* base.kind holds the message type */
     enum message_type type;
-    unsigned flags; /* a sum of enum message_flag */
+    unsigned flags; /* bitmask of enum message_flag */
     struct node_id sender;
     bool sender_is_leaving;
-    uint16_t sender_port; /* the port at which the sender accepts clients */
+    uint16_t sender_port; /* sender's client port */
     union {
-        struct job_id job_id;    /* the job that the message is about, if it is about a single one */
-        struct node_id node_id;  /* FAIL: the node that has failed */
-        char reached[HOST_SIZE]; /* PING, PONG, MEET from another process: the receiver's own address on that
-                                  * connection; else "" */
+        struct job_id job_id;    /* job that a single-job message refers to */
+        struct node_id node_id;  /* FAIL: ID of the failed node */
+        char reached[HOST_SIZE]; /* heartbeats: receiver's local address if the sender is remote, or "" */
     };
-    /* ENQUEUE: delay in s
-     * SETACK: how many nodes may have the job
+    /* ENQUEUE: delay in seconds
+     * SETACK: number of holders known to the sender
      * GOTACK: 1 if the sender has the job or its ACK
-     * REPLJOB, YOURJOBS: how many jobs `data` has
-     * NEEDJOBS: how many jobs are wanted
-     * PAUSE: of enum queue_pause */
+     * REPLJOB, YOURJOBS: number of jobs in `data`
+     * NEEDJOBS: number of jobs requested
+     * PAUSE: bitmask of enum queue_pause */
     uint32_t number;
-    struct buffer data;    /* REPLJOB, YOURJOBS: jobs, for wire_read_job; NEEDJOBS, PAUSE: the queue's name */
-    struct gossip *gossip; /* PING, PONG, MEET: what the sender thinks of other nodes */
+    struct buffer data;    /* REPLJOB, YOURJOBS: serialized jobs; NEEDJOBS, PAUSE: queue name */
+    struct gossip *gossip; /* heartbeats: the sender's view of other nodes */
     size_t gossip_count;
 };
 
-/* "SETACK" … */
+/* Returns the name of a message type, such as "SETACK". */
 const char *message_name(enum message_type type);
 
-/* The type of this name in any case, or -1. */
+/* Looks up a message type by name, ignoring case. Returns -1 if there is no such type. */
 int message_find(struct bytes name);
 
 struct message *message_new(enum message_type type);
@@ -98,38 +97,38 @@ static inline bool message_is_heartbeat(const struct message *message)
     return message->type <= MSG_MEET;
 }
 
-/* A deep copy. */
+/* Returns a deep copy of the message. */
 struct message *message_clone(const struct message *message);
 
-/* These take the message. */
+/* The next four functions take ownership of the message that they send or deliver. */
 
-/* Sends it to a node: message_arrive runs there. It is lost if there is no connection. */
+/* Sends a message to a peer. The message is dropped if the peer is not connected. */
 void message_send(struct node *node, struct peer *to, struct message *message);
 
-/* The bus_deliver_fn of a node: calls the function of the message in the table above. */
+/* Dispatches an incoming message to its handler in MESSAGES. This is the node's bus_deliver_fn. */
 void message_arrive(void *receiver, struct bus_message *base);
 
-/* Sends it back on the connection by which `received` came. */
+/* Sends a reply on the connection on which `received` arrived. */
 void message_reply(struct node *node, const struct message *received, struct message *message);
 
-/* Sends it to all other nodes. */
+/* Sends a message to all connected peers. */
 void message_broadcast(struct node *node, struct message *message);
 
-/* Sends a message about a job to all other nodes that may have a copy: job->holders. */
+/* Sends a message about the job to every other node in job->holders. */
 void message_send_to_holders(struct job *job, enum message_type type, unsigned flags);
 
 /* Sends SETACK for an acknowledged job. */
 void message_send_setack(struct job *job, struct peer *to);
 
-/* Handles a message. `sender` is NULL if this node does not know it; only heartbeats are accepted then. */
+/* Handler for an incoming message. `sender` is NULL for an unknown node, which can only send heartbeats. */
 typedef void message_fn(struct node *node, struct peer *sender, const struct message *message);
 
-/* A foreign node has sent the message on this connection: logs the message and puts it on the bus, which
- * takes it. `reached`: see struct message. */
+/* Logs a message received from a remote node on `connection` and passes ownership of it to the bus.
+ * `local_host` is the connection's local address. */
 void message_receive(struct message *message, struct connection *connection, const char *reached);
 
-/* Logs that the message has arrived. For one to a foreign node, call it when the message is sent there, as
- * nothing tells when it arrives. */
+/* Logs the arrival of a message. If the destination is a remote node, call this when sending, because the
+ * actual arrival cannot be observed. */
 void message_log_arrival(const struct message *message, struct log *log);
 
 #endif
