@@ -9,8 +9,7 @@
 
 enum { GC_MIN_MS = 1000, GC_MAX_MS = 180000, GC_COUNT_MAX = 10 };
 
-/* Schedules the next garbage collection attempt, with exponential backoff. The caller must call job_rearm
- * unless it drops the job. */
+/* Schedules the next collection attempt with exponential backoff. The caller must rearm the timer. */
 static void schedule_gc(struct job *job)
 {
     int64_t period_ms = (int64_t)GC_MIN_MS << job->gc_count;
@@ -20,7 +19,7 @@ static void schedule_gc(struct job *job)
         node_now_ms(job_node(job)) + (period_ms < GC_MAX_MS ? period_ms : GC_MAX_MS) + job_jitter_ms(job);
 }
 
-static void become_acked(struct job *job)
+static void mark_acked(struct job *job)
 {
     if (job->state == JOB_ACKED)
         return;
@@ -30,13 +29,10 @@ static void become_acked(struct job *job)
     schedule_gc(job);
 }
 
-/* Attempts to garbage-collect the job, and returns false if the job was dropped. The job is dropped once all
- * holders have confirmed the ACK. Until then, SETACK is sent to the unconfirmed holders (or to all
- * unconfirmed nodes for a dummy ACK).
- *
- * Disque compares only the sizes of the two sets, so a confirmation from a node that imported the job counts
- * even if that node is not in `holders` (S-05). */
-static bool collect(struct job *job)
+/* Drops the job and returns false if all holders have confirmed the ACK. Otherwise sends SETACK to the
+ * unconfirmed holders (all nodes for a dummy ACK). Like Disque, this compares only the set sizes, so a
+ * confirmation from a node that imported the job counts even if that node is not in `holders` (S-05). */
+static bool try_collect(struct job *job)
 {
     struct node *node = job_node(job);
     size_t holders = node_set_size(&job->holders);
@@ -57,32 +53,32 @@ static bool collect(struct job *job)
 
 void ack_on_timer(struct job *job)
 {
-    if (!collect(job))
+    if (!try_collect(job))
         return;
     schedule_gc(job);
     job_rearm(job);
 }
 
-static void collect_now(struct job *job)
+static void collect_and_rearm(struct job *job)
 {
-    if (collect(job))
+    if (try_collect(job))
         job_rearm(job);
 }
 
 /* Creates a dummy ACK for an unknown job, so that the acknowledgment still reaches the job's holders. */
-static void make_dummy(struct node *node, const struct job_id *id)
+static void create_dummy_ack(struct node *node, const struct job_id *id)
 {
-    struct bytes nothing = {"", 0};
+    struct bytes empty = {"", 0};
     struct job *job;
 
     if (membership_size(node) == 1 || node->self->is_leaving || !job_id_is_at_least_once(id))
         return;
-    job = job_new(node, id, JOB_ACKED, nothing, nothing);
+    job = job_new(node, id, JOB_ACKED, empty, empty);
     job->is_dummy = true;
     job->etime_s = (uint32_t)(node_now_s(node) + (int64_t)job_id_ttl_minutes(id) * 60);
     schedule_gc(job);
     node_add_job(job, ADDED_DUMMY_ACK);
-    collect_now(job);
+    collect_and_rearm(job);
 }
 
 bool ack_by_command(struct node *node, const struct job_id *id)
@@ -91,19 +87,18 @@ bool ack_by_command(struct node *node, const struct job_id *id)
 
     node_event(node, ACKED_BY_CLIENT, id);
     if (job == NULL) {
-        make_dummy(node, id);
+        create_dummy_ack(node, id);
         return false;
     }
     if (job->state == JOB_ACKED) {
-        collect_now(job);
+        collect_and_rearm(job);
         return false;
     }
-    /* An early ACK completes replication and unblocks ADDJOB. Real Disque later crashes in this case
-     * (S-30). */
+    /* An early ACK unblocks the pending ADDJOB. Real Disque later crashes in this case (S-30). */
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return true;
-    become_acked(job);
-    collect_now(job);
+    mark_acked(job);
+    collect_and_rearm(job);
     return true;
 }
 
@@ -133,7 +128,7 @@ static void send_gotack(struct node *node, struct peer *to, const struct job_id 
 void ack_on_setack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
-    size_t may_have = message->number; /* number of holders known to the sender */
+    size_t sender_holders = message->number; /* number of holders known to the sender */
 
     if (job == NULL) {
         send_gotack(node, sender, &message->job_id, false);
@@ -141,16 +136,16 @@ void ack_on_setack(struct node *node, struct peer *sender, const struct message 
     }
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return;
-    become_acked(job);
-    if (node_set_size(&job->holders) <= may_have) {
+    mark_acked(job);
+    if (node_set_size(&job->holders) <= sender_holders) {
         job_rearm(job);
         send_gotack(node, sender, &message->job_id, true);
         return;
     }
     /* This node knows of more holders than the sender does, so it takes over garbage collection. */
-    if (may_have == 0) /* GOTACK makes the sender drop its dummy ACK */
+    if (sender_holders == 0) /* GOTACK makes the sender drop its dummy ACK */
         send_gotack(node, sender, &message->job_id, true);
-    collect_now(job);
+    collect_and_rearm(job);
 }
 
 /* Returns true if this node has started garbage collection, which adds it to nodes_confirmed. */
@@ -163,12 +158,12 @@ void ack_on_gotack(struct node *node, struct peer *sender, const struct message 
 {
     struct job *job = node_find_job(node, &message->job_id);
     bool is_known = message->number != 0;
-    bool has_no_holder;
+    bool has_no_holders;
 
     if (job == NULL || job->state != JOB_ACKED)
         return;
-    has_no_holder = node_set_is_empty(&job->holders);
-    if (has_no_holder && is_known) {
+    has_no_holders = node_set_is_empty(&job->holders);
+    if (has_no_holders && is_known) {
         node_drop_job(job, GONE_ACKED); /* the sender takes over garbage collection */
         return;
     }
@@ -176,14 +171,14 @@ void ack_on_gotack(struct node *node, struct peer *sender, const struct message 
         node_set_add(&job->holders, sender->index);
         if (is_collecting(job))
             node_set_add(&job->nodes_confirmed, sender->index);
-    } else if (has_no_holder) {
+    } else if (has_no_holders) {
         node_set_add(&job->nodes_confirmed, sender->index);
         if (node_set_size(&job->nodes_confirmed) >= node->known_count) {
             node_drop_job(job, GONE_ACKED);
             return;
         }
     }
-    if (!has_no_holder && is_collecting(job) &&
+    if (!has_no_holders && is_collecting(job) &&
         node_set_size(&job->nodes_confirmed) >= node_set_size(&job->holders)) {
         message_send_to_holders(job, MSG_DELJOB, 0);
         node_drop_job(job, GONE_ACKED);

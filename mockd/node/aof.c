@@ -10,9 +10,9 @@
 #include <stdlib.h>
 
 /* The append-only file is rewritten when it exceeds twice its base size plus this margin. */
-enum { GROWN_BYTES = 64 << 20 };
+enum { REWRITE_MARGIN_BYTES = 64 << 20 };
 
-static const char cannot_write[] = "its append-only file cannot be written";
+static const char write_error[] = "its append-only file cannot be written";
 
 static void write_loadjob(struct buffer *file, const struct job *job)
 {
@@ -25,7 +25,7 @@ static void write_loadjob(struct buffer *file, const struct job *job)
 }
 
 /* Rewrites the append-only file from the active and queued jobs. Returns 0 or an errno value. */
-static int rewrite(struct node *node)
+static int rewrite_file(struct node *node)
 {
     struct buffer file = {0};
     int rc;
@@ -60,26 +60,27 @@ void aof_flush(struct node *node)
     if (!node->aof.is_on)
         return;
     size = disk_bytes(node->disk, DISK_JOBS).size;
-    rc = size > 2 * node->aof.base_size + GROWN_BYTES ? rewrite(node) : disk_flush(node->disk, DISK_JOBS);
+    rc = size > 2 * node->aof.base_size + REWRITE_MARGIN_BYTES ? rewrite_file(node)
+                                                               : disk_flush(node->disk, DISK_JOBS);
     if (rc != 0)
-        node_exit(node, cannot_write);
+        node_exit(node, write_error);
 }
 
 bool aof_review(struct node *node)
 {
-    bool is_wanted = config_number(&node->config, CONFIG_APPENDONLY) != 0;
+    bool enable = config_number(&node->config, CONFIG_APPENDONLY) != 0;
 
-    if (is_wanted && !node->aof.is_on && (!disk_claim(node->disk, DISK_JOBS) || rewrite(node) != 0)) {
+    if (enable && !node->aof.is_on && (!disk_claim(node->disk, DISK_JOBS) || rewrite_file(node) != 0)) {
         node->config.numbers[CONFIG_APPENDONLY] = 0;
         return false;
     }
-    node->aof.is_on = is_wanted;
+    node->aof.is_on = enable;
     return true;
 }
 
 /* ---- Loading ---- */
 
-enum { ARGS = 2 }; /* arguments per command, including the command name */
+enum { COMMAND_ARGC = 2 }; /* arguments per command, including the command name */
 
 /* Loads a serialized job, skipping expired jobs and duplicates. Returns false if the record is malformed. */
 static bool load_job(struct node *node, struct bytes record)
@@ -97,13 +98,13 @@ static bool load_job(struct node *node, struct bytes record)
 
 /* Parses and replays the next command in `file`. Returns 1 on success, 0 if the command is truncated (for
  * example, by a crash during the write), or -1 if it is invalid. */
-static int run_next_command(struct node *node, struct bytes *file)
+static int replay_next_command(struct node *node, struct bytes *file)
 {
     struct token size, name, arg;
     int rc = file->data[0] == '*' ? token_take(file, &size) : -1;
     struct job *job;
 
-    if (rc > 0 && size.number != ARGS)
+    if (rc > 0 && size.number != COMMAND_ARGC)
         return -1;
     if (rc <= 0 || (rc = token_take(file, &name)) <= 0 || (rc = token_take(file, &arg)) <= 0)
         return rc;
@@ -121,7 +122,7 @@ static int run_next_command(struct node *node, struct bytes *file)
 const char *aof_start(struct node *node)
 {
     struct bytes rest = disk_bytes(node->disk, DISK_JOBS);
-    size_t size = rest.size, done = 0;
+    size_t size = rest.size, valid_size = 0;
     struct rng jitter = node->jitter;
     int rc = 1;
 
@@ -129,21 +130,21 @@ const char *aof_start(struct node *node)
         return NULL;
     if (!disk_claim(node->disk, DISK_JOBS))
         return "another server uses its append-only file";
-    while (rest.size > 0 && (rc = run_next_command(node, &rest)) > 0)
-        done = size - rest.size;
+    while (rest.size > 0 && (rc = replay_next_command(node, &rest)) > 0)
+        valid_size = size - rest.size;
     if (rc < 0)
         return "its append-only file is broken";
     if (rc == 0)
-        disk_truncate(node->disk, DISK_JOBS, done);
-    /* Restore the jitter RNG and reschedule the jobs. Recordings omit deleted jobs, so those jobs must not
-     * affect the timing of the others. */
+        disk_truncate(node->disk, DISK_JOBS, valid_size);
+    /* Reschedule with the saved RNG state so that deleted jobs, which recordings omit, cannot affect
+     * timing. */
     node->jitter = jitter;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE) {
             job_schedule_replica(job);
             job_rearm(job);
         }
-    node->aof = (struct aof){true, done};
+    node->aof = (struct aof){true, valid_size};
     disk_buffer(node->disk, DISK_JOBS);
-    return disk_flush(node->disk, DISK_JOBS) == 0 ? NULL : cannot_write;
+    return disk_flush(node->disk, DISK_JOBS) == 0 ? NULL : write_error;
 }

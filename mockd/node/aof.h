@@ -26,9 +26,8 @@ void aof_flush(struct node *node);
  * "no" and returns false. */
 bool aof_review(struct node *node);
 
-/* Replays the AOF at startup if appendonly is enabled. LOADJOB adds a job as a replica, and DELJOB removes
- * it. A truncated final command is discarded. Returns NULL on success, or an error message if the node cannot
- * start. */
+/* Replays the AOF at startup if appendonly is enabled, restoring the jobs as replicas. A truncated final
+ * command is discarded. Returns NULL on success, or an error message if the node cannot start. */
 const char *aof_start(struct node *node);
 
 #endif

@@ -8,7 +8,7 @@
 
 enum { VALUES_MAX = 4 };
 
-/* Upper bound on the node timeout, chosen so that twice the timeout in microseconds fits in an int64_t. */
+/* Maximum node timeout, chosen so that twice its value in microseconds fits in an int64_t. */
 #define NODE_TIMEOUT_MAX_MS (INT64_MAX / 4000)
 
 /* Definition of a configuration parameter. Its value is a string, a keyword, a size or an integer. */
@@ -59,7 +59,7 @@ static const struct {
     {"m", 1000000}, {"mb", 1 << 20}, {"g", 1000000000}, {"gb", 1 << 30},
 };
 
-static bool read_size(struct bytes text, int64_t *bytes)
+static bool parse_size(struct bytes text, int64_t *bytes)
 {
     size_t digits = 0;
 
@@ -73,19 +73,19 @@ static bool read_size(struct bytes text, int64_t *bytes)
     return false;
 }
 
-static void put_text(struct config *config, enum config_name name, struct bytes text)
+static void set_text(struct config *config, enum config_name name, struct bytes text)
 {
     config->texts[name].size = 0;
     buffer_add(&config->texts[name], text.data, text.size);
 }
 
-static bool put(struct config *config, enum config_name name, struct bytes value)
+static bool set_value(struct config *config, enum config_name name, struct bytes value)
 {
     const struct parameter *parameter = &parameters[name];
     int64_t number = 0;
 
     if (parameter->text != NULL) {
-        put_text(config, name, value);
+        set_text(config, name, value);
         return true;
     }
     if (parameter->values[0] != NULL) {
@@ -94,7 +94,7 @@ static bool put(struct config *config, enum config_name name, struct bytes value
             number++;
         if (number == VALUES_MAX || parameter->values[number] == NULL)
             return false;
-    } else if (!(parameter->is_size ? read_size(value, &number) : bytes_to_integer(value, &number)) ||
+    } else if (!(parameter->is_size ? parse_size(value, &number) : bytes_to_integer(value, &number)) ||
                number < parameter->min || number > parameter->max) {
         return false;
     }
@@ -108,7 +108,7 @@ void config_init(struct config *config)
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
         config->numbers[name] = parameters[name].number;
         if (parameters[name].text != NULL)
-            put_text(config, name, bytes_of(parameters[name].text));
+            set_text(config, name, bytes_of(parameters[name].text));
     }
 }
 
@@ -132,20 +132,20 @@ enum config_result config_set(struct config *config, struct bytes word, struct b
 
     if (name < 0 || parameters[name].is_fixed)
         return CONFIG_UNSUPPORTED;
-    return put(config, (enum config_name)name, value) ? CONFIG_DONE : CONFIG_INVALID;
+    return set_value(config, (enum config_name)name, value) ? CONFIG_DONE : CONFIG_INVALID;
 }
 
 bool config_accepts(struct bytes lines)
 {
     struct config config;
-    bool is_good;
+    bool is_valid;
 
     config_init(&config);
-    is_good = config_read(&config, lines).data == NULL;
+    is_valid = config_read(&config, lines).data == NULL;
     for (enum config_name name = 0; name < CONFIG_COUNT; name++)
-        is_good &= !parameters[name].is_fixed || config_is_default(&config, name);
+        is_valid &= !parameters[name].is_fixed || config_is_default(&config, name);
     config_fini(&config);
-    return is_good;
+    return is_valid;
 }
 
 const char *config_parameter_name(enum config_name name)
@@ -208,7 +208,7 @@ static bool is_ignored(struct bytes word)
 
 /* Parses one configuration line and appends its unquoted arguments to `value`. Returns the parameter, or -1
  * if the line does not set one. Sets *is_valid to false if the line is invalid. */
-static int read_line(struct bytes text, struct buffer *value, bool *is_good)
+static int parse_line(struct bytes text, struct buffer *value, bool *is_valid)
 {
     struct bytes trimmed = bytes_trim(text);
     char *copy = xmemdup(trimmed.data, trimmed.size);
@@ -218,16 +218,16 @@ static int read_line(struct bytes text, struct buffer *value, bool *is_good)
     bool must_be_off = false;
     int name = -1;
 
-    *is_good = true;
+    *is_valid = true;
     if (!bytes_has_prefix(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
         name = result == LINE_WORD ? config_find(word) : -1;
         /* Reject "yes", because ignoring it would lose the jobs that this setting is meant to restore. */
         must_be_off = result == LINE_WORD && bytes_is_word(word, "aof-enqueue-jobs-once");
-        *is_good = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
-        for (result = line_next_word(&line, &word), *is_good &= result == LINE_WORD; result == LINE_WORD;
+        *is_valid = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
+        for (result = line_next_word(&line, &word), *is_valid &= result == LINE_WORD; result == LINE_WORD;
              result = line_next_word(&line, &word))
             buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
-        *is_good &= result == LINE_END && (!must_be_off || bytes_is_word(buffer_bytes(value), "no"));
+        *is_valid &= result == LINE_END && (!must_be_off || bytes_is_word(buffer_bytes(value), "no"));
     }
     free(copy);
     return name;
@@ -237,33 +237,34 @@ struct bytes config_read(struct config *config, struct bytes text)
 {
     struct buffer value = {0};
     struct bytes line = {0};
-    bool is_good = true;
+    bool is_valid = true;
 
-    while (is_good && text.size > 0) {
+    while (is_valid && text.size > 0) {
         line = bytes_cut(&text, '\n');
         value.size = 0;
         if (line.size > 0) {
-            int name = read_line(line, &value, &is_good);
+            int name = parse_line(line, &value, &is_valid);
 
-            is_good = is_good && (name < 0 || put(config, (enum config_name)name, buffer_bytes(&value)));
+            is_valid =
+                is_valid && (name < 0 || set_value(config, (enum config_name)name, buffer_bytes(&value)));
         }
     }
     buffer_fini(&value);
-    return is_good ? (struct bytes){0} : line;
+    return is_valid ? (struct bytes){0} : line;
 }
 
 int config_save(const struct config *config, struct disk *disk)
 {
     struct bytes old = disk_bytes(disk, DISK_CONFIG);
     struct buffer text = {0}, value = {0};
-    bool is_good;
+    bool is_valid;
     int rc;
 
     assert(disk_has(disk, DISK_CONFIG));
     while (old.size > 0) {
         struct bytes line = bytes_cut(&old, '\n');
 
-        if (line.size == 0 || read_line(line, &value, &is_good) < 0)
+        if (line.size == 0 || parse_line(line, &value, &is_valid) < 0)
             buffer_printf(&text, "%.*s\n", BYTES_ARG(line));
     }
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {

@@ -74,8 +74,7 @@ bool config_is_default(const struct config *config, enum config_name name);
 /* Appends the parameter's value to `out`, formatted as for CONFIG GET. */
 void config_show(const struct config *config, enum config_name name, struct buffer *out);
 
-/* Parses and applies a configuration file. Stops at the first invalid line and returns it. On success, the
- * result's `data` is NULL. */
+/* Parses a configuration file up to the first invalid line. Returns that line, or {NULL, 0} on success. */
 struct bytes config_read(struct config *config, struct bytes text);
 
 /* Implements CONFIG REWRITE. The configuration file must exist. Returns 0 or an errno value. */

@@ -30,12 +30,12 @@ struct buffer *disk_buffer(struct disk *disk, enum disk_file file)
 
 void disk_truncate(struct disk *disk, enum disk_file file, size_t size)
 {
-    struct disk_backend *place = disk->files[file].place;
+    struct disk_backend *backend = disk->files[file].place;
 
     assert(size <= disk->files[file].bytes.size);
     disk->files[file].bytes.size = size;
-    if (place != NULL && place->fd >= 0)
-        place->truncate(place, size);
+    if (backend != NULL && backend->fd >= 0)
+        backend->truncate(backend, size);
 }
 
 void disk_delete(struct disk *disk, enum disk_file file)
@@ -46,28 +46,28 @@ void disk_delete(struct disk *disk, enum disk_file file)
 
 int disk_flush(struct disk *disk, enum disk_file file)
 {
-    struct disk_backend *place = disk->files[file].place;
+    struct disk_backend *backend = disk->files[file].place;
     struct bytes bytes = disk_bytes(disk, file);
 
-    assert(place == NULL || place->fd < 0 || place->size <= bytes.size);
-    if (place == NULL || (place->fd >= 0 && place->size == bytes.size))
+    assert(backend == NULL || backend->fd < 0 || backend->size <= bytes.size);
+    if (backend == NULL || (backend->fd >= 0 && backend->size == bytes.size))
         return 0;
-    if (place->fd < 0)
-        return place->replace(place, bytes);
-    return place->append(place, bytes_after(bytes, place->size));
+    if (backend->fd < 0)
+        return backend->replace(backend, bytes);
+    return backend->append(backend, bytes_after(bytes, backend->size));
 }
 
 bool disk_claim(struct disk *disk, enum disk_file file)
 {
-    struct disk_backend *place = disk->files[file].place;
+    struct disk_backend *backend = disk->files[file].place;
 
-    return place == NULL || place->claim(place);
+    return backend == NULL || backend->claim(backend);
 }
 
 int disk_replace(struct disk *disk, enum disk_file file, struct bytes bytes)
 {
-    struct disk_backend *place = disk->files[file].place;
-    int rc = place != NULL ? place->replace(place, bytes) : 0;
+    struct disk_backend *backend = disk->files[file].place;
+    int rc = backend != NULL ? backend->replace(backend, bytes) : 0;
 
     if (rc != 0)
         return rc;

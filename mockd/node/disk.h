@@ -19,11 +19,11 @@ struct disk_backend {
     char *path;
     size_t size; /* number of bytes written to the host file */
     int fd;      /* -1 if the file is not open, in which case the next write replaces it */
-    int (*append)(struct disk_backend *place, struct bytes bytes);
-    int (*replace)(struct disk_backend *place, struct bytes bytes);
-    void (*truncate)(struct disk_backend *place, size_t size);
-    bool (*claim)(struct disk_backend *place);
-    void (*free)(struct disk_backend *place);
+    int (*append)(struct disk_backend *backend, struct bytes bytes);
+    int (*replace)(struct disk_backend *backend, struct bytes bytes);
+    void (*truncate)(struct disk_backend *backend, size_t size);
+    bool (*claim)(struct disk_backend *backend);
+    void (*free)(struct disk_backend *backend);
 };
 
 struct stored_file {

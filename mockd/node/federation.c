@@ -13,13 +13,13 @@ enum {
     BROADCAST_MAX_MS = 30000,
     REQUEST_MIN_MS = 25,
     REQUEST_MAX_MS = 2000,
-    SOURCE_S = 5, /* a source expires this many seconds (in whole Unix seconds) after its last job */
+    SOURCE_TTL_S = 5, /* whole seconds for which a peer remains a source after supplying a job */
     RATE_WINDOW_MS = 5000,
     RATE_PERIOD_MS = 1000,
     RATE_MIN_MS = 50,
-    ASK_MIN = 5,
-    ASK_MAX = 100, /* larger requests can crash a real Disque server (B-01) */
-    DOUBLINGS = 8, /* enough doublings for both backoff intervals to reach their maximum */
+    REQUEST_JOBS_MIN = 5,
+    REQUEST_JOBS_MAX = 100, /* larger requests can crash a real Disque server (B-01) */
+    MAX_DOUBLINGS = 8,      /* enough doublings for both backoff intervals to reach their maximum */
 };
 
 uint32_t federation_import_rate(const struct queue *queue)
@@ -49,9 +49,8 @@ static void count_import(struct queue *queue)
     imports->current++;
 }
 
-/* Records that the peer at `index` supplied a job, and resets the backoff for requests to known sources. If
- * the peer is a new source, also resets the broadcast backoff. */
-static void remember_source(struct queue *queue, size_t index)
+/* Records a peer as a source and resets the request backoff. A new source also resets broadcast backoff. */
+static void record_source(struct queue *queue, size_t index)
 {
     struct imports *imports = &queue->imports;
     size_t i = 0;
@@ -68,22 +67,22 @@ static void remember_source(struct queue *queue, size_t index)
 }
 
 /* Returns true if the backoff interval has elapsed. The interval doubles with each NEEDJOBS sent. */
-static bool is_interval_over(int64_t now_ms, int64_t last_at_ms, int64_t first_ms, unsigned times,
-                             int64_t max_ms)
+static bool has_backoff_elapsed(int64_t now_ms, int64_t last_at_ms, int64_t min_ms, unsigned attempts,
+                                int64_t max_ms)
 {
-    int64_t gap_ms = first_ms << (times < DOUBLINGS ? times : DOUBLINGS);
+    int64_t interval_ms = min_ms << (attempts < MAX_DOUBLINGS ? attempts : MAX_DOUBLINGS);
 
-    return now_ms - last_at_ms > (gap_ms < max_ms ? gap_ms : max_ms);
+    return now_ms - last_at_ms > (interval_ms < max_ms ? interval_ms : max_ms);
 }
 
-static void ask_sources(struct queue *queue, int64_t now_ms, uint32_t rate)
+static void request_from_sources(struct queue *queue, int64_t now_ms, uint32_t rate)
 {
     struct imports *imports = &queue->imports;
     struct node *node = queue->node;
     uint32_t count = rate / (uint32_t)imports->source_count;
 
     assert(imports->source_count > 0);
-    count = count < ASK_MIN ? ASK_MIN : count > ASK_MAX ? ASK_MAX : count;
+    count = count < REQUEST_JOBS_MIN ? REQUEST_JOBS_MIN : count > REQUEST_JOBS_MAX ? REQUEST_JOBS_MAX : count;
     for (size_t i = 0; i < imports->source_count; i++)
         message_send(node, node->peers[imports->sources[i].index],
                      message_about_queue(MSG_NEEDJOBS, queue_name(queue), count));
@@ -91,64 +90,65 @@ static void ask_sources(struct queue *queue, int64_t now_ms, uint32_t rate)
     imports->requests++;
 }
 
-void federation_need(struct queue *queue, enum federation_why why)
+void federation_need(struct queue *queue, enum federation_reason reason)
 {
     struct imports *imports = &queue->imports;
     int64_t now_ms = node_now_ms(queue->node);
     uint32_t rate = federation_import_rate(queue);
     size_t kept = 0;
 
-    if (queue->node->self->is_leaving || (why == NEED_REACHED_ZERO && rate == 0))
+    if (queue->node->self->is_leaving || (reason == NEED_REACHED_ZERO && rate == 0))
         return;
     for (size_t i = 0; i < imports->source_count; i++)
-        if (node_now_s(queue->node) - imports->sources[i].last_at_s <= SOURCE_S)
+        if (node_now_s(queue->node) - imports->sources[i].last_at_s <= SOURCE_TTL_S)
             imports->sources[kept++] = imports->sources[i];
     imports->source_count = kept;
-    if (is_interval_over(now_ms, imports->broadcast_at_ms, BROADCAST_MIN_MS, imports->broadcasts,
-                         BROADCAST_MAX_MS)) {
+    if (has_backoff_elapsed(now_ms, imports->broadcast_at_ms, BROADCAST_MIN_MS, imports->broadcasts,
+                            BROADCAST_MAX_MS)) {
         message_broadcast(queue->node, message_about_queue(MSG_NEEDJOBS, queue_name(queue), 1));
         imports->broadcast_at_ms = now_ms;
         imports->broadcasts++;
     }
     if (imports->source_count > 0 &&
-        (why == NEED_REACHED_ZERO ||
-         is_interval_over(now_ms, imports->request_at_ms, REQUEST_MIN_MS, imports->requests, REQUEST_MAX_MS)))
-        ask_sources(queue, now_ms, rate);
+        (reason == NEED_REACHED_ZERO || has_backoff_elapsed(now_ms, imports->request_at_ms, REQUEST_MIN_MS,
+                                                            imports->requests, REQUEST_MAX_MS)))
+        request_from_sources(queue, now_ms, rate);
 }
 
 /* Handles NEEDJOBS by exporting the requested number of jobs, capped at half the queue (minimum one). */
 void federation_on_needjobs(struct node *node, struct peer *sender, const struct message *message)
 {
     struct queue *queue = queue_find(node, buffer_bytes(&message->data));
-    size_t left = message->number;
-    struct message *gift;
+    size_t remaining = message->number;
+    struct message *reply;
     struct job *job;
 
     if (queue == NULL || queue->jobs.count == 0 || queue_is_paused(queue, PAUSED_OUT) ||
         federation_import_rate(queue) > 0)
         return;
-    gift = message_new(MSG_YOURJOBS);
-    if (left > queue->jobs.count / 2)
-        left = queue->jobs.count / 2;
-    for (left = left > 0 ? left : 1; left > 0 && (job = queue_fetch(queue)) != NULL; left--) {
-        wire_add_job(gift, job);
+    reply = message_new(MSG_YOURJOBS);
+    if (remaining > queue->jobs.count / 2)
+        remaining = queue->jobs.count / 2;
+    for (remaining = remaining > 0 ? remaining : 1; remaining > 0 && (job = queue_fetch(queue)) != NULL;
+         remaining--) {
+        wire_add_job(reply, job);
         if (job->retry_s == 0)
             node_drop_job(job, GONE_TO_OTHERS);
     }
-    message_send(node, sender, gift);
+    message_send(node, sender, reply);
 }
 
 /* Imports a job and takes ownership of `replica`. As in Disque, the job is queued even if this node has
  * already marked it as acknowledged (S-31). */
-static void import_job(struct node *node, struct peer *sender, struct job *copy)
+static void import_job(struct node *node, struct peer *sender, struct job *replica)
 {
-    struct job *job = node_find_job(node, &copy->id);
+    struct job *job = node_find_job(node, &replica->id);
 
     if (job == NULL) {
-        job = copy;
+        job = replica;
         job_add_replica(job, ADDED_IMPORT);
     } else {
-        job_free(copy);
+        job_free(replica);
         if (job->state == JOB_WAIT_REPL || job->is_dummy)
             return;
         job_event(job, ADDED_IMPORT);
@@ -156,15 +156,15 @@ static void import_job(struct node *node, struct peer *sender, struct job *copy)
     if (!job_enqueue_import(job))
         return;
     assert(job->state == JOB_QUEUED);
-    remember_source(job->in_queue, sender->index);
+    record_source(job->in_queue, sender->index);
     count_import(job->in_queue);
 }
 
 void federation_on_yourjobs(struct node *node, struct peer *sender, const struct message *message)
 {
     struct bytes jobs = buffer_bytes(&message->data);
-    struct job *copy;
+    struct job *replica;
 
-    while ((copy = wire_read_job(node, &jobs, node_now_s(node))) != NULL)
-        import_job(node, sender, copy);
+    while ((replica = wire_read_job(node, &jobs, node_now_s(node))) != NULL)
+        import_job(node, sender, replica);
 }

@@ -28,13 +28,13 @@ struct imports {
     uint32_t previous;
 };
 
-enum federation_why {
+enum federation_reason {
     NEED_WAITING,      /* a client found the queue empty */
     NEED_REACHED_ZERO, /* a client fetched the last job in the queue */
 };
 
 /* Requests jobs from other nodes by sending NEEDJOBS, subject to exponential backoff (§10.1). */
-void federation_need(struct queue *queue, enum federation_why why);
+void federation_need(struct queue *queue, enum federation_reason reason);
 
 /* Returns the queue's recent import rate in jobs per second (§10.3). */
 uint32_t federation_import_rate(const struct queue *queue);

@@ -43,9 +43,8 @@ void handshake_accept(struct node *node, int bus_index)
     heartbeat_wake(node);
 }
 
-/* Returns true if the ID is printable ASCII without spaces, as nodes.conf requires. A remote node can send
- * arbitrary bytes as its ID. */
-static bool is_plain_id(const struct node_id *id)
+/* Returns true if the ID is safe to store in nodes.conf. A remote node can send arbitrary bytes. */
+static bool is_printable_id(const struct node_id *id)
 {
     for (size_t i = 0; i < NODE_ID_SIZE; i++)
         if (id->text[i] <= ' ' || id->text[i] > '~')
@@ -58,7 +57,7 @@ bool handshake_complete(struct peer *peer, struct peer *sender, const struct nod
     struct node *node = peer->node;
 
     assert(peer->is_in_handshake);
-    if (sender == NULL && is_plain_id(id)) {
+    if (sender == NULL && is_printable_id(id)) {
         peer_end_handshake(peer, id);
         peer_log(peer, "known");
         membership_changed(node);

@@ -11,11 +11,10 @@ enum { PING_TICKS = 10, PING_SAMPLE = 5, FIRST_TICK_US = 1000 };
 
 /* ---- Gossip ---- */
 
-/* A heartbeat describes a tenth of the known nodes (at least 3), with a budget of 3 random draws per
- * entry. */
-enum { GOSSIP_PART = 10, GOSSIP_MIN = 3, GOSSIP_DRAWS = 3 };
+/* Gossip covers a tenth of the known nodes (at least 3), with up to 3 random draws per entry. */
+enum { GOSSIP_DIVISOR = 10, GOSSIP_MIN = 3, GOSSIP_DRAWS = 3 };
 
-static void add_gossip_about(struct message *message, struct peer *peer)
+static void add_gossip_entry(struct message *message, struct peer *peer)
 {
     unsigned flags = (peer->is_suspected ? GOSSIP_SUSPECTED : 0u) | (peer->is_failed ? GOSSIP_FAILED : 0u) |
                      (peer->is_leaving ? GOSSIP_LEAVING : 0u);
@@ -38,24 +37,24 @@ static struct message *heartbeat_new(struct node *node, enum message_type type)
     struct message *message = message_new(type);
     size_t candidates = node->known_count > 2 ? node->known_count - 2 : 0;
     size_t wanted =
-        node->known_count / GOSSIP_PART > GOSSIP_MIN ? node->known_count / GOSSIP_PART : GOSSIP_MIN;
+        node->known_count / GOSSIP_DIVISOR > GOSSIP_MIN ? node->known_count / GOSSIP_DIVISOR : GOSSIP_MIN;
 
     wanted = wanted < candidates ? wanted : candidates;
     if (wanted == 0)
         return message;
     message->gossip = xmalloc(wanted * sizeof(*message->gossip));
     node->gossip_number++;
-    for (size_t left = wanted * GOSSIP_DRAWS; left > 0 && candidates > 0 && message->gossip_count < wanted;
-         left--) {
+    for (size_t draws = wanted * GOSSIP_DRAWS; draws > 0 && candidates > 0 && message->gossip_count < wanted;
+         draws--) {
         struct peer *peer = node->known[rng_below(&node->gossip, node->known_count)];
 
-        if (peer == node->self || (left > wanted * 2 + 1 && !peer_is_failing(peer)))
+        if (peer == node->self || (draws > wanted * 2 + 1 && !peer_is_failing(peer)))
             continue;
         if (peer->is_in_handshake || peer->has_no_address || !bus_is_open(&peer->channel)) {
             candidates--;
         } else if (peer->gossip_number != node->gossip_number) {
             candidates--;
-            add_gossip_about(message, peer);
+            add_gossip_entry(message, peer);
         }
     }
     return message;
@@ -96,7 +95,7 @@ static void process_gossip(struct peer *sender, const struct gossip *gossip)
 
 /* ---- Heartbeats ---- */
 
-static void ping(struct peer *peer, enum message_type type)
+static void send_ping(struct peer *peer, enum message_type type)
 {
     if (type == MSG_PING)
         peer->ping_sent_at_ms = node_now_ms(peer->node);
@@ -119,7 +118,7 @@ static void open_channels(struct node *node)
         if (!needs_channel(peer))
             continue;
         peer_connect(peer);
-        ping(peer, peer->needs_meet ? MSG_MEET : MSG_PING);
+        send_ping(peer, peer->needs_meet ? MSG_MEET : MSG_PING);
         peer->needs_meet = false;
         if (ping_sent_at_ms != 0)
             peer->ping_sent_at_ms = ping_sent_at_ms;
@@ -140,16 +139,16 @@ static void ping_random_node(struct node *node)
             oldest = peer;
     }
     if (oldest != NULL)
-        ping(oldest, MSG_PING);
+        send_ping(oldest, MSG_PING);
 }
 
 /* Returns the time at which to close and reopen the peer's channel if its PING is still unanswered. */
-static int64_t give_up_at_ms(const struct peer *peer)
+static int64_t reconnect_at_ms(const struct peer *peer)
 {
-    int64_t waited_ms = peer->ping_sent_at_ms + node_timeout_ms(peer->node) / 2;
-    int64_t aged_ms = peer->connected_at_ms + node_timeout_ms(peer->node);
+    int64_t ping_deadline_ms = peer->ping_sent_at_ms + node_timeout_ms(peer->node) / 2;
+    int64_t min_age_at_ms = peer->connected_at_ms + node_timeout_ms(peer->node);
 
-    return (waited_ms > aged_ms ? waited_ms : aged_ms) + 1;
+    return (ping_deadline_ms > min_age_at_ms ? ping_deadline_ms : min_age_at_ms) + 1;
 }
 
 static int64_t suspect_at_ms(const struct peer *peer)
@@ -170,10 +169,10 @@ static void check_peer(struct peer *peer)
     if (peer->is_in_handshake || peer->has_no_address)
         return;
     if (bus_is_open(&peer->channel) && peer->ping_sent_at_ms == 0 && ping_at_ms(peer) <= now_ms)
-        ping(peer, MSG_PING);
+        send_ping(peer, MSG_PING);
     if (peer->ping_sent_at_ms == 0)
         return;
-    if (bus_is_open(&peer->channel) && give_up_at_ms(peer) <= now_ms) {
+    if (bus_is_open(&peer->channel) && reconnect_at_ms(peer) <= now_ms) {
         log_event(peer->node->log, EVENT_LINK, .node = peer->node->name,
                   .from = bus_name(peer->node->bus, peer->address.bus_index), .word = "lost");
         bus_close(&peer->channel);
@@ -182,8 +181,7 @@ static void check_peer(struct peer *peer)
         failure_suspect(peer);
 }
 
-/* Returns the time at which the peer next needs attention from the heartbeat timer. A time in the past means
- * the next tick. */
+/* Returns the time of the peer's next heartbeat event. A time in the past means the next tick. */
 static int64_t due_at_ms(const struct peer *peer)
 {
     int64_t suspect_ms;
@@ -197,7 +195,7 @@ static int64_t due_at_ms(const struct peer *peer)
     if (peer->ping_sent_at_ms == 0)
         return ping_at_ms(peer);
     suspect_ms = peer_is_failing(peer) ? INT64_MAX / 1000 : suspect_at_ms(peer);
-    return suspect_ms < give_up_at_ms(peer) ? suspect_ms : give_up_at_ms(peer);
+    return suspect_ms < reconnect_at_ms(peer) ? suspect_ms : reconnect_at_ms(peer);
 }
 
 void heartbeat_on_timer(struct timer *timer)
@@ -231,8 +229,7 @@ void heartbeat_start(struct node *node)
     clock_arm(node->clock, &node->heartbeat, clock_now_us(node->clock) + FIRST_TICK_US);
 }
 
-/* Learns this node's own address from the address that the sender connected to. This happens on the first
- * PING and on every MEET. */
+/* Learns this node's own address from the connection that carried the first PING or any MEET. */
 static void learn_own_address(struct node *node, const struct message *message)
 {
     if (message->type != MSG_MEET && node->self->address.host[0] != '\0')
@@ -244,7 +241,7 @@ static void learn_own_address(struct node *node, const struct message *message)
 
 /* Verifies the sender of a heartbeat received on the outbound channel to `peer`, completing any pending
  * handshake. Returns false if the sender is not `peer`. */
-static bool identify(struct peer *peer, struct peer *sender, const struct message *message)
+static bool verify_sender(struct peer *peer, struct peer *sender, const struct message *message)
 {
     if (peer->is_in_handshake)
         return handshake_complete(peer, sender, &message->sender);
@@ -272,7 +269,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
             handshake_accept(node, message->base.from);
         message_reply(node, message, heartbeat_new(node, MSG_PONG));
     }
-    if (peer != NULL && !identify(peer, sender, message))
+    if (peer != NULL && !verify_sender(peer, sender, message))
         return;
     if (peer != NULL && message->type == MSG_PONG) {
         peer->pong_received_at_ms = node_now_ms(node);

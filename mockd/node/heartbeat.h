@@ -7,9 +7,8 @@
 
 /* Heartbeats (PING, PONG and MEET), gossip and the cluster timer (§7.5, §7.6).
  *
- * Disque runs a tick every 100 ms. mockd skips idle ticks and arms the timer only to open a connection, send
- * a scheduled PING, suspect a peer, or ping a random node (every tenth tick). A node without peers does not
- * tick at all. */
+ * Disque ticks every 100 ms. mockd skips idle ticks and arms the timer only to connect, send a scheduled
+ * PING, suspect a peer, or ping a random node (every tenth tick). A node without peers never ticks. */
 
 /* Runs one cluster tick. This is the callback for the node->heartbeat timer. */
 void heartbeat_on_timer(struct timer *timer);

@@ -61,9 +61,9 @@ const char *job_state_name(enum job_state state)
     return names[state];
 }
 
-void job_log(const struct job *job, const char *what)
+void job_log(const struct job *job, const char *state)
 {
-    log_event(job_node(job)->log, EVENT_JOB, .node = job_node(job)->name, .word = what, .job = job->id.text);
+    log_event(job_node(job)->log, EVENT_JOB, .node = job_node(job)->name, .word = state, .job = job->id.text);
 }
 
 /* Valid transitions are wait-repl to active, active to queued and back, and active to acked. YOURJOBS can
@@ -80,13 +80,13 @@ void job_set_state(struct job *job, enum job_state to)
 int64_t job_awake_ms(const struct job *job)
 {
     int64_t expire_ms = ((int64_t)job->etime_s + 1) * 1000;
-    int64_t awake_ms = expire_ms;
+    int64_t wakeup_ms = expire_ms;
 
     if (job->state == JOB_ACKED)
-        awake_ms = job->gc_at_ms;
+        wakeup_ms = job->gc_at_ms;
     else if (job->state != JOB_WAIT_REPL && job_may_be_queued(job))
-        awake_ms = job->qtime_ms - ((job->flags & JOB_BCAST_WILLQUEUE) != 0 ? JOB_WILLQUEUE_LEAD_MS : 0);
-    return awake_ms < expire_ms ? awake_ms : expire_ms;
+        wakeup_ms = job->qtime_ms - ((job->flags & JOB_BCAST_WILLQUEUE) != 0 ? JOB_WILLQUEUE_LEAD_MS : 0);
+    return wakeup_ms < expire_ms ? wakeup_ms : expire_ms;
 }
 
 void job_rearm(struct job *job)
@@ -106,9 +106,9 @@ void job_on_timer(struct timer *timer)
     struct job *job = container_of(timer, struct job, timer);
     struct node *node = job_node(job);
     bool is_expired = job->etime_s <= node_now_s(node), is_acked = job->state == JOB_ACKED;
-    const char *why = (job->flags & JOB_WAS_QUEUED) != 0 ? "RETRY" : "DELAY";
+    const char *cause = (job->flags & JOB_WAS_QUEUED) != 0 ? "RETRY" : "DELAY";
 
-    log_begin_cause(node->log, "", bytes_of(is_expired ? "TTL" : is_acked ? "GC" : why), 0);
+    log_begin_cause(node->log, "", bytes_of(is_expired ? "TTL" : is_acked ? "GC" : cause), 0);
     if (is_expired)
         node_drop_job(job, GONE_TTL);
     else if (is_acked)
@@ -136,12 +136,12 @@ static int64_t job_bytes(const struct job *job)
     return MEMORY_JOB_BYTES + (int64_t)job->queue_size + job->body_size;
 }
 
-void node_add_job(struct job *job, enum node_event why)
+void node_add_job(struct job *job, enum node_event reason)
 {
     struct node *node = job_node(job);
 
     assert(job->state != JOB_QUEUED);
-    job_event(job, why);
+    job_event(job, reason);
     map_add(&node->jobs, job);
     age_list_add(&node->jobs_by_age, &job->by_age);
     /* The queue name is logged only in this first event for the job. */
@@ -153,21 +153,21 @@ void node_add_job(struct job *job, enum node_event why)
     memory_count(node, job_bytes(job));
 }
 
-void job_end_waiting(struct job *job, bool is_achieved)
+void job_end_waiting(struct job *job, bool succeeded)
 {
     struct replication_waiter *waiter = job->replication_waiter;
 
     assert(job->state == JOB_WAIT_REPL);
     job->replication_waiter = NULL;
     if (waiter != NULL)
-        waiter->on_replicated(waiter, is_achieved ? job : NULL);
+        waiter->on_replicated(waiter, succeeded ? job : NULL);
 }
 
-void node_drop_job(struct job *job, enum node_event why)
+void node_drop_job(struct job *job, enum node_event reason)
 {
     struct node *node = job_node(job);
 
-    job_event(job, why);
+    job_event(job, reason);
     if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
         aof_remove(job);
     if (job->state == JOB_QUEUED) {

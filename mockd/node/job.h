@@ -38,9 +38,8 @@ struct replication_waiter {
     void (*on_replicated)(struct replication_waiter *waiter, struct job *job);
 };
 
-/* One node's record of a job (§6.1), owned by that node. Fields are ordered to avoid padding, because a node
- * may hold millions of jobs. See node.h for job_node and job_event, and replication.h for the functions that
- * queue a job. */
+/* A node's record of a job (§6.1), owned by that node. Fields are ordered to avoid padding, because there may
+ * be a million jobs. See node.h and replication.h for more functions that operate on jobs. */
 struct job {
     struct job_id id;
     int64_t ctime_ns;                /* creation time */
@@ -85,7 +84,7 @@ struct bytes job_body(const struct job *job);
 const char *job_state_name(enum job_state state);
 
 /* Logs a state change for the job. `state` is a state name, or "gone" if the job was deleted. */
-void job_log(const struct job *job, const char *what);
+void job_log(const struct job *job, const char *state);
 
 /* Sets the job's state, logs the change and clears nodes_confirmed. */
 void job_set_state(struct job *job, enum job_state to);
@@ -118,7 +117,7 @@ void job_on_timer(struct timer *timer);
 
 /* Notifies the client blocked in ADDJOB, if any, that replication succeeded or failed. The callback is
  * reply_to_addjob in command/addjob.c. */
-void job_end_waiting(struct job *job, bool is_achieved);
+void job_end_waiting(struct job *job, bool succeeded);
 
 /* ---- Job table ----
  *
@@ -133,10 +132,10 @@ bool node_keeps_new_jobs(const struct node *node);
 struct job *node_find_job(const struct node *node, const struct job_id *id);
 
 /* Registers a job with its node and arms the job's timer. `reason` is one of the ADDED_* events. */
-void node_add_job(struct job *job, enum node_event why);
+void node_add_job(struct job *job, enum node_event reason);
 
 /* Removes and frees a job. `reason` is one of the GONE_* events. If the job is still being replicated, the
  * blocked ADDJOB fails and the replicas are deleted (§5.1). */
-void node_drop_job(struct job *job, enum node_event why);
+void node_drop_job(struct job *job, enum node_event reason);
 
 #endif

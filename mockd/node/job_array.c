@@ -14,7 +14,7 @@ static int compare_age(const struct job *a, const struct job *b)
 }
 
 /* Returns the job's index in the array, or its insertion point if the job is not present. */
-static size_t find_place(const struct job_array *jobs, const struct job *job)
+static size_t find_index(const struct job_array *jobs, const struct job *job)
 {
     struct job *const *oldest;
     size_t low = 0, high = jobs->count;
@@ -39,7 +39,7 @@ static size_t find_place(const struct job_array *jobs, const struct job *job)
 
 /* Ensures that both ends of the array have a free slot. Recentering leaves room for at least count / 4
  * insertions at each end, so its amortized cost is constant. */
-static void make_room(struct job_array *jobs)
+static void reserve_slots(struct job_array *jobs)
 {
     size_t start;
 
@@ -56,33 +56,33 @@ static void make_room(struct job_array *jobs)
 
 void job_array_add(struct job_array *jobs, struct job *job)
 {
-    size_t place = find_place(jobs, job);
+    size_t index = find_index(jobs, job);
     struct job **oldest;
 
-    make_room(jobs);
+    reserve_slots(jobs);
     oldest = jobs->slots + jobs->start;
-    if (place < jobs->count / 2) {
-        memmove(oldest - 1, oldest, place * sizeof(job));
+    if (index < jobs->count / 2) {
+        memmove(oldest - 1, oldest, index * sizeof(job));
         jobs->start--;
         oldest--;
     } else {
-        memmove(oldest + place + 1, oldest + place, (jobs->count - place) * sizeof(job));
+        memmove(oldest + index + 1, oldest + index, (jobs->count - index) * sizeof(job));
     }
-    oldest[place] = job;
+    oldest[index] = job;
     jobs->count++;
 }
 
 void job_array_remove(struct job_array *jobs, const struct job *job)
 {
-    size_t place = find_place(jobs, job);
+    size_t index = find_index(jobs, job);
     struct job **oldest = jobs->slots + jobs->start;
 
-    assert(place < jobs->count && oldest[place] == job);
+    assert(index < jobs->count && oldest[index] == job);
     jobs->count--;
-    if (place <= jobs->count / 2) {
-        memmove(oldest + 1, oldest, place * sizeof(job));
+    if (index <= jobs->count / 2) {
+        memmove(oldest + 1, oldest, index * sizeof(job));
         jobs->start++;
     } else {
-        memmove(oldest + place, oldest + place + 1, (jobs->count - place) * sizeof(job));
+        memmove(oldest + index, oldest + index + 1, (jobs->count - index) * sizeof(job));
     }
 }

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 /* Byte offsets of the fields in a job ID. */
-enum { AT_PREFIX = 2, AT_RANDOM = 11, AT_TTL = 36 };
+enum { PREFIX_OFFSET = 2, RANDOM_OFFSET = 11, TTL_OFFSET = 36 };
 
 enum { RANDOM_GROUPS = 6, MAX_MINUTES = 65535 };
 
@@ -19,7 +19,7 @@ struct node_id node_id_new(struct rng *rng)
 
 struct node_id node_id_new_salted(struct rng *rng, uint64_t salt)
 {
-    enum { SEEDED = 3 };
+    enum { UNSALTED_CHARS = 3 };
     struct node_id id = node_id_new(rng), unique;
     struct rng salted;
 
@@ -27,7 +27,7 @@ struct node_id node_id_new_salted(struct rng *rng, uint64_t salt)
         return id;
     salted = rng_stream(salt, id.text, 0);
     unique = node_id_new(&salted);
-    memcpy(unique.text, id.text, SEEDED);
+    memcpy(unique.text, id.text, UNSALTED_CHARS);
     return unique;
 }
 
@@ -38,36 +38,36 @@ struct job_id job_id_new(struct rng *rng, const struct node_id *creator, int64_t
     static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     int32_t ttl_minutes = (int32_t)ttl_s / 60;
     unsigned minutes = ttl_minutes > MAX_MINUTES ? MAX_MINUTES : ttl_minutes < 0 ? 1 : (unsigned)ttl_minutes;
-    unsigned char h[3 * RANDOM_GROUPS + 1];
+    unsigned char entropy[3 * RANDOM_GROUPS + 1];
     uint64_t words[3];
     struct job_id id;
-    char *text = id.text + AT_RANDOM;
+    char *text = id.text + RANDOM_OFFSET;
 
     minutes = at_most_once ? minutes & ~1u : minutes | 1u;
-    memcpy(id.text, "D-", AT_PREFIX);
-    memcpy(id.text + AT_PREFIX, creator->text, NODE_PREFIX_SIZE);
-    id.text[AT_RANDOM - 1] = '-';
+    memcpy(id.text, "D-", PREFIX_OFFSET);
+    memcpy(id.text + PREFIX_OFFSET, creator->text, NODE_PREFIX_SIZE);
+    id.text[RANDOM_OFFSET - 1] = '-';
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         words[i] = rng_next(rng);
-    memcpy(h, words, sizeof(h));
+    memcpy(entropy, words, sizeof(entropy));
     /* This encoding is not quite base64. As in Disque, the fourth character of each group comes from the
      * first byte of the next group (S-03). */
-    for (const unsigned char *group = h; group < h + sizeof(h) - 1; group += 3) {
+    for (const unsigned char *group = entropy; group < entropy + sizeof(entropy) - 1; group += 3) {
         *text++ = alphabet[group[0] >> 2];
         *text++ = alphabet[(group[0] << 4 | group[1] >> 4) & 63];
         *text++ = alphabet[(group[1] << 2 | group[2] >> 6) & 63];
         *text++ = alphabet[group[3] & 63];
     }
-    id.text[AT_TTL - 1] = '-';
+    id.text[TTL_OFFSET - 1] = '-';
     for (int i = 0; i < 4; i++)
-        id.text[AT_TTL + i] = digits[minutes >> (12 - 4 * i) & 15];
+        id.text[TTL_OFFSET + i] = digits[minutes >> (12 - 4 * i) & 15];
     return id;
 }
 
 bool job_id_parse(struct bytes bytes, struct job_id *id)
 {
     if (bytes.size != JOB_ID_SIZE || bytes.data[0] != 'D' || bytes.data[1] != '-' ||
-        bytes.data[AT_RANDOM - 1] != '-' || bytes.data[AT_TTL - 1] != '-')
+        bytes.data[RANDOM_OFFSET - 1] != '-' || bytes.data[TTL_OFFSET - 1] != '-')
         return false;
     memcpy(id->text, bytes.data, JOB_ID_SIZE);
     return true;
@@ -77,7 +77,7 @@ unsigned job_id_ttl_minutes(const struct job_id *id)
 {
     unsigned minutes = 0;
 
-    for (int i = AT_TTL; i < JOB_ID_SIZE; i++) {
+    for (int i = TTL_OFFSET; i < JOB_ID_SIZE; i++) {
         int digit = hex_value(id->text[i]);
 
         minutes = minutes << 4 | (digit > 0 ? (unsigned)digit : 0);

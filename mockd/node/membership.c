@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-enum { BARRED_MS = 60000, PINGS_A_TICK = 16 };
+enum { BAN_DURATION_MS = 60000, PINGS_PER_TICK = 16 };
 
 /* Number of messages in a handshake. membership_join adds them to the statistics without sending them. */
 enum { MESSAGES_TO_JOIN = 2 };
@@ -27,7 +27,7 @@ void membership_join(struct node *node, const struct node *other)
     node->self->address = address_on_bus(node->bus, node->self->address.bus_index);
     /* Stagger the last-PONG times across half a node timeout. Otherwise all nodes would ping each other on
      * the same tick, which means a million PINGs in a 1,000-node cluster. */
-    age_ms = (int64_t)(peer->index / PINGS_A_TICK) * TICK_US / 1000;
+    age_ms = (int64_t)(peer->index / PINGS_PER_TICK) * TICK_US / 1000;
     peer->pong_received_at_ms = node_now_ms(node) - (period_ms > 0 ? age_ms % period_ms : 0);
     node->messages_sent += MESSAGES_TO_JOIN;
     node->messages_received += MESSAGES_TO_JOIN;
@@ -55,7 +55,7 @@ static void remove_peer(struct peer *peer)
 
 void membership_forget(struct node *node, struct peer *peer)
 {
-    peer->barred_until_ms = node_now_ms(node) + BARRED_MS;
+    peer->barred_until_ms = node_now_ms(node) + BAN_DURATION_MS;
     peer_log(peer, "forgotten");
     remove_peer(peer);
 }

@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-enum { TIGHT_PERCENT = 75, FULL_PERCENT = 95 };
+enum { LOW_PERCENT = 75, FULL_PERCENT = 95 };
 
 enum { MISSES_MAX = 11 }; /* eviction stops after this many consecutive non-evictable jobs */
 
@@ -14,9 +14,9 @@ void memory_review(struct node *node)
 {
     int64_t max_bytes = config_number(&node->config, CONFIG_MAXMEMORY);
     double used_percent = max_bytes > 0 ? (double)node->memory_bytes * 100 / (double)max_bytes : 100;
-    enum memory_level level = used_percent > FULL_PERCENT    ? MEMORY_FULL
-                              : used_percent > TIGHT_PERCENT ? MEMORY_TIGHT
-                                                             : MEMORY_FINE;
+    enum memory_level level = used_percent > FULL_PERCENT  ? MEMORY_FULL
+                              : used_percent > LOW_PERCENT ? MEMORY_TIGHT
+                                                           : MEMORY_FINE;
 
     if (level == node->memory_level)
         return;
@@ -33,8 +33,7 @@ void memory_count(struct node *node, int64_t bytes)
     memory_review(node);
 }
 
-/* Evicts jobs oldest first, whereas Disque picks them at random. Only acknowledged jobs and delivered
- * at-most-once jobs can be evicted. */
+/* Evicts acknowledged jobs and delivered at-most-once jobs, oldest first (Disque picks at random). */
 bool memory_make_room(struct node *node)
 {
     struct age_node *next;
@@ -46,10 +45,11 @@ bool memory_make_room(struct node *node)
     next = age_list_first(&node->jobs_by_age);
     for (int misses = 0; next != NULL && node->memory_level == MEMORY_FULL && misses < MISSES_MAX; misses++) {
         struct job *job = container_of(next, struct job, by_age);
-        bool is_over = job->state == JOB_ACKED || (job->retry_s == 0 && (job->flags & JOB_DELIVERED) != 0);
+        bool is_evictable =
+            job->state == JOB_ACKED || (job->retry_s == 0 && (job->flags & JOB_DELIVERED) != 0);
 
         next = age_list_next(&node->jobs_by_age, next);
-        if (!is_over)
+        if (!is_evictable)
             continue;
         log_begin_cause(node->log, "", bytes_of("maxmemory"), 0);
         node_drop_job(job, GONE_EVICTED);

@@ -104,7 +104,7 @@ static void log_message(struct log *log, enum event_kind kind, const char *from,
 }
 
 /* Logs an outgoing message and assigns it a sequence number, which is logged again on arrival. */
-static void log_sending(struct log *log, const char *from, const char *to, struct message *message)
+static void log_outgoing(struct log *log, const char *from, const char *to, struct message *message)
 {
     if (!log_is_on(log) || message->type <= MSG_PONG)
         return;
@@ -112,26 +112,26 @@ static void log_sending(struct log *log, const char *from, const char *to, struc
     log_message(log, EVENT_SENT, from, to, message);
 }
 
-static void sign(struct node *node, int to, struct message *message)
+static void prepare_outgoing(struct node *node, int to, struct message *message)
 {
     message->sender = node->self->id;
     message->sender_is_leaving = node->self->is_leaving;
     message->sender_port = (uint16_t)node->self->address.port;
     node->messages_sent++;
-    log_sending(node->log, node->name, bus_name(node->bus, to), message);
+    log_outgoing(node->log, node->name, bus_name(node->bus, to), message);
 }
 
-void message_receive(struct message *message, struct connection *connection, const char *reached)
+void message_receive(struct message *message, struct connection *connection, const char *local_host)
 {
     const struct bus *bus = connection->bus;
-    bool is_answer = connection->to >= bus->node_count;
-    int from = is_answer ? connection->to : connection->from;
-    int to = is_answer ? connection->from : connection->to;
+    bool is_reply = connection->to >= bus->node_count;
+    int from = is_reply ? connection->to : connection->from;
+    int to = is_reply ? connection->from : connection->to;
 
     if (message_is_heartbeat(message))
-        snprintf(message->reached, sizeof(message->reached), "%s", reached);
-    log_sending(bus->log, bus_name(bus, from), bus_name(bus, to), message);
-    bus_send(connection, &message->base, is_answer);
+        snprintf(message->reached, sizeof(message->reached), "%s", local_host);
+    log_outgoing(bus->log, bus_name(bus, from), bus_name(bus, to), message);
+    bus_send(connection, &message->base, is_reply);
 }
 
 void message_log_arrival(const struct message *message, struct log *log)
@@ -148,11 +148,11 @@ void message_send(struct node *node, struct peer *to, struct message *message)
     struct bus_message *base = &message->base;
 
     if (bus_is_open(&to->channel) && (!to->is_in_handshake || message_is_heartbeat(message))) {
-        sign(node, to->address.bus_index, message);
+        prepare_outgoing(node, to->address.bus_index, message);
         bus_send(to->channel.connection, base, false);
         return;
     }
-    log_sending(node->log, node->name, bus_name(node->bus, to->address.bus_index), message);
+    log_outgoing(node->log, node->name, bus_name(node->bus, to->address.bus_index), message);
     base->bus = node->bus;
     base->from = node->self->address.bus_index;
     base->to = to->address.bus_index;
@@ -188,7 +188,7 @@ void message_arrive(void *receiver, struct bus_message *base)
 
 void message_reply(struct node *node, const struct message *received, struct message *message)
 {
-    sign(node, received->base.from, message);
+    prepare_outgoing(node, received->base.from, message);
     bus_reply(&received->base, &message->base);
 }
 
@@ -203,10 +203,10 @@ void message_send_to_holders(struct job *job, enum message_type type, unsigned f
 
 void message_send_setack(struct job *job, struct peer *to)
 {
-    uint32_t may_have = (uint32_t)node_set_size(&job->holders);
+    uint32_t holder_count = (uint32_t)node_set_size(&job->holders);
 
     assert(job->state == JOB_ACKED);
-    message_send(job_node(job), to, message_about_job(MSG_SETACK, &job->id, 0, may_have));
+    message_send(job_node(job), to, message_about_job(MSG_SETACK, &job->id, 0, holder_count));
 }
 
 void message_broadcast(struct node *node, struct message *message)

@@ -125,10 +125,9 @@ typedef void message_fn(struct node *node, struct peer *sender, const struct mes
 
 /* Logs a message received from a remote node on `connection` and passes ownership of it to the bus.
  * `local_host` is the connection's local address. */
-void message_receive(struct message *message, struct connection *connection, const char *reached);
+void message_receive(struct message *message, struct connection *connection, const char *local_host);
 
-/* Logs the arrival of a message. If the destination is a remote node, call this when sending, because the
- * actual arrival cannot be observed. */
+/* Logs a message's arrival. For remote destinations, call this when sending, as arrival is not observable. */
 void message_log_arrival(const struct message *message, struct log *log);
 
 #endif
