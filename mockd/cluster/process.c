@@ -153,7 +153,7 @@ void process_end(struct process *process, bool is_crash)
     assert(node != NULL);
     clock_disarm(process->cluster->clock, &process->ends);
     log_event(&process->cluster->log, EVENT_NODE, .node = node->name, .word = "down",
-              .text = disk_has(node->disk, DISK_JOBS) ? "with a file" : "");
+              .text = disk_has(node->disk, DISK_JOBS) ? "with a file" : "", .is_crash = is_crash);
     process->id = node->self->id;
     process->skew_us = node->skew_us;
     nodes_conf_save(node);

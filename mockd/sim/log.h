@@ -55,6 +55,7 @@ struct event {
     uint32_t delay_s;
     int64_t ttl_s;
     int64_t skew_us; /* how far the node's clock jumps ahead */
+    bool is_crash;   /* for "down": true if the node crashed, false if it shut down cleanly */
 };
 
 /* What causes the next events of jobs: a client's command, a message, or a word. */

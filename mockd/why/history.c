@@ -35,34 +35,33 @@ void history_cite(const struct job_history *history, const struct event *event)
     buffer_fini(&address);
 }
 
-/* The event with which the fault of an event began; or NULL. */
-static const struct event *fault_of(const struct job_history *history, const struct event *event)
+/* Returns the start of the fault that caused `event`, or NULL if it is not in the log. */
+static const struct event *find_fault_start(const struct job_history *history, const struct event *event)
 {
     return event_last(history->events, event, FILTER(EVENT_FAULT, "begins", .from = event->by));
 }
 
-static const char *cause_of(const struct job_history *history, const struct event *event)
+static const char *cause_text(const struct job_history *history, const struct event *event)
 {
     const struct event *fault;
 
     if (strncmp(event->by, "fault ", 6) != 0)
         return event->by;
-    fault = fault_of(history, event);
-    return fault != NULL ? fault->text : "a fault that began before the log";
+    fault = find_fault_start(history, event);
+    return fault != NULL ? fault->text : "a fault that predates the log";
 }
 
 const char *history_cite_cause(const struct job_history *history, const struct event *event)
 {
     history_cite(history, event);
-    history_cite(history, fault_of(history, event));
-    return cause_of(history, event);
+    history_cite(history, find_fault_start(history, event));
+    return cause_text(history, event);
 }
 
 void history_print_clock(const struct job_history *history, const char *node, const struct event *before)
 {
-    history_print_about(history,
-                        event_last(history->events, before, FILTER(EVENT_NODE, "skew", .node = node)),
-                        "%s's clock was changed", node);
+    history_report(history, event_last(history->events, before, FILTER(EVENT_NODE, "skew", .node = node)),
+                   "%s's clock was changed", node);
 }
 
 const struct event *history_find_outage(const struct job_history *history, const char *node,
@@ -74,9 +73,14 @@ const struct event *history_find_outage(const struct job_history *history, const
     return event != NULL && is_one_of(event->word, "down frozen") ? event : NULL;
 }
 
-const struct event *history_down(const struct job_history *history, const struct event *event)
+const struct event *history_next_down(const struct job_history *history, const struct event *event)
 {
     return event_first(event, history->end, FILTER(EVENT_NODE, "down", .node = event->node));
+}
+
+const char *history_outage_verb(const struct event *outage)
+{
+    return strcmp(outage->word, "frozen") == 0 ? "was frozen" : outage->is_crash ? "crashed" : "shut down";
 }
 
 int64_t history_jump_us(const char *node, const struct event *begin, const struct event *end)
@@ -90,8 +94,8 @@ int64_t history_jump_us(const char *node, const struct event *begin, const struc
 
 /* ---- Messages ---- */
 
-/* What stopped a message after `from`: a fault, or a node that was down when a fault had ended. That the
- * connection is closed while a fault holds the message is no cause. */
+/* Returns the next event after `from` that lost or held the same message, or NULL. While one fault holds the
+ * message, only another fault counts. A closed connection counts only after the message is released. */
 static const struct event *next_stop(const struct event *from, const struct event *before)
 {
     bool is_released = from->kind == EVENT_SENT;
@@ -107,13 +111,13 @@ static const struct event *next_stop(const struct event *from, const struct even
     return NULL;
 }
 
-/* When a message that was sent at `sent` would have been read if only this, which stopped one, had stopped
- * it. */
+/* Returns when a message sent at `sent` would have been read if `stop` had been the only fault. The result is
+ * 0 if the fault would not have affected the message, and INT64_MAX if it would never have been read. */
 static int64_t arrival_us(const struct job_history *history, const struct event *stop,
                           const struct event *sent)
 {
-    const struct event *begin = stop->kind == EVENT_NODE ? stop : fault_of(history, stop), *end;
-    const char *delay = strcmp(stop->word, "late") == 0 ? strstr(cause_of(history, stop), "delay=") : NULL;
+    const struct event *begin = stop->kind == EVENT_NODE ? stop : find_fault_start(history, stop), *end;
+    const char *delay = strcmp(stop->word, "late") == 0 ? strstr(cause_text(history, stop), "delay=") : NULL;
     int64_t end_us, delay_us;
 
     if (begin == NULL)
@@ -131,34 +135,34 @@ static int64_t arrival_us(const struct job_history *history, const struct event 
     return stop->kind == EVENT_LOST ? INT64_MAX : end_us;
 }
 
-/* What had stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE when its node was frozen. Of several
- * in a row it is the first that was enough. Returns `sent` if the message was only on its way, and NULL if it
- * had arrived. */
-static const struct event *fate_of(const struct job_history *history, const struct event *sent,
-                                   const struct event *before)
+/* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE that froze the
+ * receiver. If there were multiple, returns the first that was sufficient on its own. Returns `sent` if the
+ * message was merely in flight, and NULL if it had arrived. */
+static const struct event *message_outcome(const struct job_history *history, const struct event *sent,
+                                           const struct event *before)
 {
     const struct event *first = next_stop(sent, before),
-                       *trouble = history_find_outage(history, sent->node, sent);
+                       *outage = history_find_outage(history, sent->node, sent);
     const struct event *next = event_first(before, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
-    /* If `before` queues the job, the node, once thawed, reads the message before the next GETJOB, unless a
-     * client waits for the job. */
-    bool is_frozen = trouble != NULL && strcmp(trouble->word, "frozen") == 0 &&
-                     arrival_us(history, trouble, sent) >= before->at_us &&
+    /* If `before` queues the job, the freeze matters only if a client was already blocked in GETJOB.
+     * Otherwise, the thawed node reads the message before it serves the next GETJOB. */
+    bool is_frozen = outage != NULL && strcmp(outage->word, "frozen") == 0 &&
+                     arrival_us(history, outage, sent) >= before->at_us &&
                      (strcmp(before->word, "queued") != 0 ||
                       (next != NULL && next->at_us - before->at_us < 20 * MESSAGE_US));
 
     if (event_first(sent, before, FILTER(EVENT_ARRIVED, .message = sent->message)) != NULL)
         return NULL;
-    /* The node was frozen already when the fault began. */
+    /* Blame the freeze if it started before the other fault. */
     if (first != NULL && is_frozen &&
-        (fault_of(history, first) == NULL || trouble < fault_of(history, first)))
-        return trouble;
+        (find_fault_start(history, first) == NULL || outage < find_fault_start(history, first)))
+        return outage;
     for (const struct event *stop = first; stop != NULL; stop = next_stop(stop, before))
         if (arrival_us(history, stop, sent) >= before->at_us)
             return stop;
-    if (trouble == NULL) /* it began while the message was on its way, and may have ended just before */
-        trouble = event_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
-    return is_frozen || (first == NULL && trouble != NULL) ? trouble : first != NULL ? first : sent;
+    if (outage == NULL) /* an outage may have started and ended while the message was in flight */
+        outage = event_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
+    return is_frozen || (first == NULL && outage != NULL) ? outage : first != NULL ? first : sent;
 }
 
 const struct event *history_find_missing(const struct job_history *history, struct event_filter filter,
@@ -167,42 +171,42 @@ const struct event *history_find_missing(const struct job_history *history, stru
     const struct event *found = NULL;
 
     for (const struct event *sent = begin; (sent = event_first(sent, end, filter)) != NULL; sent++) {
-        const struct event *fate = fate_of(history, sent, end);
+        const struct event *outcome = message_outcome(history, sent, end);
 
-        if (fate != NULL && fate != sent)
+        if (outcome != NULL && outcome != sent)
             return sent;
-        if (fate != NULL && found == NULL)
+        if (outcome != NULL && found == NULL)
             found = sent;
     }
     return found;
 }
 
-bool history_is_cut(const struct job_history *history, struct event_filter filter, const struct event *begin,
+bool history_blocks(const struct job_history *history, struct event_filter filter, const struct event *begin,
                     const struct event *then, const struct event *end)
 {
     const struct event *sent = history_find_missing(history, filter, begin, end);
-    const struct event *fate = sent != NULL ? fate_of(history, sent, end) : NULL, *over;
+    const struct event *outcome = sent != NULL ? message_outcome(history, sent, end) : NULL, *fault_end;
 
-    while (fate != NULL) {
-        over = event_first(fate, history->end, FILTER(EVENT_FAULT, "ends", .from = fate->by));
-        /* One that is over with the message would not have stopped the next one. */
-        if (fate != sent && arrival_us(history, fate, then) >= end->at_us &&
-            (over == NULL || over->at_us > fate->at_us))
+    while (outcome != NULL) {
+        fault_end = event_first(outcome, history->end, FILTER(EVENT_FAULT, "ends", .from = outcome->by));
+        /* A fault that ended on this message would not have stopped the next one. */
+        if (outcome != sent && arrival_us(history, outcome, then) >= end->at_us &&
+            (fault_end == NULL || fault_end->at_us > outcome->at_us))
             break;
-        fate = next_stop(fate, history->end);
+        outcome = next_stop(outcome, history->end);
     }
-    return fate != NULL;
+    return outcome != NULL;
 }
 
-/* True if the message would have arrived without the fault that stopped it: nothing else that stopped another
- * message like this would have stopped it too. */
-static bool is_decisive(const struct job_history *history, const struct event *sent, const struct event *fate,
-                        struct event_filter filter, const struct event *begin, const struct event *end)
+/* Returns true if `outcome` was the only fault that would have kept this message from arriving. */
+static bool is_decisive(const struct job_history *history, const struct event *sent,
+                        const struct event *outcome, struct event_filter filter, const struct event *begin,
+                        const struct event *end)
 {
     for (const struct event *other = begin; (other = event_first(other, end, filter)) != NULL; other++) {
-        const struct event *stopped = fate_of(history, other, end);
+        const struct event *stopped = message_outcome(history, other, end);
 
-        if (stopped != NULL && stopped != other && strcmp(stopped->by, fate->by) != 0 &&
+        if (stopped != NULL && stopped != other && strcmp(stopped->by, outcome->by) != 0 &&
             (stopped->kind == EVENT_NODE || strcmp(other->from, sent->from) == 0) &&
             arrival_us(history, stopped, sent) >= end->at_us)
             return false;
@@ -211,83 +215,85 @@ static bool is_decisive(const struct job_history *history, const struct event *s
 }
 
 /* Describes why a message was lost or held. Adds the cause to `named` if it is a fault or a crash. */
-static void say_stop(const struct job_history *history, const struct event *lost, struct buffer *named)
+static void print_stop_cause(const struct job_history *history, const struct event *lost,
+                             struct buffer *named)
 {
-    const struct event *trouble = history_find_outage(history, lost->node, lost);
+    const struct event *outage = history_find_outage(history, lost->node, lost);
 
     if (lost->kind == EVENT_NODE) {
-        history_print_about(history, lost, "%s was frozen", lost->node);
+        history_report(history, lost, "%s was frozen", lost->node);
     } else if (strcmp(lost->by, "unknown") == 0) {
-        history_printf(history, "%s does not know %s", lost->node, lost->from);
+        history_printf(history, "%s did not know %s", lost->node, lost->from);
         history_advise(history, "forgotten-node");
-    } else if (is_one_of(lost->by, "down closed") && trouble != NULL) {
-        history_print_about(history, trouble, "%s was %s", lost->node, trouble->word);
-        buffer_printf(named, "%s\n", trouble->word);
+    } else if (is_one_of(lost->by, "down closed") && outage != NULL) {
+        history_report(history, outage, "%s was %s", lost->node, outage->word);
+        buffer_printf(named, "%s\n", outage->word);
     } else if (strcmp(lost->by, "closed") == 0 &&
                event_last(history->events, lost, FILTER(EVENT_NODE, "up", .node = lost->node)) != NULL) {
-        history_print_about(history,
-                            event_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node)),
-                            "%s was down before", lost->node);
+        history_report(history,
+                       event_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node)),
+                       "%s was down earlier", lost->node);
         buffer_add_text(named, "down\n");
     } else if (is_one_of(lost->by, "down closed")) {
         history_printf(history, "%s had no connection to %s", lost->from, lost->node);
     } else {
         history_printf(history, "%s", history_cite_cause(history, lost));
-        buffer_printf(named, "%s\n", cause_of(history, lost));
+        buffer_printf(named, "%s\n", cause_text(history, lost));
     }
 }
 
-/* Says what had become of a message. */
-static void say_message(const struct job_history *history, const struct event *sent, const struct event *end,
-                        struct buffer *named)
+/* Describes a message that did not arrive, followed by the causes in parentheses. */
+static void print_missing_message(const struct job_history *history, const struct event *sent,
+                                  const struct event *end, struct buffer *named)
 {
-    const struct event *fate = fate_of(history, sent, end);
+    const struct event *outcome = message_outcome(history, sent, end);
 
-    history_print_about(history, sent, "%s from %s to %s was ", sent->word, sent->from, sent->node);
-    history_cite(history, fate);
-    if (fate == sent) {
-        history_printf(history, "still on its way");
+    history_report(history, sent, "%s from %s to %s was ", sent->word, sent->from, sent->node);
+    history_cite(history, outcome);
+    if (outcome == sent) {
+        history_printf(history, "still in flight");
         return;
     }
     history_printf(history, "%s (",
-                   fate->kind == EVENT_NODE          ? "not read"
-                   : fate->kind == EVENT_LOST        ? "lost"
-                   : strcmp(fate->word, "held") == 0 ? "held back"
-                                                     : "late");
-    say_stop(history, fate, named);
-    while (arrival_us(history, fate, sent) < end->at_us && (fate = next_stop(fate, end)) != NULL) {
+                   outcome->kind == EVENT_NODE          ? "not read"
+                   : outcome->kind == EVENT_LOST        ? "lost"
+                   : strcmp(outcome->word, "held") == 0 ? "blocked"
+                                                        : "delayed");
+    print_stop_cause(history, outcome, named);
+    while (arrival_us(history, outcome, sent) < end->at_us && (outcome = next_stop(outcome, end)) != NULL) {
         history_printf(history, ", then ");
-        say_stop(history, fate, named);
+        print_stop_cause(history, outcome, named);
     }
     history_printf(history, ")");
 }
 
-bool history_print_missing(const struct job_history *history, const char *before, struct event_filter filter,
+bool history_print_missing(const struct job_history *history, const char *prefix, struct event_filter filter,
                            const struct event *begin, const struct event *end)
 {
-    const struct event *last = history_find_missing(history, filter, begin, end), *said = NULL;
+    const struct event *last = history_find_missing(history, filter, begin, end), *printed = NULL;
     struct buffer named = {0};
 
     if (last == NULL)
         return false;
-    history_printf(history, "%s", before);
+    history_printf(history, "%s", prefix);
     for (const struct event *sent = begin; (sent = event_first(sent, end, filter)) != NULL; sent++) {
-        const struct event *fate = fate_of(history, sent, end);
+        const struct event *outcome = message_outcome(history, sent, end);
 
-        if (fate == NULL || fate == sent)
+        if (outcome == NULL || outcome == sent)
             continue;
         last = sent;
-        if ((said != NULL && (strcmp(said->by, fate->by) == 0 ||
-                              (fate->kind != EVENT_NODE &&
-                               strstr(buffer_bytes(&named).data, cause_of(history, fate)) != NULL))) ||
-            !is_decisive(history, sent, fate, filter, begin, end))
+        if ((printed != NULL &&
+             (strcmp(printed->by, outcome->by) == 0 ||
+              (outcome->kind != EVENT_NODE &&
+               strstr(buffer_bytes(&named).data, cause_text(history, outcome)) != NULL))) ||
+            !is_decisive(history, sent, outcome, filter, begin, end))
             continue;
-        history_printf(history, said != NULL ? ", and " : "");
-        say_message(history, sent, end, &named);
-        said = fate;
+        history_printf(history, printed != NULL ? ", and " : "");
+        print_missing_message(history, sent, end, &named);
+        printed = outcome;
     }
-    if (said == NULL)
-        say_message(history, last, end, &named);
+    if (printed == NULL)
+        print_missing_message(history, last, end, &named);
     buffer_fini(&named);
     return true;
 }
@@ -297,7 +303,7 @@ bool history_is_stopped(const struct job_history *history, struct event_filter f
 {
     const struct event *missing = history_find_missing(history, filter, begin, end);
 
-    return missing != NULL && fate_of(history, missing, end) != missing;
+    return missing != NULL && message_outcome(history, missing, end) != missing;
 }
 
 /* ---- Requests ---- */
@@ -334,14 +340,14 @@ bool history_was_run(const struct job_history *history, const struct event *requ
 
 bool history_is_ack(const struct job_history *history, const struct event *event)
 {
-    const struct event *asked;
+    const struct event *query;
 
     if (event->kind != EVENT_UNREAD || !is_one_of(event->word, ACKS))
         return event->kind == EVENT_REQUEST && is_one_of(event->word, ACKS);
-    for (asked = event; asked-- > history->events;)
-        if ((asked->kind == EVENT_REQUEST || asked->kind == EVENT_UNREAD) &&
-            is_one_of(asked->word, "GETJOB") && strcmp(asked->from, event->from) == 0)
-            return history_result(history, asked, EVENT_REPLY) != NULL;
+    for (query = event; query-- > history->events;)
+        if ((query->kind == EVENT_REQUEST || query->kind == EVENT_UNREAD) &&
+            is_one_of(query->word, "GETJOB") && strcmp(query->from, event->from) == 0)
+            return history_result(history, query, EVENT_REPLY) != NULL;
     return true;
 }
 
@@ -352,24 +358,24 @@ bool history_print_lost_reply(const struct job_history *history, const struct ev
         event_last(history->events, job, FILTER(EVENT_REQUEST, job->by, .from = job->from));
     const struct event *fault = request != NULL ? history_result(history, request, EVENT_HIT) : NULL;
     bool is_late = fault != NULL && is_one_of(fault->word, "delay late dribble");
-    const struct event *reply;
+    bool is_add = is_one_of(job->by, "ADDJOB");
+    const struct event *reply, *outage;
 
-    while (end < history->end && end->at_us == job->at_us) /* replies are written last in an instant */
+    while (end < history->end &&
+           end->at_us == job->at_us) /* replies are logged after other events of that instant */
         end++;
     reply = event_first(job, end, FILTER(is_late ? EVENT_CONTINUED : EVENT_REPLY, .from = job->from));
     if (reply != NULL && (fault == NULL || is_late || is_one_of(fault->word, "step")))
         return false;
-    history_print_about(history, job, "%s's reply with %s %s %s (", job->node,
-                        is_one_of(job->by, "ADDJOB") ? job->job : "the job",
-                        is_late ? "was late for" : "did not reach", job->from);
+    history_report(history, job, "%s's reply %s %s did not reach %s%s (", job->node, is_add ? "with" : "to",
+                   is_add ? job->job : "GETJOB", job->from, is_late ? " in time" : "");
     history_advise(history, is_late ? "reply-late" : "reply-lost");
     if (fault != NULL)
         history_printf(history, "%s)", history_cite_cause(history, fault));
-    else if (history_find_outage(history, job->node, end) != NULL)
-        history_print_about(history, history_find_outage(history, job->node, end), "%s went down)",
-                            job->node);
+    else if ((outage = history_find_outage(history, job->node, end)) != NULL)
+        history_report(history, outage, "%s %s)", job->node, history_outage_verb(outage));
     else
-        history_printf(history, "its connection was closed)");
+        history_printf(history, "the connection was closed)");
     return true;
 }
 
@@ -381,19 +387,18 @@ void history_print_request(const struct job_history *history, const struct event
     history_printf(history, "by %s", request->from);
 }
 
-/* Says why a node did not read a request when it came: EVENT_UNREAD. */
-static void say_unread(const struct job_history *history, const struct event *unread)
+/* Explains an EVENT_UNREAD: why the node did not read a request when it was sent. */
+static void print_unread_cause(const struct job_history *history, const struct event *unread)
 {
-    const struct event *trouble = history_find_outage(history, unread->node, unread);
+    const struct event *outage = history_find_outage(history, unread->node, unread);
 
     history_cite(history, unread);
     if (strcmp(unread->by, "refused with") == 0) {
-        history_print_about(history, trouble, "%s %s", unread->node,
-                            trouble != NULL ? "was down" : "refused the connection");
+        history_report(history, outage, "%s %s", unread->node,
+                       outage != NULL ? "was down" : "refused the connection");
         return;
     }
-    history_print_about(history, trouble, "%s did not read it in time (%s was frozen)", unread->node,
-                        unread->node);
+    history_report(history, outage, "%s was frozen and did not read the request in time", unread->node);
 }
 
 void history_print_not_run(const struct job_history *history, const struct event *request)
@@ -404,37 +409,38 @@ void history_print_not_run(const struct job_history *history, const struct event
 
     history_cite(history, request);
     if (request->kind == EVENT_UNREAD) {
-        say_unread(history, request);
-    } else if (fault != NULL && sent != NULL && sent < fault_of(history, fault)) {
-        say_unread(history, sent);
-        history_printf(history, ", and did not run it then (%s)", history_cite_cause(history, fault));
+        print_unread_cause(history, request);
+    } else if (fault != NULL && sent != NULL && sent < find_fault_start(history, fault)) {
+        print_unread_cause(history, sent);
+        history_printf(history, ", and then did not execute it (%s)", history_cite_cause(history, fault));
     } else if (fault != NULL)
-        history_printf(history, "%s did not run it (%s)", request->node, history_cite_cause(history, fault));
+        history_printf(history, "%s did not execute the request (%s)", request->node,
+                       history_cite_cause(history, fault));
     else
-        history_print_about(history, reply, "%s refused it (%s)", request->node, reply->text);
+        history_report(history, reply, "%s rejected the request (%s)", request->node, reply->text);
 }
 
-bool history_print_not_notified(const struct job_history *history, const char *before,
+bool history_print_not_notified(const struct job_history *history, const char *prefix,
                                 struct event_filter filter, const struct event *request,
                                 const struct event *end)
 {
     const struct event *unread = history_unread(history, request);
-    /* Meanwhile that node asked a third one, which would have known of the request. */
-    const struct event_filter asked = FILTER(EVENT_ARRIVED, "WILLQUEUE", .from = filter.node);
+    /* If the target node sent WILLQUEUE during the delay, the receiver could have notified it in reply. */
+    const struct event_filter query = FILTER(EVENT_ARRIVED, "WILLQUEUE", .from = filter.node);
 
     if (unread != NULL && history_find_missing(history, filter, request, end) != NULL &&
-        (event_first(unread, request, asked) != NULL ||
-         !history_is_cut(history, filter, request, unread, end))) {
-        history_printf(history, "%s", before);
+        (event_first(unread, request, query) != NULL ||
+         !history_blocks(history, filter, request, unread, end))) {
+        history_printf(history, "%s", prefix);
         history_print_not_run(history, unread);
-        before = ", and ";
+        prefix = ", and ";
     }
-    return history_print_missing(history, before, filter, request, end);
+    return history_print_missing(history, prefix, filter, request, end);
 }
 
-/* Likewise, if they were stopped before the first one arrived. */
-static bool say_stopped_first(const struct job_history *history, struct event_filter sent,
-                              const struct event *request, const struct event *end)
+/* Describes any matching messages that were stopped before the first one arrived. */
+static bool print_initial_failures(const struct job_history *history, struct event_filter sent,
+                                   const struct event *request, const struct event *end)
 {
     struct event_filter arrived = sent;
 
@@ -455,49 +461,50 @@ bool history_print_getjob_fault(const struct job_history *history, const struct 
         history_print_not_run(history, request);
         return true;
     }
-    return say_stopped_first(history, ask, request, end) || say_stopped_first(history, give, request, end);
+    return print_initial_failures(history, ask, request, end) ||
+           print_initial_failures(history, give, request, end);
 }
 
 bool history_print_stopped_getjob(const struct job_history *history, const struct event *request,
                                   const char *node, const struct event *end)
 {
-    size_t size = history->out->size, shown = history->shown->size;
+    size_t size = history->out->size, citations = history->shown->size;
 
-    history_print_about(history, request, "%s sent GETJOB, but ", request->from);
+    history_report(history, request, "%s sent GETJOB, but ", request->from);
     if (history_print_getjob_fault(history, request, node, end))
         return true;
     history->out->size = size;
     history->out->data[size] = '\0';
-    history->shown->size = shown;
+    history->shown->size = citations;
     return false;
 }
 
 /* ---- The job ---- */
 
-const struct event *history_first_copy(const struct job_history *history)
+const struct event *history_creation(const struct job_history *history)
 {
-    for (const struct event *copy = history->events;
-         (copy = event_first(copy, history->end, FILTER(EVENT_JOB))) != NULL; copy++)
-        if (copy->queue.data != NULL)
-            return copy;
+    for (const struct event *replica = history->events;
+         (replica = event_first(replica, history->end, FILTER(EVENT_JOB))) != NULL; replica++)
+        if (replica->queue.data != NULL)
+            return replica;
     return NULL;
 }
 
-const struct event *history_lost_copy(const struct job_history *history, const char *node,
-                                      const struct event *end)
+const struct event *history_lost_replica(const struct job_history *history, const char *node,
+                                         const struct event *end)
 {
     const struct event *down = event_last(history->events, end, FILTER(EVENT_NODE, "down", .node = node));
-    const struct event *copy =
+    const struct event *replica =
         down != NULL ? event_last(history->events, down, FILTER(EVENT_JOB, .node = node)) : NULL;
 
-    return copy != NULL && strcmp(copy->word, "gone") != 0 ? down : NULL;
+    return replica != NULL && strcmp(replica->word, "gone") != 0 ? down : NULL;
 }
 
 int64_t history_retry_s(const struct job_history *history)
 {
-    const struct event *copy = history_first_copy(history);
+    const struct event *replica = history_creation(history);
 
-    return copy != NULL ? copy->retry_s : 0;
+    return replica != NULL ? replica->retry_s : 0;
 }
 
 bool history_is_at_most_once(const struct job_history *history)
@@ -512,5 +519,5 @@ void history_print_retry(const struct job_history *history)
     if (history_retry_s(history) > 0)
         history_printf(history, "RETRY %" PRId64 " s", history_retry_s(history));
     else
-        history_printf(history, "its retry time");
+        history_printf(history, "the retry period");
 }

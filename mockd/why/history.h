@@ -4,114 +4,116 @@
 
 #include "mockd/why/job_events.h"
 
-/* The life of one job: all events that can explain what became of it, and the sentence that does. A cause is
- * what, when taken away, changes the result: these functions name no fault that made no difference. */
+/* The events relevant to one job, and the buffers that receive its diagnosis. The functions below blame a
+ * fault only if the outcome would have been different without it. */
 struct job_history {
     struct bytes id;
-    const struct job_events *log;     /* the events of all jobs */
-    const struct event *events, *end; /* `end` has a time too: what had not happened before, has not yet */
-    bool has_beginning;               /* else the log may lack deliveries, as its oldest events are dropped */
-    struct buffer *out;               /* where the sentence is written */
-    struct buffer *shown;             /* the events that it speaks of, as history_cite writes them */
+    const struct job_events *log;     /* index of all jobs' events */
+    const struct event *events, *end; /* `end` is a valid event that marks the cutoff time */
+    bool has_start;                   /* false if early deliveries may have been dropped from the log */
+    struct buffer *out;               /* diagnosis text */
+    struct buffer *shown;             /* cited events, as written by history_cite */
     const char **advice;              /* set by history_advise; NULL if the caller needs no advice */
 };
 
-/* Selects the advice that reports show with the diagnosis. `topic` is a constant that names an "advice:"
- * comment in docs/troubleshooting.md. The last call wins. */
+/* Selects the advice that reports show with the diagnosis. `topic` is a string constant that matches an
+ * "advice:" comment in docs/troubleshooting.md. Each call overrides the previous one. */
 void history_advise(const struct job_history *history, const char *topic);
 
 void history_printf(const struct job_history *history, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Appends " TIME", or " TIME+2" for the third event of that time. The diagram of the page shows these events.
- * NULL adds nothing. */
+/* Cites an event as evidence for the HTML report's diagram. Appends a space and TIME to `shown`, or TIME+2
+ * for the third event with that timestamp. Does nothing if `event` is NULL. */
 void history_cite(const struct job_history *history, const struct event *event);
 
-/* Says something about an event, and shows it. */
-#define history_print_about(life, event, ...) (history_cite(life, event), history_printf(life, __VA_ARGS__))
+/* Cites an event and appends formatted text to the diagnosis. */
+#define history_report(job, event, ...) (history_cite(job, event), history_printf(job, __VA_ARGS__))
 
 enum {
-    JITTER_US = 250000, /* a retry time is up to this much shorter or longer */
-    MESSAGE_US = 1000,  /* what a message takes from node to node */
+    JITTER_US = 250000, /* maximum deviation of a retry timer, in either direction */
+    MESSAGE_US = 1000,  /* latency of a message between two nodes */
 };
 
-/* The two arguments of "%.*f s". */
+/* Expands to the precision and value arguments for the format "%.*f s". */
 #define SECONDS(us) (us) % 1000000 == 0 ? 0 : 3, (double)(us) / 1e6
 
 #define ACKS "ACKJOB FASTACK DELJOB"
 
-/* Shows an event and the one that began its fault. Returns the step that did, or what else the event says. */
+/* Cites an event and the fault that caused it. Returns the fault's step, or event->by if there is none. */
 const char *history_cite_cause(const struct job_history *history, const struct event *event);
 
-/* Says that the clock of a node was changed, and shows when that last happened before this event. */
+/* Reports that the node's clock was changed, and cites the last change prior to `before`. */
 void history_print_clock(const struct job_history *history, const char *node, const struct event *before);
 
-/* The last thing that had happened to a node, if it was down or frozen; or NULL. */
+/* Returns the "down" or "frozen" event in effect for the node at `before`, or NULL if it was running. */
 const struct event *history_find_outage(const struct job_history *history, const char *node,
                                         const struct event *before);
 
-/* When the node of an event went down after it; or NULL. */
-const struct event *history_down(const struct job_history *history, const struct event *event);
+/* Returns the next "down" event of the node on which `event` occurred, or NULL. */
+const struct event *history_next_down(const struct job_history *history, const struct event *event);
 
-/* By how much the node's clock was set ahead from `begin` to before `end`; negative: it was put back. */
+/* Returns "crashed", "shut down" or "was frozen" to describe a "down" or "frozen" event. */
+const char *history_outage_verb(const struct event *outage);
+
+/* Returns the net change to the node's clock in [begin, end). The result is negative if it was set back. */
 int64_t history_jump_us(const char *node, const struct event *begin, const struct event *end);
 
 /* ---- Messages ---- */
 
-/* A message like this that was sent from `begin` on and had not arrived before `end`; or NULL. Prefers one
- * that a fault has stopped to one that was only on its way. */
+/* Returns a matching message that was sent in [begin, end) but had not arrived by `end`, or NULL. A message
+ * stopped by a fault takes precedence over one that was merely in flight. */
 const struct event *history_find_missing(const struct job_history *history, struct event_filter filter,
                                          const struct event *begin, const struct event *end);
 
-/* Says `before`, then which messages like this had not arrived, and names each thing without which one would
- * have. Says nothing and returns false if there is none. */
-bool history_print_missing(const struct job_history *history, const char *before, struct event_filter filter,
+/* Writes `prefix`, then describes the matching messages that did not arrive and the faults responsible.
+ * Writes nothing and returns false if no message is missing. */
+bool history_print_missing(const struct job_history *history, const char *prefix, struct event_filter filter,
                            const struct event *begin, const struct event *end);
 
-/* True if there is one that was not only on its way. */
+/* Returns true if a matching message was lost, delayed or left unread, rather than merely in flight. */
 bool history_is_stopped(const struct job_history *history, struct event_filter filter,
                         const struct event *begin, const struct event *end);
 
-/* True if what had stopped such a message would have kept one that was sent at `then` from its node until
- * `end`. */
-bool history_is_cut(const struct job_history *history, struct event_filter filter, const struct event *begin,
+/* Returns true if a fault that stopped a matching message would also block one sent at `then` until `end`. */
+bool history_blocks(const struct job_history *history, struct event_filter filter, const struct event *begin,
                     const struct event *then, const struct event *end);
 
 /* ---- Requests ---- */
 
-/* What came of a request: its EVENT_REPLY, or the EVENT_HIT of the fault that took it; or NULL. */
+/* Returns the request's EVENT_REPLY or EVENT_HIT, as selected by `kind`, or NULL if there is none. */
 const struct event *history_result(const struct job_history *history, const struct event *request,
                                    enum event_kind kind);
 
-/* When the request came, if the node read it only later: EVENT_UNREAD; or NULL. */
+/* Returns the EVENT_UNREAD that marks the request's arrival if the node read it late, or NULL otherwise. */
 const struct event *history_unread(const struct job_history *history, const struct event *request);
 
-/* False if the node did not read the request in time, if a fault replied in its place, or if it refused. */
+/* Returns true if the node executed the request, and false if it was unread, intercepted or rejected. */
 bool history_was_run(const struct job_history *history, const struct event *request);
 
-/* True if the event is an acknowledgement. One that was not read is none if its client still waited for a
- * job: it was sent in advance. */
+/* Returns true if the event acknowledges the job. An unread acknowledgment does not count if its client was
+ * still blocked in GETJOB, because it was pipelined before the client had the job. */
 bool history_is_ack(const struct job_history *history, const struct event *event);
 
-/* The reply with which the client got the job, or the ID of the one that it added, did not reach it. `job` is
- * what GETJOB or ADDJOB did to the job. Returns false if the reply did reach the client. */
+/* Reports that the reply to GETJOB or ADDJOB did not reach the client. `job` is the state change caused by
+ * that command. Writes nothing and returns false if the client received the reply. */
 bool history_print_lost_reply(const struct job_history *history, const struct event *job,
                               const struct event *end);
 
-/* Says a request as it was typed, and who sent it: "PAUSE mail out by A.admin". */
+/* Writes a request and its sender, for example "PAUSE mail out by A.admin". */
 void history_print_request(const struct job_history *history, const struct event *request);
 
-/* Says why a node did not run a request. history_was_run is false. */
+/* Explains why the node did not execute a request. Call only if history_was_run returned false. */
 void history_print_not_run(const struct job_history *history, const struct event *request);
 
-/* Like history_print_missing, for what a node sent because of a request. Says too why it had read the request
- * late, if the messages would have arrived otherwise. */
-bool history_print_not_notified(const struct job_history *history, const char *before,
+/* Like history_print_missing, but for the messages triggered by `request`. Also reports that the node read
+ * the request late, if the messages would otherwise have arrived. */
+bool history_print_not_notified(const struct job_history *history, const char *prefix,
                                 struct event_filter filter, const struct event *request,
                                 const struct event *end);
 
-/* Describes the fault that kept a GETJOB from receiving a job from `node` (NULL for any) before `end`. Writes
- * nothing and returns false if there was none. */
+/* Describes the fault that kept a GETJOB from receiving a job from `node` (any node if NULL) before `end`.
+ * Writes nothing and returns false if there was no such fault. */
 bool history_print_getjob_fault(const struct job_history *history, const struct event *request,
                                 const char *node, const struct event *end);
 
@@ -121,18 +123,18 @@ bool history_print_stopped_getjob(const struct job_history *history, const struc
 
 /* ---- The job ---- */
 
-/* The new copy that tells the job's RETRY and DELAY; NULL: it is older than the log. */
-const struct event *history_first_copy(const struct job_history *history);
+/* Returns the event that created the job, which records its RETRY and DELAY, or NULL if it was not logged. */
+const struct event *history_creation(const struct job_history *history);
 
-/* When the node went down with its copy before `end`; or NULL. */
-const struct event *history_lost_copy(const struct job_history *history, const char *node,
-                                      const struct event *end);
+/* Returns the node's last "down" event before `end` if it held a replica at the time, or NULL otherwise. */
+const struct event *history_lost_replica(const struct job_history *history, const char *node,
+                                         const struct event *end);
 
-/* In seconds; 0 if it is not known, or if the job is delivered at most once. */
+/* Returns the job's RETRY in seconds, or 0 if it is unknown or the job is delivered at most once. */
 int64_t history_retry_s(const struct job_history *history);
 bool history_is_at_most_once(const struct job_history *history);
 
-/* Says "RETRY 5 s". */
+/* Writes the job's retry period, for example "RETRY 5 s". */
 void history_print_retry(const struct job_history *history);
 
 #endif

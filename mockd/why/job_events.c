@@ -22,23 +22,23 @@ bool has_option(const struct event *request, const char *option)
     return false;
 }
 
-static bool is_same(const char *text, const char *wanted)
+static bool is_match(const char *text, const char *wanted)
 {
     return wanted == NULL || strcmp(text, wanted) == 0;
 }
 
-static bool is_like(const struct event *event, const struct event_filter *filter)
+static bool matches_filter(const struct event *event, const struct event_filter *filter)
 {
     return event->kind == filter->kind && (filter->words == NULL || is_one_of(event->word, filter->words)) &&
-           (filter->by == NULL || is_one_of(event->by, filter->by)) && is_same(event->node, filter->node) &&
-           is_same(event->from, filter->from) && (filter->message == 0 || event->message == filter->message);
+           (filter->by == NULL || is_one_of(event->by, filter->by)) && is_match(event->node, filter->node) &&
+           is_match(event->from, filter->from) && (filter->message == 0 || event->message == filter->message);
 }
 
 const struct event *event_first(const struct event *begin, const struct event *end,
                                 struct event_filter filter)
 {
     for (; begin < end; begin++)
-        if (is_like(begin, &filter))
+        if (matches_filter(begin, &filter))
             return begin;
     return NULL;
 }
@@ -46,26 +46,26 @@ const struct event *event_first(const struct event *begin, const struct event *e
 const struct event *event_last(const struct event *begin, const struct event *end, struct event_filter filter)
 {
     while (end-- > begin)
-        if (is_like(end, &filter))
+        if (matches_filter(end, &filter))
             return end;
     return NULL;
 }
 
-/* ---- Sorting by job ---- */
+/* ---- Indexing by job ---- */
 
-static struct bytes key_of(const void *entry)
+static struct bytes group_key(const void *entry)
 {
     return ((const struct event_group *)entry)->key;
 }
 
-/* The key of the message that an event is about, or that caused it; else of the client. */
-static struct bytes part_of(const struct event *event)
+/* Returns the event's subgroup key: its message number if it has one, or the client name otherwise. */
+static struct bytes subgroup_key(const struct event *event)
 {
     return event->message != 0 ? (struct bytes){(const char *)&event->message, sizeof(event->message)}
                                : bytes_of(event->from);
 }
 
-static struct bytes job_of(const struct event *event)
+static struct bytes job_key(const struct event *event)
 {
     return bytes_of(event->job);
 }
@@ -86,7 +86,7 @@ static void add_part(struct job_events *events, struct event_group *job, struct 
     job->parts[job->part_count++] = part;
 }
 
-/* Takes the place of an older group with this key. */
+/* Creates a group, replacing any earlier group with the same key in the map. */
 static struct event_group *new_group(struct job_events *events, struct bytes key)
 {
     struct event_group *older = map_get(&events->groups, key),
@@ -110,7 +110,7 @@ static struct event_group *ensure_job(struct job_events *events, struct bytes id
     return job;
 }
 
-/* True if a request has got its reply, or if a message has arrived. */
+/* Returns true if the request has received its reply or the message has arrived. */
 static bool is_done(const struct event_group *part)
 {
     for (size_t i = 0; i < part->event_count; i++)
@@ -119,8 +119,8 @@ static bool is_done(const struct event_group *part)
     return false;
 }
 
-/* A group for the queue has the last GETJOB from it, and the NEEDJOBS since then; of the earlier ones only
- * those that came to nothing. */
+/* Records a GETJOB in its queue's group and discards the completed requests and messages. The group thus
+ * holds the last GETJOB, the NEEDJOBS messages sent since, and any earlier ones that never completed. */
 static void add_getjob(struct job_events *events, struct bytes queue, struct event_group *request)
 {
     struct event_group *group = map_get(&events->queues, queue);
@@ -138,18 +138,18 @@ static void add_getjob(struct job_events *events, struct bytes queue, struct eve
     add_part(events, group, request);
 }
 
-/* A job has expired: what clients had asked for until now explains why none had got it. */
-static void keep_getjobs(struct job_events *events, struct event_group *job)
+/* Attaches the GETJOB requests seen so far to an expired job, to explain why no client received it. */
+static void attach_getjobs(struct job_events *events, struct event_group *job)
 {
-    const struct event_group *asked = map_get(&events->queues, job->events[0]->queue);
+    const struct event_group *getjobs = map_get(&events->queues, job->events[0]->queue);
 
-    for (size_t i = 0; asked != NULL && i < asked->part_count; i++)
-        add_part(events, job, asked->parts[i]);
+    for (size_t i = 0; getjobs != NULL && i < getjobs->part_count; i++)
+        add_part(events, job, getjobs->parts[i]);
     if (events->last_getjob != NULL)
-        add_part(events, job, map_get(&events->groups, part_of(events->last_getjob)));
+        add_part(events, job, map_get(&events->groups, subgroup_key(events->last_getjob)));
 }
 
-static void begin_getjob(struct job_events *events, const struct event *event, struct event_group *request)
+static void index_getjob(struct job_events *events, const struct event *event, struct event_group *request)
 {
     size_t count;
     const struct bytes *queues = command_queues(event->argv, event->argc, &count);
@@ -159,8 +159,8 @@ static void begin_getjob(struct job_events *events, const struct event *event, s
         add_getjob(events, queues[i], request);
 }
 
-/* The jobs that it names have a part in it, and those that get a new state by it. */
-static void begin_request(struct job_events *events, const struct event *event, struct event_group *request)
+/* Attaches a request to the jobs named in its arguments. index_event attaches it to the jobs it changes. */
+static void index_request(struct job_events *events, const struct event *event, struct event_group *request)
 {
     struct job_id id;
 
@@ -169,72 +169,72 @@ static void begin_request(struct job_events *events, const struct event *event, 
         if (job_id_parse(event->argv[i], &id))
             add_part(events, map_get(&events->groups, event->argv[i]), request);
     if (is_one_of(event->word, "GETJOB"))
-        begin_getjob(events, event, request);
+        index_getjob(events, event, request);
     if (is_one_of(event->word, "PAUSE") && event->kind == EVENT_REQUEST)
         add_event(events, &events->nodes, event);
 }
 
-/* YOURJOBS contains all the jobs that the node has just given, though its line names only the last. */
-static void begin_message(struct job_events *events, const struct event *event)
+/* Indexes a message. A YOURJOBS event names only one job, so the others are found from their exports. */
+static void index_message(struct job_events *events, const struct event *event)
 {
-    struct event_group *message = new_group(events, part_of(event));
+    struct event_group *message = new_group(events, subgroup_key(event));
 
     add_event(events, message, event);
     if (event->job[0] == '\0') {
         add_part(events, map_get(&events->queues, event->queue), message);
         return;
     }
-    add_part(events, ensure_job(events, job_of(event)), message);
+    add_part(events, ensure_job(events, job_key(event)), message);
     if (strcmp(event->word, "YOURJOBS") == 0)
-        for (const struct event *turn = event; turn-- > events->first && strcmp(turn->by, "NEEDJOBS") == 0;)
-            add_part(events, ensure_job(events, job_of(turn)), message);
+        for (const struct event *at = event; at-- > events->first && strcmp(at->by, "NEEDJOBS") == 0;)
+            add_part(events, ensure_job(events, job_key(at)), message);
 }
 
-static void sort_event(struct job_events *events, const struct event *event)
+static void index_event(struct job_events *events, const struct event *event)
 {
-    struct event_group *job, *cause = map_get(&events->groups, part_of(event));
+    struct event_group *job, *cause = map_get(&events->groups, subgroup_key(event));
 
     switch (event->kind) {
     case EVENT_JOB:
-        job = ensure_job(events, job_of(event));
+        job = ensure_job(events, job_key(event));
         add_event(events, job, event);
-        if (cause == NULL &&
-            event->from[0] != '\0') /* a request that is older than the log; its reply is not */
-            cause = new_group(events, part_of(event));
+        /* The request may have been dropped from the log, but its reply still needs a group. */
+        if (cause == NULL && event->from[0] != '\0')
+            cause = new_group(events, subgroup_key(event));
         add_part(events, job, cause);
         if (strcmp(event->by, "TTL") == 0)
-            keep_getjobs(events, job);
+            attach_getjobs(events, job);
         break;
     case EVENT_NODE:
     case EVENT_FAULT:
         add_event(events, &events->nodes, event);
         break;
     case EVENT_REQUEST:
-        begin_request(events, event, new_group(events, part_of(event)));
+        index_request(events, event, new_group(events, subgroup_key(event)));
         break;
     case EVENT_UNREAD:
-        begin_request(events, event, arena_new(&events->arena, 1, sizeof(struct event_group)));
+        index_request(events, event, arena_new(&events->arena, 1, sizeof(struct event_group)));
         break;
     case EVENT_SENT:
         if (event->job[0] != '\0' || strcmp(event->word, "NEEDJOBS") == 0)
-            begin_message(events, event);
+            index_message(events, event);
         break;
     default:
         add_event(events, cause, event);
     }
 }
 
-void job_events_sort(struct job_events *events, const struct log *log)
+void job_events_init(struct job_events *events, const struct log *log)
 {
     *events = (struct job_events){0};
     events->first = log_events(log, &events->count);
-    events->is_whole = events->count == log->count;
+    events->is_complete = events->count == log->count;
     events->now_us = clock_now_us(log->clock);
-    map_init(&events->groups, key_of, offsetof(struct event_group, by_key));
-    map_init(&events->queues, key_of, offsetof(struct event_group, by_key));
+    map_init(&events->groups, group_key, offsetof(struct event_group, by_key));
+    map_init(&events->queues, group_key, offsetof(struct event_group, by_key));
     list_init(&events->jobs);
     for (size_t i = 0; i < events->count; i++)
-        sort_event(events, &events->first[i]);
+        index_event(events, &events->first[i]);
     if (events->last_getjob != NULL)
         add_event(events, &events->nodes, events->last_getjob);
 }
@@ -261,37 +261,37 @@ const struct event *job_events_at(const struct job_events *events, int64_t at_us
     return events->first + low;
 }
 
-/* ---- The events of one job ---- */
+/* ---- Collecting one job's events ---- */
 
-static void add_group(struct buffer *places, const struct event_group *group)
+static void add_group(struct buffer *pointers, const struct event_group *group)
 {
-    buffer_add(places, group->events, group->event_count * sizeof(*group->events));
+    buffer_add(pointers, group->events, group->event_count * sizeof(*group->events));
     for (size_t i = 0; i < group->part_count; i++)
-        add_group(places, group->parts[i]);
+        add_group(pointers, group->parts[i]);
 }
 
-static int compare_places(const void *a, const void *b)
+static int compare_event_order(const void *a, const void *b)
 {
     const struct event *one = *(const struct event *const *)a, *other = *(const struct event *const *)b;
 
     return (one > other) - (one < other);
 }
 
-void job_events_add(const struct job_events *events, const struct event_group *job, struct buffer *to)
+void job_events_collect(const struct job_events *events, const struct event_group *job, struct buffer *to)
 {
-    const struct event_group *asked =
+    const struct event_group *getjobs =
         job->event_count > 0 ? map_get(&events->queues, job->events[0]->queue) : NULL;
-    struct buffer places = {0};
+    struct buffer pointers = {0};
     const struct event **list;
 
-    add_group(&places, &events->nodes);
-    add_group(&places, job);
-    if (asked != NULL)
-        add_group(&places, asked);
-    list = (const struct event **)(void *)places.data;
-    qsort(list, places.size / sizeof(*list), sizeof(*list), compare_places);
-    for (size_t i = 0; i < places.size / sizeof(*list); i++)
+    add_group(&pointers, &events->nodes);
+    add_group(&pointers, job);
+    if (getjobs != NULL)
+        add_group(&pointers, getjobs);
+    list = (const struct event **)(void *)pointers.data;
+    qsort(list, pointers.size / sizeof(*list), sizeof(*list), compare_event_order);
+    for (size_t i = 0; i < pointers.size / sizeof(*list); i++)
         if (i == 0 || list[i] != list[i - 1])
             buffer_add(to, list[i], sizeof(**list));
-    buffer_fini(&places);
+    buffer_fini(&pointers);
 }

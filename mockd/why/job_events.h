@@ -6,12 +6,12 @@
 #include "mockd/base/map.h"
 #include "mockd/sim/log.h"
 
-/* The events of the log, sorted by job; and how to find one. */
+/* Indexes the event log by job and provides functions for searching it. */
 
-/* Events that belong together: a job's turns, and the requests and messages that were about it; or a request
- * or a message, and what came of it. */
+/* A set of related events. A job's group holds its state changes, with a subgroup in `parts` for each related
+ * request or message. A subgroup holds the request or message and its outcome. */
 struct event_group {
-    struct bytes key; /* the ID, the client, or the number as it is in memory */
+    struct bytes key; /* job ID, client name, or raw bytes of the message number */
     const struct event **events;
     size_t event_count;
     struct event_group **parts;
@@ -21,36 +21,35 @@ struct event_group {
 };
 
 struct job_events {
-    const struct event *first; /* the events of the log, in their order; borrowed */
+    const struct event *first; /* all events in log order; borrowed from the log */
     size_t count;
-    bool is_whole; /* the log has dropped none */
+    bool is_complete; /* true if no events were dropped from the log */
     int64_t now_us;
     struct arena arena;
-    struct map groups;        /* of jobs, requests and messages */
-    struct map queues;        /* groups, too */
-    struct list_node jobs;    /* the groups of jobs, in the order of their first events */
-    struct event_group nodes; /* what may concern all jobs: troubles, faults and the last request for jobs */
+    struct map groups;        /* job, request and message groups, by key */
+    struct map queues;        /* queue groups, by queue name */
+    struct list_node jobs;    /* job groups, in order of first appearance */
+    struct event_group nodes; /* events shared by all jobs: node changes, faults, PAUSE, the last GETJOB */
     const struct event *last_getjob;
 };
 
-/* Sorts the events that the log still has. It must not change until job_events_fini. */
-void job_events_sort(struct job_events *events, const struct log *log);
+/* Indexes the events that remain in the log. The log must not change until job_events_fini is called. */
+void job_events_init(struct job_events *events, const struct log *log);
 void job_events_fini(struct job_events *events);
 
-/* The first event from this time on; after the last one, if there is none. */
+/* Returns the first event at or after `at_us`, or a pointer past the last event if there is none. */
 const struct event *job_events_at(const struct job_events *events, int64_t at_us);
 
-/* Appends all events of a job, those of nodes, and the last GETJOB from its queue, in the order of the log.
- */
-void job_events_add(const struct job_events *events, const struct event_group *job, struct buffer *to);
+/* Appends copies of the job's events, the shared events and its queue's last GETJOB to `to`, in log order. */
+void job_events_collect(const struct job_events *events, const struct event_group *job, struct buffer *to);
 
-/* True if the word is in a list with blanks between the words, in upper or lower case. */
+/* Returns true if `word` appears in the space-separated list `words`, ignoring case. */
 bool is_one_of(const char *word, const char *words);
 
-/* True if a request has this option, in upper or lower case. */
+/* Returns true if the request includes the given option, ignoring case. */
 bool has_option(const struct event *request, const char *option);
 
-/* What to look for: NULL means any. `words` and `by` are lists with blanks between them. */
+/* Search criteria for events. A NULL or 0 field matches anything. `words` and `by` are space-separated. */
 struct event_filter {
     enum event_kind kind;
     const char *words;
@@ -60,10 +59,10 @@ struct event_filter {
     uint64_t message;
 };
 
-/* FILTER(KIND, "WORDS", .node = NAME) */
+/* Builds an event_filter, for example FILTER(EVENT_NODE, "down frozen", .node = name). */
 #define FILTER(...) ((struct event_filter){.kind = __VA_ARGS__})
 
-/* The first or last event from `begin` to before `end` that is like this, or NULL. */
+/* These functions return the first and last matching event in [begin, end), or NULL if none matches. */
 const struct event *event_first(const struct event *begin, const struct event *end,
                                 struct event_filter filter);
 const struct event *event_last(const struct event *begin, const struct event *end,

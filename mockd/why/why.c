@@ -23,163 +23,162 @@ static bool was_added(const struct event_group *job)
 
 enum { CAUSES_MAX = 3 };
 
-/* Writes `sentence` to `key` without the first mention of `client`, so that workers' diagnoses compare equal.
- */
-static void strip_client(const char *sentence, const char *client, struct buffer *key)
+/* Copies `text` to `key` without the first mention of `client`, so that different workers compare equal. */
+static void strip_client(const char *text, const char *client, struct buffer *key)
 {
-    const char *name = strstr(sentence, client);
+    const char *name = strstr(text, client);
 
     key->size = 0;
     if (name != NULL)
-        buffer_add(key, sentence, (size_t)(name - sentence));
-    buffer_printf(key, "%s", name != NULL ? name + strlen(client) : sentence);
+        buffer_add(key, text, (size_t)(name - text));
+    buffer_printf(key, "%s", name != NULL ? name + strlen(client) : text);
 }
 
-/* Says why each delivery came after the one before. Leaves out a cause like one that was said. */
-static void explain_all(const struct job_history *history)
+/* Explains each redelivery in order, skipping repeated causes and stopping after CAUSES_MAX causes. */
+static void explain_redeliveries(const struct job_history *history)
 {
     const struct event_filter delivery = FILTER(EVENT_JOB, "active", .by = "GETJOB");
-    const struct event *one = event_first(history->events, history->end, delivery), *two;
-    struct buffer sentence = {0}, shown = {0}, key = {0}, keys = {0};
+    const struct event *prev = event_first(history->events, history->end, delivery), *cur;
+    struct buffer text = {0}, citations = {0}, key = {0}, keys = {0};
     struct job_history next = *history;
     int causes = 0;
 
-    next.out = &sentence;
-    next.shown = &shown;
-    for (; causes < CAUSES_MAX && (two = event_first(one + 1, history->end, delivery)) != NULL; one = two) {
-        sentence.size = shown.size = 0;
-        history_cite(&next, one);
-        history_cite(&next, two);
-        explain_duplicate(&next, one, two);
-        next.advice = NULL; /* the advice is for the first cause */
-        strip_client(sentence.data, one->from, &key);
+    next.out = &text;
+    next.shown = &citations;
+    for (; causes < CAUSES_MAX && (cur = event_first(prev + 1, history->end, delivery)) != NULL; prev = cur) {
+        text.size = citations.size = 0;
+        history_cite(&next, prev);
+        history_cite(&next, cur);
+        explain_duplicate(&next, prev, cur);
+        next.advice = NULL; /* only the first cause selects the advice */
+        strip_client(text.data, prev->from, &key);
         if (causes > 0 && strstr(keys.data, key.data) != NULL)
             continue;
         buffer_printf(&keys, "%s\n", key.data);
-        history_printf(history, "%s%s", causes++ > 0 ? "; then " : "", sentence.data);
-        buffer_add_bytes(history->shown, buffer_bytes(&shown));
+        history_printf(history, "%s%s", causes++ > 0 ? "; then " : "", text.data);
+        buffer_add_bytes(history->shown, buffer_bytes(&citations));
     }
-    buffer_fini(&sentence);
-    buffer_fini(&shown);
+    buffer_fini(&text);
+    buffer_fini(&citations);
     buffer_fini(&key);
     buffer_fini(&keys);
 }
 
-/* Clients have ended a job that none of them had got. */
-static void explain_end(const struct job_history *history)
+/* Names the client that acknowledged or deleted a job that was never delivered. */
+static void explain_removal(const struct job_history *history)
 {
     const struct event *end =
         event_first(history->events, history->end, FILTER(EVENT_JOB, "acked gone", .by = ACKS));
 
     if (end != NULL && end->from[0] != '\0')
-        history_print_about(history, end, "%s %s it by %s", end->from,
-                            is_one_of(end->by, "DELJOB") ? "deleted" : "acknowledged", end->by);
+        history_report(history, end, "%s %s the job with %s", end->from,
+                       is_one_of(end->by, "DELJOB") ? "deleted" : "acknowledged", end->by);
 }
 
-/* If somebody asks about this job, says also which client has it or has ended it. Returns false if the log
- * has too little of the job to say anything. */
-static bool tell(const struct job_events *events, const struct event_group *job, bool is_asked,
-                 bool tells_events, struct buffer *out)
+/* Appends one job's diagnosis, if it needs one. If `is_requested` is set, also names the client that holds
+ * the job or removed it before delivery. Returns false if the log has too few of the job's events. */
+static bool explain_job(const struct job_events *events, const struct event_group *job, bool is_requested,
+                        bool cite_events, struct buffer *out)
 {
-    bool has_beginning = events->is_whole || was_added(job), has_ended = false;
+    bool has_start = events->is_complete || was_added(job), has_ended = false;
     bool has_queue = job->event_count > 0 && job->events[0]->queue.data != NULL;
-    struct buffer all = {0}, sentence = {0}, shown = {0};
+    struct buffer all = {0}, text = {0}, citations = {0};
     const char *kind = "duplicate", *advice = NULL;
     struct job_history history = {.id = job->key,
                                   .log = events,
-                                  .has_beginning = has_beginning,
-                                  .out = &sentence,
-                                  .shown = &shown,
+                                  .has_start = has_start,
+                                  .out = &text,
+                                  .shown = &citations,
                                   .advice = &advice};
     const struct event now = {
         .at_us = events->now_us, .node = "", .from = "", .word = "", .by = "", .text = ""};
-    bool tells_end;
+    bool report_removal;
     int deliveries = 0;
 
     for (size_t i = 0; i < job->event_count; i++) {
         const char *state = job->events[i]->word, *by = job->events[i]->by;
 
         deliveries += strcmp(state, "active") == 0 && is_one_of(by, "GETJOB");
-        /* A node that forgets the job for one of these causes does not end it. */
+        /* Deleting a replica for one of these reasons does not mean that the job was completed. */
         has_ended |= strcmp(state, "acked") == 0 ||
                      (strcmp(state, "gone") == 0 && !is_one_of(by, "TTL maxmemory NEEDJOBS ADDJOB GOTJOB"));
     }
-    tells_end = is_asked && has_ended && deliveries == 0;
-    if (deliveries < 2 && !tells_end && (has_ended || !has_queue || !has_beginning))
-        return has_beginning;
-    job_events_add(events, job, &all);
+    report_removal = is_requested && has_ended && deliveries == 0;
+    if (deliveries < 2 && !report_removal && (has_ended || !has_queue || !has_start))
+        return has_start;
+    job_events_collect(events, job, &all);
     buffer_add(&all, &now, sizeof(now));
     history.events = (const struct event *)(void *)all.data;
     history.end = history.events + all.size / sizeof(now) - 1;
     if (deliveries < 2)
         kind = "lost";
     if (deliveries > 1)
-        explain_all(&history);
-    else if (tells_end)
-        explain_end(&history);
+        explain_redeliveries(&history);
+    else if (report_removal)
+        explain_removal(&history);
     else
-        kind = explain_undelivered(&history, is_asked);
+        kind = explain_undelivered(&history, is_requested);
     if (deliveries > 2)
-        history_printf(&history, "; it was delivered %s%d times in all", has_beginning ? "" : "at least ",
+        history_printf(&history, "; the job was delivered %s%d times in total", has_start ? "" : "at least ",
                        deliveries);
-    if (kind != NULL && sentence.size > 0)
-        buffer_printf(out, "%s %s: %s\n", kind, job->key.data, sentence.data);
+    if (kind != NULL && text.size > 0)
+        buffer_printf(out, "%s %s: %s\n", kind, job->key.data, text.data);
     if (advice != NULL)
-        buffer_printf(&shown, " advice=%s", advice);
-    if (kind != NULL && shown.size > 0 && tells_events)
-        buffer_printf(out, "events%s\n", shown.data);
-    buffer_fini(&shown);
-    buffer_fini(&sentence);
+        buffer_printf(&citations, " advice=%s", advice);
+    if (kind != NULL && citations.size > 0 && cite_events)
+        buffer_printf(out, "events%s\n", citations.data);
+    buffer_fini(&citations);
+    buffer_fini(&text);
     buffer_fini(&all);
     return true;
 }
 
-static bool tell_jobs(const struct log *log, struct bytes id, bool tells_events, struct buffer *out)
+static bool explain_jobs(const struct log *log, struct bytes id, bool cite_events, struct buffer *out)
 {
-    bool is_found = id.size == 0, is_told = false;
+    bool is_found = id.size == 0, is_explained = false;
     struct job_events events;
     struct job_id job_id;
 
-    job_events_sort(&events, log);
+    job_events_init(&events, log);
     LIST_FOR_EACH (const struct event_group, job, &events.jobs, in_jobs) {
         if (id.size > 0 && !bytes_equal(job->key, id))
             continue;
-        is_told = tell(&events, job, id.size > 0, tells_events, out);
+        is_explained = explain_job(&events, job, id.size > 0, cite_events, out);
         is_found = true;
     }
     job_events_fini(&events);
-    if (id.size == 0 || is_told || events.is_whole || !job_id_parse(id, &job_id))
+    if (id.size == 0 || is_explained || events.is_complete || !job_id_parse(id, &job_id))
         return is_found;
-    buffer_printf(out, "unknown %.*s: it may be older than the log\n", BYTES_ARG(id));
+    buffer_printf(out, "unknown %.*s: the job may predate the log\n", BYTES_ARG(id));
     return true;
 }
 
 bool why_explain(const struct log *log, struct bytes id, struct buffer *out)
 {
-    return tell_jobs(log, id, false, out);
+    return explain_jobs(log, id, false, out);
 }
 
 void why_explain_all(const struct log *log, struct buffer *out)
 {
     why_explain_failures(log, true, out);
-    tell_jobs(log, bytes_of(""), true, out);
+    explain_jobs(log, bytes_of(""), true, out);
 }
 
 void mockd_end_log(struct mockd *cluster)
 {
-    struct buffer why = {0};
+    struct buffer lines = {0};
 
     assert(!cluster->log.is_telling);
     if (!log_is_on(&cluster->log))
         return;
-    why_explain_all(&cluster->log, &why);
-    for (struct bytes rest = buffer_bytes(&why); rest.size > 0;) {
-        struct bytes sentence = bytes_cut(&rest, '\n');
+    why_explain_all(&cluster->log, &lines);
+    for (struct bytes rest = buffer_bytes(&lines); rest.size > 0;) {
+        struct bytes text = bytes_cut(&rest, '\n');
 
-        why.data[sentence.data + sentence.size - why.data] = '\0';
-        log_event(&cluster->log, EVENT_NOTE, .word = "why", .text = sentence.data);
+        lines.data[text.data + text.size - lines.data] = '\0';
+        log_event(&cluster->log, EVENT_NOTE, .word = "why", .text = text.data);
     }
-    buffer_fini(&why);
+    buffer_fini(&lines);
     cluster->log.on_event = NULL;
 }
 

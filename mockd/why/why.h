@@ -6,28 +6,26 @@
 
 struct log;
 
-/* Why jobs were delivered twice, were lost, or are left over: the sentences at the end of the event log.
- * docs/troubleshooting.md explains each. No node needs any of this. A cause is found in four steps:
+/* Diagnoses: one-line explanations of why a job was redelivered, lost or left over. They are derived from the
+ * event log alone and are documented in docs/troubleshooting.md. A diagnosis is built in four steps:
  *
- * 1. job_events.c sorts the events of the log by job: its states on each node, and the requests and messages
- *    about it.
- * 2. why.c takes the events of one job, and what happened to nodes meanwhile, and asks one of two questions.
- * 3. why_duplicate.c: why did the node that delivered the job again not know that it was acknowledged?
- *    why_undelivered.c: what kept the job from the clients that asked for one?
- * 4. history.c answers for a single message or request: which fault stopped it, and would it have arrived
- *    otherwise? Only a fault without which the result would be another one is named.
+ * 1. job_events.c indexes the log by job, grouping state changes with the related requests and messages.
+ * 2. why.c merges one job's events with the node and fault events into a job_history, and counts deliveries.
+ * 3. With two or more deliveries, why_duplicate.c determines why the job was requeued. Otherwise,
+ *    why_undelivered.c determines what kept it from clients. The first matching rule writes its clauses.
+ * 4. The rules call history.c to find the fault that stopped a message or request. A fault is named only if
+ *    the outcome would have differed without it. Each clause cites its events for the HTML report.
  *
- * why_clients.c tells why clients still wait, what their errors mean, and which jobs they added twice. */
+ * Separately, why_clients.c writes notes about blocked clients, errors and jobs that were added twice. */
 
-/* Appends a line "twice ID: SENTENCE", or likewise with `lost` or `leftover`, for each job with something to
- * explain; or only for one job, if `id` is not empty. The log may lack the oldest events. If it then has too
- * little of that one job, the line is "unknown ID: SENTENCE".
- * Returns false if there is no such job. */
+/* Appends a "KIND ID: DIAGNOSIS" line for each job that needs one, or only for `id` if it is not empty. KIND
+ * is `duplicate`, `lost` or `leftover`, or `unknown` if too many of the requested job's events were dropped
+ * from the log. Returns false if there is no job with that ID. */
 bool why_explain(const struct log *log, struct bytes id, struct buffer *out);
 
-/* Appends the lines with which the event log ends: notes about clients, then those of why_explain. Each is
- * followed by a line "events TIME ..." with the events that it speaks of, as history_cite writes them. For a
- * job, that line may end with "advice=TOPIC"; see history_advise. */
+/* Appends the lines that end the event log: the client notes, then the job diagnoses. Each is followed by an
+ * "events TIME ..." line that lists the cited events (see history_cite). For a job, that line may end with
+ * "advice=TOPIC" (see history_advise). */
 void why_explain_all(const struct log *log, struct buffer *out);
 
 #endif

@@ -5,14 +5,14 @@
 #include "mockd/conn/session.h"
 #include "mockd/why/history.h"
 
-/* ---- Clients that wait ---- */
+/* ---- Blocked clients ---- */
 
 static void explain_getjob(const struct mockd *cluster, const struct waiter *waiter, struct buffer *out)
 {
-    const char *before = "GETJOB waits for a job of ";
+    const char *separator = "GETJOB is waiting for a job from ";
 
-    for (size_t i = 0; i < waiter->wait_count; i++, before = " or ") {
-        buffer_add_text(out, before);
+    for (size_t i = 0; i < waiter->wait_count; i++, separator = " or ") {
+        buffer_add_text(out, separator);
         buffer_add_quoted(out, queue_name(waiter->waits[i].queue), SIZE_MAX);
     }
     FOR_EACH_NODE_UP (node, cluster)
@@ -21,14 +21,14 @@ static void explain_getjob(const struct mockd *cluster, const struct waiter *wai
 
             if (queue == NULL || queue->jobs.count == 0)
                 continue;
-            buffer_printf(out, ", which %s has queued", node->name);
+            buffer_printf(out, ", and %s has one queued", node->name);
             return;
         }
-    buffer_add_text(out, ", and no node has queued one");
+    buffer_add_text(out, ", but no node has one queued");
 }
 
-/* Returns false if the client does not wait, or if it only waits for messages that are on their way. */
-static bool explain_wait(const struct mockd *cluster, const struct client *client, struct buffer *out)
+/* Explains why a client is blocked. Returns false if it is not, or is only awaiting in-flight messages. */
+static bool explain_blocked(const struct mockd *cluster, const struct client *client, struct buffer *out)
 {
     const struct session *session = container_of(client, const struct session, client);
 
@@ -43,78 +43,76 @@ static bool explain_wait(const struct mockd *cluster, const struct client *clien
     return true;
 }
 
-static void tell_waits(const struct mockd *cluster, struct buffer *out)
+static void note_blocked_clients(const struct mockd *cluster, struct buffer *out)
 {
-    struct buffer sentence = {0};
+    struct buffer text = {0};
 
     FOR_EACH_NODE_UP (node, cluster)
         AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
-            sentence.size = 0;
-            if (client->label != NULL && explain_wait(cluster, client, &sentence))
-                buffer_printf(out, "note %s: %.*s\n", client->label, BYTES_ARG(buffer_bytes(&sentence)));
+            text.size = 0;
+            if (client->label != NULL && explain_blocked(cluster, client, &text))
+                buffer_printf(out, "note %s: %.*s\n", client->label, BYTES_ARG(buffer_bytes(&text)));
         }
-    buffer_fini(&sentence);
+    buffer_fini(&text);
 }
 
 /* ---- Errors ---- */
 
 #define TOO_FEW_NODES "-NOREPL Not enough reachable nodes"
 
-/* What to do about errors of Disque that do not say it. The first row whose error is a part of the reply. */
+/* Suggested fixes for Disque errors. The first row whose `error` occurs in the reply applies. */
 static const struct {
-    const char *error, *cure;
-} cures[] = {
+    const char *error, *hint;
+} hints[] = {
     {"-ERR wrong number of arguments for 'hello'",
-     "Disque does not know protocol 3 of Redis: set \"protocol: 2\" in ioredis, or the like in other "
-     "clients"},
-    {"-OOM command", "the memory of its node is full: acknowledge jobs, or raise maxmemory"},
-    {"I'm out of memory", "ADDJOB found no node with free memory: acknowledge jobs, or raise maxmemory"},
-    {"I'm leaving the cluster", "a node that is leaving keeps no new jobs: add them at another one"},
+     "Disque does not support RESP3: set \"protocol: 2\" in ioredis, or the equivalent in other clients"},
+    {"-OOM command", "the node is out of memory: acknowledge jobs or raise maxmemory"},
+    {"I'm out of memory", "ADDJOB found no node with free memory: acknowledge jobs or raise maxmemory"},
+    {"I'm leaving the cluster", "a leaving node does not store new jobs: add them on another node"},
     {TOO_FEW_NODES,
-     "ADDJOB needs more copies than there are nodes to keep them: start nodes, or ask for fewer by "
-     "REPLICATE"},
+     "ADDJOB needs more replicas than there are available nodes: start more nodes or lower REPLICATE"},
 };
 
-/* The sentence about a failure, or NULL. */
+/* Returns the note text for an error reply or a failed replication, or NULL for any other event. */
 static const char *find_failure(const struct event *event)
 {
     if (event->kind == EVENT_CLIENT && strncmp(event->word, COPIES_FAILED, strlen(COPIES_FAILED)) == 0)
         return event->word + strlen(COPIES_FAILED);
-    for (size_t i = 0; i < ARRAY_LEN(cures) && event->kind == EVENT_REPLY; i++)
-        if (event->text[0] == '-' && strstr(event->text, cures[i].error) != NULL)
-            return cures[i].cure;
+    for (size_t i = 0; i < ARRAY_LEN(hints) && event->kind == EVENT_REPLY; i++)
+        if (event->text[0] == '-' && strstr(event->text, hints[i].error) != NULL)
+            return hints[i].hint;
     return NULL;
 }
 
-/* ADDJOB found too few nodes. Names those that its node takes for failed, unless there are too few anyway. */
-static void tell_failed_nodes(const struct job_history *history, const struct event *refusal, int node_count,
-                              struct buffer *out)
+/* Lists the peers considered failed when ADDJOB was rejected, unless REPLICATE exceeds the cluster size. */
+static void print_failed_nodes(const struct job_history *history, const struct event *rejection,
+                               int node_count, struct buffer *out)
 {
     const struct event *request =
-        event_last(history->events, refusal, FILTER(EVENT_REQUEST, "ADDJOB", .from = refusal->from));
-    struct event_filter of_peer = FILTER(EVENT_PEER, .node = refusal->node);
-    int64_t copies = 0;
+        event_last(history->events, rejection, FILTER(EVENT_REQUEST, "ADDJOB", .from = rejection->from));
+    struct event_filter peer_filter = FILTER(EVENT_PEER, .node = rejection->node);
+    int64_t replicas = 0;
 
     for (size_t i = 4; request != NULL && i + 1 < request->argc; i++)
         if (bytes_is_word(request->argv[i], "REPLICATE"))
-            bytes_to_integer(request->argv[i + 1], &copies);
-    for (const struct event *peer = history->events; peer < refusal && copies <= node_count; peer++) {
-        const struct event *trouble;
+            bytes_to_integer(request->argv[i + 1], &replicas);
+    for (const struct event *peer = history->events; peer < rejection && replicas <= node_count; peer++) {
+        const struct event *outage;
 
-        of_peer.from = peer->from;
+        peer_filter.from = peer->from;
         if (peer->kind != EVENT_PEER || !is_one_of(peer->word, "fail? fail") ||
-            event_last(history->events, refusal, of_peer) != peer)
+            event_last(history->events, rejection, peer_filter) != peer)
             continue;
-        trouble = history_find_outage(history, peer->from, refusal);
+        outage = history_find_outage(history, peer->from, rejection);
         buffer_printf(out, "%s %s, and ", peer->from,
-                      trouble == NULL                      ? "cannot be reached"
-                      : strcmp(trouble->word, "down") == 0 ? "is down"
-                                                           : "is frozen");
+                      outage == NULL                      ? "is unreachable"
+                      : strcmp(outage->word, "down") == 0 ? "is down"
+                                                          : "is frozen");
     }
 }
 
-/* Says how often it happened: a producer in the background does not stop at an error. */
-static void tell_failure(const struct job_history *history, const struct event *event, int node_count,
+/* Writes one note per distinct error, with a count, because background producers continue after errors. */
+static void note_failure(const struct job_history *history, const struct event *event, int node_count,
                          struct buffer *out)
 {
     const char *failure = find_failure(event), *next;
@@ -125,7 +123,7 @@ static void tell_failure(const struct job_history *history, const struct event *
     history_cite(history, event);
     buffer_printf(out, "note %s: ", event->from);
     if (event->kind == EVENT_REPLY && strstr(event->text, TOO_FEW_NODES) != NULL)
-        tell_failed_nodes(history, event, node_count, out);
+        print_failed_nodes(history, event, node_count, out);
     buffer_add_text(out, failure);
     while (++event < history->end)
         count += (next = find_failure(event)) != NULL && strcmp(next, failure) == 0;
@@ -136,7 +134,7 @@ static void tell_failure(const struct job_history *history, const struct event *
 
 /* ---- Jobs that were added twice ---- */
 
-static bool are_equal(const struct event *request, const struct event *other)
+static bool requests_equal(const struct event *request, const struct event *other)
 {
     size_t i = 0;
 
@@ -145,66 +143,66 @@ static bool are_equal(const struct event *request, const struct event *other)
     return i == request->argc && i == other->argc;
 }
 
-/* A client did not get the ID of its job, and one sent the same ADDJOB again. Returns that job; or NULL if
- * there is none. */
-static const struct event *explain_repetition(const struct job_history *history, const struct event *job)
+/* Detects an ADDJOB that was resent because its reply was lost or late. Describes what happened to the reply
+ * and returns the event that created the second job, or NULL if there is none. */
+static const struct event *explain_resend(const struct job_history *history, const struct event *job)
 {
     const struct event *request =
         event_last(history->events, job, FILTER(EVENT_REQUEST, "ADDJOB", .from = job->from));
-    const struct event *over = job; /* the reply; or what the client did next, if a fault took that */
+    const struct event *next = job; /* the reply, or the client's next action if the reply was lost */
     bool is_hit = request != NULL && event_first(request, job, FILTER(EVENT_HIT, .from = job->from)) != NULL;
 
-    while (++over < history->end && (strcmp(over->from, job->from) != 0 ||
-                                     (over->kind != EVENT_REQUEST && over->kind != EVENT_CLIENT &&
-                                      (is_hit || over->kind != EVENT_REPLY))))
+    while (++next < history->end && (strcmp(next->from, job->from) != 0 ||
+                                     (next->kind != EVENT_REQUEST && next->kind != EVENT_CLIENT &&
+                                      (is_hit || next->kind != EVENT_REPLY))))
         ;
-    if (request == NULL || over == history->end || over->kind == EVENT_REPLY ||
-        !history_print_lost_reply(history, job, over))
+    if (request == NULL || next == history->end || next->kind == EVENT_REPLY ||
+        !history_print_lost_reply(history, job, next))
         return NULL;
-    for (const struct event *at = over; at < history->end; at++) {
+    for (const struct event *at = next; at < history->end; at++) {
         if (at->kind == EVENT_JOB && strcmp(at->job, job->job) == 0 && is_one_of(at->by, "closed timeout"))
-            return NULL; /* the node did not keep it */
-        if (at->kind == EVENT_REQUEST && are_equal(at, request))
+            return NULL; /* the node discarded the first job */
+        if (at->kind == EVENT_REQUEST && requests_equal(at, request))
             return event_first(at, history->end, FILTER(EVENT_JOB, .by = "ADDJOB", .from = at->from));
     }
     return NULL;
 }
 
-static void tell_repetition(const struct job_history *history, const struct event *job, struct buffer *out)
+static void note_resent_job(const struct job_history *history, const struct event *job, struct buffer *out)
 {
-    const struct event *again;
+    const struct event *second;
 
     if (job->kind != EVENT_JOB || job->queue.data == NULL || !is_one_of(job->by, "ADDJOB") ||
-        (again = explain_repetition(history, job)) == NULL)
+        (second = explain_resend(history, job)) == NULL)
         return;
-    history_cite(history, again);
+    history_cite(history, second);
     buffer_printf(out, "note %s: %s, so %s added the job again: %s\n", job->from, history->out->data,
-                  again->from, again->job);
+                  second->from, second->job);
 }
 
-void why_explain_failures(const struct log *log, bool tells_events, struct buffer *out)
+void why_explain_failures(const struct log *log, bool cite_events, struct buffer *out)
 {
     size_t count;
     const struct event *events = log_events(log, &count);
-    struct buffer sentence = {0}, shown = {0};
+    struct buffer text = {0}, citations = {0};
     const struct job_history history = {
-        .events = events, .end = events + count, .out = &sentence, .shown = &shown};
+        .events = events, .end = events + count, .out = &text, .shown = &citations};
 
     for (const struct event *event = events; event < history.end; event++) {
         size_t size = out->size;
 
-        sentence.size = shown.size = 0;
-        tell_failure(&history, event, log->port_count, out);
-        tell_repetition(&history, event, out);
-        if (tells_events && out->size > size)
-            buffer_printf(out, "events%s\n", shown.data);
+        text.size = citations.size = 0;
+        note_failure(&history, event, log->port_count, out);
+        note_resent_job(&history, event, out);
+        if (cite_events && out->size > size)
+            buffer_printf(out, "events%s\n", citations.data);
     }
-    buffer_fini(&sentence);
-    buffer_fini(&shown);
+    buffer_fini(&text);
+    buffer_fini(&citations);
 }
 
 void why_explain_clients(const struct mockd *cluster, struct buffer *out)
 {
-    tell_waits(cluster, out);
+    note_blocked_clients(cluster, out);
     why_explain_failures(&cluster->log, false, out);
 }

@@ -4,15 +4,14 @@
 
 #include "mockd/cluster/cluster.h"
 
-/* Why clients wait for a reply, what to do about errors whose text does not say it, and which clients added a
- * job twice. Each sentence is appended as a line "note CLIENT: SENTENCE". docs/troubleshooting.md explains
- * them. */
+/* Notes that explain blocked clients, obscure error replies and jobs that were added twice. Each note is one
+ * line of the form "note CLIENT: TEXT". See docs/troubleshooting.md. */
 
-/* Appends a note for each kind of error in the event log, and for each job that was added again. With
- * `tells_events`, each has a line "events TIME ..." behind it: see why_explain_all. */
-void why_explain_failures(const struct log *log, bool tells_events, struct buffer *out);
+/* Appends a note for each distinct error in the log and for each job that was added twice. If `cite_events`
+ * is set, each note is followed by an "events TIME ..." line (see why_explain_all). */
+void why_explain_failures(const struct log *log, bool cite_events, struct buffer *out);
 
-/* These, after one for each client that waits. */
+/* Appends a note for each blocked client, followed by the notes from why_explain_failures. */
 void why_explain_clients(const struct mockd *cluster, struct buffer *out);
 
 #endif

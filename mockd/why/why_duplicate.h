@@ -4,10 +4,10 @@
 
 #include "mockd/why/history.h"
 
-/* Why a job was delivered again. A node queues a job again when its retry time is over, unless it has heard
- * that the job is acknowledged, or still worked on. So the cause is why it had not. */
+/* Diagnoses duplicate deliveries. A node requeues a job when its retry timer expires, unless it learns that
+ * the job was acknowledged or is still being processed. The diagnosis explains why that did not happen. */
 
-/* Says why the delivery `two` came after the delivery `one`. Both are an EVENT_JOB. */
-void explain_duplicate(const struct job_history *history, const struct event *one, const struct event *two);
+/* Explains a redelivery. `prev` and `cur` are the EVENT_JOB events of two consecutive deliveries. */
+void explain_duplicate(const struct job_history *history, const struct event *prev, const struct event *cur);
 
 #endif

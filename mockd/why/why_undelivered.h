@@ -4,10 +4,10 @@
 
 #include "mockd/why/history.h"
 
-/* Why no client got a job, or got it again: it is lost, or left over. */
+/* Diagnoses jobs that were lost, or that are left over because no client received or acknowledged them. */
 
-/* Returns "lost" or "leftover", and says why; or NULL if a client got the job, or it was never added. With
- * `tells_held` also says so of a job that a client still has, and returns "leftover". */
-const char *explain_undelivered(const struct job_history *history, bool tells_held);
+/* Writes the diagnosis and returns "lost" or "leftover". Returns NULL if the job was delivered or was never
+ * added. If `include_held` is set, a job that a client is still processing also counts as "leftover". */
+const char *explain_undelivered(const struct job_history *history, bool include_held);
 
 #endif

@@ -101,7 +101,7 @@ class PageTest(BrowserTest):
 
         self.assertRegex(self.text(".map"), "a node crashes and stays down\\s+[0-9]")
         self.assertIn("A job is lost: a node crashes and stays down.", self.text(".list tbody"))
-        self.assertIn("A job was lost: its only copy was on A, which went down.", self.text(".list tbody"))
+        self.assertIn("A job was lost: the only replica was on A, which crashed.", self.text(".list tbody"))
         self.assertIn("found", self.text(".list .result"))
         self.assertNotIn("passed", self.text("body"))
         self.browser.look(390, 844)

@@ -141,12 +141,12 @@ def run(scn, folder, cases, seed=1):
 
 def is_named(fault, sentence):
     """True if the sentence names the fault: its step, or what it does to a node."""
-    words = {"crash": "(went|was|is) down|went down: .*", "freeze": "was frozen|is frozen", "skew": "'s clock was changed"}
+    words = {"freeze": "was frozen|is frozen", "skew": "'s clock was changed"}
     verb, node = fault.split()[:2]
     if fault in sentence or " by ".join(reversed(fault.split("> "))) in sentence:
         return True
     if verb == "crash":
-        return re.search(rf"\b{node}(, which( had [^;,]+,)?)? (went|was|is) down|went down: .*\b{node}\b", sentence) is not None
+        return re.search(rf"\b{node}(, which)? (crashed|(was|is) down)|went down: .*\b{node}\b", sentence) is not None
     return verb in words and re.search(rf"\b{node} ?({words[verb]})", sentence) is not None
 
 
@@ -189,7 +189,7 @@ def find_needed(case, result, others, good):
 
 def is_idle(result, other):
     """True if without a fault nothing is different, and nothing takes its place in the sentence."""
-    clauses, others = (set(re.split("[:;,] (?:and |but |then |so )?", sentence)) for sentence in (result.sentence, other.sentence))
+    clauses, others = (set(re.split("[:;,] (?:and |but |then |so )?", sentence.replace("requeued it", "requeued the job"))) for sentence in (result.sentence, other.sentence))
     return other.kind == result.kind and others <= clauses
 
 
@@ -200,7 +200,7 @@ def judge(case, result, runs):
     named = {i for i, (_, fault) in enumerate(case.faults) if is_named(fault, result.sentence)}
     if re.search("took .* to acknowledge|did not acknowledge", result.sentence):
         named.add(WORKER)
-    if "its TTL was over" in result.sentence:
+    if "TTL expired" in result.sentence:
         named.add(TTL)
     idle = [case.faults[i][1] for i in named - {WORKER, TTL} if all(is_idle(result, others[i]) for others in runs)]
     if idle:

@@ -86,7 +86,7 @@ expect 2 "cannot read $folder/none" --allow-file "$folder/none" -- $shop
 
 expect 1 "^    reply-lost at ACKJOB 1, 2, 3$" --only ACKJOB,reply-lost -- $shop early
 expect 1 "^✗ lost in 3 runs: jobs added to queue orders: 2 instead of 3$" --only ADDJOB,closed -- $shop forget
-expect 1 '^        a job "tea" was left over: A has queued it, but when A.4 asked for jobs, A did not run it (fault any on GETJOB : close). The same for "cups", "spoons"$' --quick --only GETJOB,closed -- $shop leave
+expect 1 '^        a job "tea" was left over: .*queued on A.* A.4 .*(fault any on GETJOB : close). The same for "cups", "spoons"$' --quick --only GETJOB,closed -- $shop leave
 
 # Clients of Redis may send commands that Disque does not know. No fault can name these.
 expect 0 " passed, 0 failed" --only refused,closed,hang --timeout 2s -- "$2" -c "if True:

@@ -254,7 +254,8 @@ static void the_event_log_of_each_cluster_ends_with_what_is_left(void **state)
 
         say(client, i == 0 ? "ADDJOB one body 0\r\n" : "ADDJOB two body 0\r\n");
         read_until(client, "\r\n", answer, sizeof(answer));
-        snprintf(expected[i], sizeof(expected[i]), " why leftover %.40s: A has queued it, ", answer + 1);
+        snprintf(expected[i], sizeof(expected[i]), " why leftover %.40s: the job is queued on A, ",
+                 answer + 1);
         if (i == 0)
             assert_roundtrip(connect_port(world, world->control), "new", "+OK\r\n");
     }

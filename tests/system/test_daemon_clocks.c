@@ -271,8 +271,7 @@ static void drain_waits_for_workers_in_real_time(void **state)
     say(worker, "ADDJOB q body 0\r\n");
     read_until(worker, "\r\n", reply, sizeof(reply));
     snprintf(ack, sizeof(ack), "ACKJOB %.40s\r\n", reply + 1);
-    assert_error(control, "drain within 10ms", "FAILED",
-                 "queued by A; first job: A has queued it, and no client");
+    assert_error(control, "drain within 10ms", "FAILED", "queued by A; first job: the job is queued on A");
     say(worker, "GETJOB FROM q\r\n");
     read_until(worker, "body\r\n", reply, sizeof(reply));
     assert_error(control, "drain within 10ms", "FAILED", "delivered by A");

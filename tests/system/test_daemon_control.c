@@ -363,7 +363,7 @@ static void why_names_the_cause_for_all_jobs_or_one(void **state)
     read_until(control, "-ERR", text, sizeof(text));
 
     assert_memory_equal(text, "*1\r\n", 4);
-    assert_non_null(strstr(text, ": B has queued it, "));
+    assert_non_null(strstr(text, "queued on B"));
     assert_clean_shutdown(world, SIGTERM);
 }
 
@@ -380,7 +380,7 @@ static void why_tells_clients_what_to_send_instead(void **state)
     say(control, "why\r\nfrob\r\n");
     read_until(control, "-ERR", text, sizeof(text));
 
-    assert_non_null(strstr(text, "note B.1: Disque does not know protocol 3 of Redis: "));
+    assert_non_null(strstr(text, "note B.1: Disque does not support RESP3"));
     assert_non_null(
         strstr(text, "note B.1: ADDJOB needs 3 copies, but A is down: ask for fewer by REPLICATE 2\r\n"));
     assert_clean_shutdown(world, SIGTERM);

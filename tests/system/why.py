@@ -25,36 +25,37 @@ chaos for 30s crash=1/10s freeze=1/10s partition=1/10s link=1/5s duration=4s
 settle within 5m
 wait 5s
 """
-FATES = {"lost": "lost", "held back": "held", "late": "late"}
+FATES = {"lost": "lost", "blocked": "held", "delayed": "late"}
 
 
 # What a sentence says, and an event that must be shown with it.
 CLIENT = r"([A-D]\.[\w-]+)"
 SHOWN = [
     (r"(\w+) from (\w) to (\w) was", r"\2->\3 \1 "),
-    (r"from (\w) to (\w) was (lost|held|late)", r"\1->\2 \3 #"),
-    (r" reached (\w) only after that \(", r"\w->\1 (?:late|held) #"),
+    *((rf"from (\w) to (\w) was {word}", rf"\1->\2 {keyword} #") for word, keyword in FATES.items()),
+    (r" reached (\w) only afterward \(", r"\w->\1 (?:late|held) #"),
     (r"(?:\(|, then )((?:partition|hold|drop|link|fault) [^()]*?)(?=\)|, then )", r"fault \d+ begins \1$"),
     (r"\(fault ", r"\S+ fault "),
-    (r"\b([A-D]) refused it \(-", r"\1\.\S+ < -"),
-    (r"\b([A-D])(?:, which has a copy,)?(?: has queued it, but| had queued it, but)? (?:was|is) frozen", r"\1 frozen$"),
-    (r"\b([A-D])(?: with NOHANG)?(?:, which [^,]*,)?(?:, which)? (?:went|was|is) down", r"\1 down"),
-    (r"(?<=[:,] )([A-D])(?=,|$)", r"\1 down"),  # all nodes with a copy went down: B, C
-    (r"(?:its only copy was on|went down:) ([A-D])", r"\1 job "),
-    (r"\b([A-D]),? (?:which has a|queues its|does not queue its) copy", r"\1 job "),
+    (r"\b([A-D]) rejected the request \(-", r"\1\.\S+ < -"),
+    (r"\b([A-D])(?:, which)? (?:was|is) frozen", r"\1 frozen$"),
+    (r"\b([A-D])(?:, which)? (?:crashed|(?:shut|was|is) down)", r"\1 down"),
+    (r"(?<=[:,] )([A-D])(?=,|$)", r"\1 down"),  # all nodes with a replica went down: B, C
+    (r"(?:the only replica was on|went down:) ([A-D])", r"\1 job "),
+    (r"\b([A-D]) (?:(?:will|would) not queue its replica|(?<=holder . )(?:is|was) frozen)", r"\1 job "),
     (r"([A-D])'s clock was changed", r"\1 skew "),
-    (r"\b([A-D]) (?:queued it|has queued it|had queued it|had it queued)", r"\1 job \S+ (?:active|queued) .*by "),
-    (CLIENT + " (?:acknowledged|deleted) it", r'\1 (?:>|waits with|refused with) "(?:ACKJOB|FASTACK|DELJOB)"'),
+    (r"\b([A-D]) (?:had |re)?queued (?:it|the job)", r"\1 job \S+ (?:active|queued) .*by "),
+    (r"queued on ([A-D])", r"\1 job \S+ (?:active|queued) .*by "),
+    ("(?<!before )" + CLIENT + " (?:acknowledged|deleted) the job", r'\1 (?:>|waits with|refused with) "(?:ACKJOB|FASTACK|DELJOB)"'),
     (r"took \S+ s to acknowledge", r'\S+ (?:>|waits with|refused with) "(?:ACKJOB|FASTACK|DELJOB)"'),
-    (CLIENT + r" (?:got it and )?sent (\w+)", r'\1 (?:>|waits with|refused with) "\2"'),
-    (CLIENT + " got it and has not", r"\w job \S+ active by \1 GETJOB"),
-    (CLIENT + "(?:, the last client to ask for jobs,)?(?: had)? (?:asked|got others)", r'\1 (?:>|waits with|refused with) "GETJOB"'),
+    (CLIENT + r" (?:received the job and )?sent (\w+)", r'\1 (?:>|waits with|refused with) "\2"'),
+    (CLIENT + " received the job but has not", r"\w job \S+ active by \1 GETJOB"),
+    (r"(?:GETJOB \(from|only after) " + CLIENT, r'\1 (?:>|waits with|refused with) "GETJOB"'),
     (r"\(PAUSE [^()]*? by " + CLIENT, r'\1 > "PAUSE"'),
-    ("by YOURJOBS(?! only)", "[A-D]=>[A-D] YOURJOBS "),
-    ("its TTL was over", r"\w job \S+ \w+ by TTL"),
+    ("via YOURJOBS(?! only)", "[A-D]=>[A-D] YOURJOBS "),
+    ("TTL expired", r"\w job \S+ \w+ by TTL"),
 ]
 SHOWN_OF_NOTES = [
-    (r"reply with (\S+) (?:did not|was late)", r"\w job \1 \S+ .*by \S+ ADDJOB$"),
+    (r"reply with (\S+) did not", r"\w job \1 \S+ .*by \S+ ADDJOB$"),
     (r"added the job again: (\S+)$", r"\w job \1 \S+ .*by \S+ ADDJOB$"),
     (r"\(fault ", r"\S+ fault "),
     (r"\((fault [^()]*)\)", r"fault \d+ begins \1$"),
@@ -113,7 +114,7 @@ def check_message(log, job, type_, link, fate, cause):
     """A message about the job, between these nodes, was lost or late for this cause."""
     numbers = re.findall(rf" {link} {type_} (?:{re.escape(job)}|D-\S+) #(\d+)\n", log)
     events = [rf" {link} {FATES[fate]} #{number}" for number in numbers]
-    if re.search(r" (was down|had no connection to \S+|does not know \S+)$", cause):
+    if re.search(r" (was down|had no connection to \S+|did not know \S+)$", cause):
         return any(re.search(event + " by (down|closed|unknown)\n", log) for event in events)
     events += [rf" {link} {other} #{number}" for number in numbers for other in FATES.values() if ", then " in cause]
     return all(any(is_fault(log, event, part) for event in events) for part in cause.split(", then "))
@@ -141,25 +142,25 @@ def is_true(log, job, sentence):
     sentence = sentence.split("; then ")[0]
     earlier = log[:[found.start() for found in re.finditer(re.escape(f" job {job} active by ") + r"\S+ GETJOB", log)][1:2][0]]
     asked = re.findall(rf' (\S+) > "(?:ACKJOB|FASTACK)"[^\n]*"{re.escape(job)}"', earlier)
-    message = re.search(r"(\w+) from (\w+) to (\w+) was (lost|held back|late) \((.*)\)", sentence)
-    refused = re.match(r"(\S+) sent ACKJOB, but \w+ did not run it \((.*)\)", sentence)
+    message = re.search(r"(\w+) from (\w+) to (\w+) was (lost|blocked|delayed) \((.*)\)", sentence)
+    refused = re.match(r"(\S+) sent ACKJOB, but \w+ did not execute the request \((.*)\)", sentence)
     if message:
         type_, sender, receiver, fate, cause = message.groups()
         if not check_message(log, job, type_, f"{sender}->{receiver}", fate, cause):
             return False
     if refused:
         return refused[1] in asked and is_fault(earlier, rf" {re.escape(refused[1])} fault close", refused[2])
-    if " acknowledged it, but " in sentence:
+    if " acknowledged the job, but " in sentence:
         return sentence.split()[0] in asked
-    silent = re.match(r"(\w+) queued it while (\w+) had it queued, because \1 did not tell \2", sentence)
+    silent = re.match(r"(\w+) queued the job while it was still queued on (\w+), because \1 did not notify \2", sentence)
     if silent:
         return not told(earlier, re.escape(job), *silent.groups())
-    slow = re.match(r"(\S+) took (\S+) s to acknowledge it", sentence)
+    slow = re.match(r"(\S+) took (\S+) s to acknowledge the job", sentence)
     if slow:
         return took(log, re.escape(job), re.escape(slow[1]), slow[2])
-    if "did not acknowledge it" in sentence or " before " in sentence:  # the job was queued again
+    if "did not acknowledge the job" in sentence or " before " in sentence:  # the job was queued again
         return not re.search(rf' > "(?:ACKJOB|FASTACK)"[^\n]*"{re.escape(job)}"', earlier[:earlier.rfind(f" job {job} queued by RETRY")])
-    return "older than the log" not in sentence
+    return "may predate the log" not in sentence
 
 
 def check(scn, folder, seed):

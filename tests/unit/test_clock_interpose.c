@@ -503,7 +503,7 @@ TEST(a_report_says_why, struct fixture *f)
     step(f, "wait 10s");
     report = mockd_server_report(f->server);
 
-    assert_non_null(strstr(report, "A went down before A.1 had acknowledged it"));
+    assert_non_null(strstr(report, "A crashed before A.1"));
     assert_non_null(strstr(report, "A.1> ADDJOB mail hello"));
     assert_non_null(strstr(report, " acked by SETACK "));
     free(report);

@@ -155,19 +155,13 @@ TEST_NO_FIXTURE(drain_waits_for_all_jobs_and_names_what_is_left)
     } rows[] = {
         {{"1"}, "drain within 9s", "none", 0},
         {{ADD}, "drain other within 9s", "none", 0},
-        {{ADD},
-         "drain within 9s",
-         "$ queued by A; first job: A has queued it, and no client has asked for jobs",
-         9},
+        {{ADD}, "drain within 9s", "$ queued by A; first job: the job is queued on A", 9},
         {{ADD, "A> GETJOB FROM q"}, "drain q within 2s", "$ delivered by A", 2},
         {{ADD, ADD, ADD, ADD},
          "drain within 1s",
          "$ queued by A, $ queued by A, $ queued by A; first job: ",
          1},
-        {{ADD_ONE, "crash A"},
-         "drain within 9s",
-         "$ lost; first job: its only copy was on A, which went down",
-         0},
+        {{ADD_ONE, "crash A"}, "drain within 9s", "$ lost; first job: the only replica was on A", 0},
         {{"B> ADDJOB q body 0 REPLICATE 1", ADD, "crash B"}, "drain within 9s", "$ lost; first job: ", 0},
         {{ADD, "A> ADDJOB p body 0", "A> DELJOB $", "B> DELJOB $"}, "drain p within 9s", NULL, 0},
         {{ADD_ONCE, "A> GETJOB FROM q"}, "drain within 9s", NULL, 0},
@@ -175,7 +169,7 @@ TEST_NO_FIXTURE(drain_waits_for_all_jobs_and_names_what_is_left)
         {{ADD_DELAYED}, "drain within 9s", "$ queued by A; first job: ", 9},
         {{ADD_ONE, "B> ADDJOB q body 0 REPLICATE 1", "B> ADDJOB q body 0 REPLICATE 1", "crash B"},
          "drain within 9s",
-         "$ lost, $ lost; first job: its only copy was on B, which went down",
+         "$ lost, $ lost; first job: the only replica was on B",
          0},
         {{"A> ADDJOB p body 0", "A> DELJOB $", "B> DELJOB $", ADD},
          "drain p q within 9s",
@@ -219,7 +213,8 @@ TEST_NO_FIXTURE(a_report_has_the_first_causes_and_the_last_events)
 
     rest = buffer_bytes(&report);
     line = bytes_cut(&rest, '\n');
-    assert_true(bytes_is(line, "note B.w: GETJOB waits for a job of \"p\", and no node has queued one"));
+    assert_true(
+        bytes_is(line, "note B.w: GETJOB is waiting for a job from \"p\", but no node has one queued"));
     while ((line = bytes_cut(&rest, '\n')).size > 0) {
         assert_memory_equal(line.data, "leftover D-", 7);
         causes++;

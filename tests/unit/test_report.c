@@ -230,10 +230,10 @@ TEST(a_report_is_complete, struct fixture *f)
                         "    expected: nil\n"
                         "    got:      \"ID\"\n"
                         "    $job is \"ID\"\n"
-                        "    why:      $job was delivered twice: A.1 did not acknowledge it within RETRY\n"
-                        "              1 s, so A queued it again\n"
-                        "              $jo is left over: A has queued it, but A.1, the last client to ask\n"
-                        "              for jobs, asked for those of \"one\"\n"
+                        "    why:      $job was delivered twice: A.1 did not acknowledge the job within\n"
+                        "              RETRY 1 s, so A requeued it\n"
+                        "              $jo is left over: the job is queued on A, but the last GETJOB\n"
+                        "              (from A.1) requested jobs from \"one\"\n"
                         "    after 2.500 s of cluster time, seed 7\n"
                         "    last events:\n"
                         "         0.000 s  A.1 < +$jo\n"
@@ -263,8 +263,8 @@ TEST(with_steps_a_success_has_its_reasons_too, struct fixture *f)
     "# T\ncluster 1 jitter=off\nA> ADDJOB q x 0 RETRY 1\n  $job\nA> GETJOB FROM q\nwait 2s\nA> GETJOB FROM " \
     "q\n"
 #define WHY                                                                                                  \
-    "    why:      $job was delivered twice: A.1 did not acknowledge it within RETRY\n"                      \
-    "              1 s, so A queued it again\n"
+    "    why:      $job was delivered twice: A.1 did not acknowledge the job within\n"                       \
+    "              RETRY 1 s, so A requeued it\n"
     const char *why;
 
     run_and_report(f, "x.scn", TWICE);

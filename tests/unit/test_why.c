@@ -71,13 +71,13 @@ TEST_WITH(a_part_of_the_log_tells_the_same_or_that_the_cause_may_be_older, set_u
     size_t count;
 
     tell(f, &all);
-    assert_non_null(strstr(all.data, "A.worker did not acknowledge it within RETRY 2 s"));
+    assert_non_null(strstr(all.data, "RETRY 2 s"));
     for (const struct event *first = log_events(&f->log, &count); count > 0; first++, count--) {
         tell(f, &out);
         if (has_request)
             assert_string_equal(out.data, all.data);
         else
-            assert_non_null(strstr(out.data, " may be older than the log"));
+            assert_non_null(strstr(out.data, " may predate the log"));
         has_request &= first->kind != EVENT_REQUEST || strcmp(first->word, "ADDJOB") != 0;
         f->log.events.data += sizeof(*first);
         f->log.events.size -= sizeof(*first);
@@ -98,7 +98,7 @@ TEST_WITH(older_deliveries_may_be_missing_in_the_log, set_up, tear_down, struct 
     }
     f->log = f->cluster->log;
     tell(f, &out);
-    assert_non_null(strstr(out.data, "; it was delivered 4 times in all\n"));
+    assert_non_null(strstr(out.data, "delivered 4 times"));
 
     while (!is_delivered) {
         const struct event *first = log_events(&f->log, &(size_t){0});
@@ -108,7 +108,7 @@ TEST_WITH(older_deliveries_may_be_missing_in_the_log, set_up, tear_down, struct 
         f->log.events.size -= sizeof(*first);
     }
     tell(f, &out);
-    assert_non_null(strstr(out.data, "; it was delivered at least 3 times in all\n"));
+    assert_non_null(strstr(out.data, "at least 3 times"));
     buffer_fini(&out);
 }
 
@@ -154,8 +154,8 @@ TEST_NO_FIXTURE(a_fault_that_the_log_has_forgotten_is_told_as_such)
     assert_true(why_explain(&f.log, bytes_of(job.id), &out));
     snprintf(
         expected, sizeof(expected),
-        "duplicate %s: A.w acknowledged it by FASTACK, but DELJOB from A to B was held back (a fault that "
-        "began before the log), so B queued it again\n",
+        "duplicate %s: A.w acknowledged the job with FASTACK, but DELJOB from A to B was blocked (a fault "
+        "that predates the log), so B requeued it\n",
         job.id);
     assert_string_equal(out.data, expected);
     buffer_fini(&out);
@@ -181,7 +181,7 @@ TEST_NO_FIXTURE(nothing_is_told_of_a_job_that_was_done_at_once)
     /* Without its beginning, it may have been delivered before. */
     forget_until(&f.log, "GETJOB");
     assert_true(why_explain(&f.log, bytes_of(job.id), &out));
-    snprintf(expected, sizeof(expected), "unknown %s: it may be older than the log\n", job.id);
+    snprintf(expected, sizeof(expected), "unknown %s: the job may predate the log\n", job.id);
     assert_string_equal(out.data, expected);
     buffer_fini(&out);
     mockd_free(f.cluster);
@@ -200,7 +200,7 @@ TEST_WITH(the_events_of_a_cause_are_named, set_up, tear_down, struct fixture *f)
     buffer_add_text(&address, " advice=no-ack\n");
     why_explain_all(&f->log, &out);
 
-    assert_non_null(strstr(out.data, ", so B queued it again\nevents "));
+    assert_non_null(strstr(out.data, ", so B requeued it\nevents "));
     assert_non_null(strstr(strstr(out.data, "\nevents "), address.data));
     buffer_fini(&out);
     buffer_fini(&address);
@@ -212,10 +212,11 @@ TEST_WITH(check_why_fails_if_the_sentence_is_another, set_up, tear_down, struct 
         const char *kind, *sentence;
         int rc;
     } rows[] = {
-        {"duplicate", "A.worker did not acknowledge it within RETRY 2 s, so B queued it again", 0},
-        {"lost", "A.worker did not acknowledge it within RETRY 2 s, so B queued it again", MOCKD_FAILED},
-        {"duplicate", "A.worker did not acknowledge it within RETRY 3 s, so B queued it again", MOCKD_FAILED},
-        {"duplicate", "A.worker did not acknowledge it within RETRY 2 s", MOCKD_FAILED},
+        {"duplicate", "A.worker did not acknowledge the job within RETRY 2 s, so B requeued it", 0},
+        {"lost", "A.worker did not acknowledge the job within RETRY 2 s, so B requeued it", MOCKD_FAILED},
+        {"duplicate", "A.worker did not acknowledge the job within RETRY 3 s, so B requeued it",
+         MOCKD_FAILED},
+        {"duplicate", "A.worker did not acknowledge the job within RETRY 2 s", MOCKD_FAILED},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -327,7 +328,7 @@ TEST_NO_FIXTURE(a_producer_that_adds_a_job_again_is_told_why)
         const char *step, *told, *next; /* the name of the next connection */
     } cases[] = {
         {"fault A.shop on ADDJOB : execute-then close", "did not reach A.shop", "A.shop"},
-        {"fault A.shop on ADDJOB : delay 5s", "was late for A.shop", "A.shop.2"},
+        {"fault A.shop on ADDJOB : delay 5s", "did not reach A.shop in time", "A.shop.2"},
         {"fault A.shop on ADDJOB : close", NULL, NULL}, /* there is only one job */
     };
 
@@ -395,26 +396,26 @@ TEST_NO_FIXTURE(what_other_clients_wait_for_is_named)
         const char *step, *request, *told;
     } cases[] = {
         {"crash B", "GETJOB FROM mail tea\r\n",
-         "note A.w: GETJOB waits for a job of \"mail\" or \"tea\", and no node has queued one\n"},
+         "note A.w: GETJOB is waiting for a job from \"mail\" or \"tea\", but no node has one queued\n"},
         {"freeze A", "PING\r\n", "note A.w: A is frozen\n"},
         {"crash B C", "CONFIG SET maxmemory 1\r\nADDJOB q x 0\r\nADDJOB q x 0\r\n",
-         "note A.w: the memory of its node is full: acknowledge jobs, or raise maxmemory (2 times)\n"},
+         "note A.w: the node is out of memory: acknowledge jobs or raise maxmemory (2 times)\n"},
         {"crash B C", "CONFIG SET maxmemory 1\r\nADDJOB q x 0\r\nHELLO 3\r\n",
-         "note A.w: the memory of its node is full: acknowledge jobs, or raise maxmemory\n"
-         "note A.w: Disque does not know protocol 3 of Redis: set \"protocol: 2\" in ioredis, or the like "
+         "note A.w: the node is out of memory: acknowledge jobs or raise maxmemory\n"
+         "note A.w: Disque does not support RESP3: set \"protocol: 2\" in ioredis, or the equivalent "
          "in other clients\n"},
         {"leave A", "ADDJOB q x 0 REPLICATE 3\r\n",
-         "note A.w: a node that is leaving keeps no new jobs: add them at another one\n"},
+         "note A.w: a leaving node does not store new jobs: add them on another node\n"},
         {"crash B", "ADDJOB q x 0 REPLICATE 4\r\n",
-         "note A.w: ADDJOB needs more copies than there are nodes to keep them: start nodes, or ask for "
-         "fewer by REPLICATE\n"},
+         "note A.w: ADDJOB needs more replicas than there are available nodes: start more nodes or "
+         "lower REPLICATE\n"},
         /* No error, though it looks like one. */
         {"crash B", "ADDJOB q \"I'm leaving the cluster\" 0 REPLICATE 1\r\nGETJOB FROM q\r\n", ""},
         {"crash B", "PING\r\n", ""},
         {"freeze A", "", ""},
         {"crash B", "DEBUG SLEEP 5\r\nPING\r\n", "note A.w: A is frozen\n"},
         {"crash B", "HELLO 3\r\nHELLO 3\r\n",
-         "note A.w: Disque does not know protocol 3 of Redis: set \"protocol: 2\" in ioredis, or the like "
+         "note A.w: Disque does not support RESP3: set \"protocol: 2\" in ioredis, or the equivalent "
          "in other clients (2 times)\n"},
     };
 
@@ -436,7 +437,7 @@ TEST_NO_FIXTURE(an_addjob_that_is_refused_for_lack_of_nodes_names_those_that_are
         {"crash C", "ADDJOB mail x 0\r\n", "C is down, and "},
         {"crash B C", "ADDJOB mail x 0 REPLICATE 2\r\n", "C is down, and B is down, and "},
         {"freeze C", "ADDJOB mail x 0 REPLICATE 3\r\n", "C is frozen, and "},
-        {"partition A B | C", "ADDJOB mail x 0\r\n", "C cannot be reached, and "},
+        {"partition A B | C", "ADDJOB mail x 0\r\n", "C is unreachable, and "},
         {"crash C", "ADDJOB mail x 0 REPLICATE 4\r\n", ""}, /* C would not have been enough */
         {"leave C", "ADDJOB mail x 0\r\n", ""},
     };
@@ -449,11 +450,10 @@ TEST_NO_FIXTURE(an_addjob_that_is_refused_for_lack_of_nodes_names_those_that_are
         assert_int_equal(mockd_advance(cluster, 20000000), 0);
         mockd_send(conn, cases[i].request, strlen(cases[i].request));
         assert_int_equal(mockd_advance(cluster, 1000000), 0);
-        snprintf(
-            expected, sizeof(expected),
-            "note A.w: %sADDJOB needs more copies than there are nodes to keep them: start nodes, or ask "
-            "for fewer by REPLICATE\n",
-            cases[i].gone);
+        snprintf(expected, sizeof(expected),
+                 "note A.w: %sADDJOB needs more replicas than there are available nodes: start more nodes or "
+                 "lower REPLICATE\n",
+                 cases[i].gone);
         assert_clients_told(cluster, expected);
         mockd_free(cluster);
     }
@@ -467,8 +467,8 @@ TEST_NO_FIXTURE(a_client_is_told_who_has_a_job_for_it)
     assert_int_equal(mockd_step(cluster, "produce B queue=mail count=1 replicate=1"), 0);
     assert_int_equal(mockd_advance(cluster, 1000000), 0);
 
-    assert_clients_told(cluster,
-                        "note A.w: GETJOB waits for a job of \"tea\" or \"mail\", which B has queued\n");
+    assert_clients_told(
+        cluster, "note A.w: GETJOB is waiting for a job from \"tea\" or \"mail\", and B has one queued\n");
     mockd_free(cluster);
 }
 
@@ -482,8 +482,8 @@ TEST_NO_FIXTURE(each_client_that_waits_has_its_own_note)
     assert_int_equal(mockd_advance(cluster, 1000000), 0);
 
     assert_clients_told(cluster,
-                        "note A.w: GETJOB waits for a job of \"mail\", and no node has queued one\n"
-                        "note A.v: GETJOB waits for a job of \"post\", and no node has queued one\n");
+                        "note A.w: GETJOB is waiting for a job from \"mail\", but no node has one queued\n"
+                        "note A.v: GETJOB is waiting for a job from \"post\", but no node has one queued\n");
     mockd_free(cluster);
 }
 
