@@ -21,16 +21,16 @@ static bool is_planted(const char *mutant)
 
 /* ---- Messages that are not sent ---- */
 
-void __real_message_tell_holders(struct job *job, enum message_type type, unsigned flags);
-void __wrap_message_tell_holders(struct job *job, enum message_type type, unsigned flags);
+void __real_message_send_to_holders(struct job *job, enum message_type type, unsigned flags);
+void __wrap_message_send_to_holders(struct job *job, enum message_type type, unsigned flags);
 
-void __wrap_message_tell_holders(struct job *job, enum message_type type, unsigned flags)
+void __wrap_message_send_to_holders(struct job *job, enum message_type type, unsigned flags)
 {
     if ((type == MSG_QUEUED && is_planted("queued-not-sent")) ||
         (type == MSG_WORKING && is_planted("working-not-sent")) ||
         (type == MSG_DELJOB && is_planted("deljob-not-sent")))
         return;
-    __real_message_tell_holders(job, type, flags);
+    __real_message_send_to_holders(job, type, flags);
 }
 
 /* ---- Messages that are ignored ---- */
