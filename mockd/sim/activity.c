@@ -30,7 +30,7 @@ struct activity *activity_find(const struct activity_list *activity, const char 
     return NULL;
 }
 
-static void tell(const struct activity *entry, const char *what, const char *text)
+static void log_activity(const struct activity *entry, const char *what, const char *text)
 {
     char fault[32];
 
@@ -44,7 +44,7 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     struct activity *entry = xcalloc(1, sizeof(*entry));
     struct activity *older = name != NULL ? activity_find(activity, name) : NULL;
 
-    /* The new entry hides the older one from activity_find. */
+    /* Free a finished entry with the same name, because activity_find can no longer return it. */
     if (older != NULL && older->done && older->unfinished == NULL)
         free_entry(older);
     entry->log = activity->log;
@@ -55,7 +55,7 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     entry->stop = stop;
     list_prepend(&activity->entries, &entry->in_list);
     entry->number = ++activity->count;
-    tell(entry, "begins", text);
+    log_activity(entry, "begins", text);
     return entry;
 }
 
@@ -75,7 +75,7 @@ void activity_end(struct activity *entry)
 {
     assert(!entry->done);
     entry->done = true;
-    tell(entry, "ends", "");
+    log_activity(entry, "ends", "");
     if (entry->name == NULL && entry->unfinished == NULL)
         free_entry(entry);
 }

@@ -8,25 +8,25 @@
 
 struct log;
 
-/* The faults and the background clients of a run. Steps find them by name, read their hits, and end them. The
- * list owns its entries. An entry may stay after its fault has ended, so that steps can still read its hits.
- */
+/* Registry of the faults and background clients in a run. Steps use it to look them up by name, read their
+ * hit counts and stop them. The list owns its entries. An entry can outlive its fault so that steps can still
+ * read the hit count. */
 struct activity_list {
-    struct log *log;          /* the event log; the owner sets it, and makes `entries` an empty list */
-    uint64_t count;           /* how many entries there were so far */
-    struct list_node entries; /* the faults and background clients, newest first */
+    struct log *log;          /* event log; the owner must set this field and initialize `entries` */
+    uint64_t count;           /* total number of entries ever added */
+    struct list_node entries; /* faults and background clients, newest first */
 };
 
 struct activity {
-    uint64_t number; /* its number in the event log: "fault 3" */
+    uint64_t number; /* number shown in the event log, as in "fault 3" */
     struct log *log;
-    char *name;             /* what the test calls it; or NULL */
-    char *text;             /* the step that began it */
-    const char *unfinished; /* why the test must not end yet, such as ACTIVE_NEVER_HIT; NULL: it may */
+    char *name;             /* name assigned by the test, or NULL */
+    char *text;             /* text of the step that started the activity */
+    const char *unfinished; /* reason the test cannot end yet (e.g. ACTIVITY_NEVER_HIT), or NULL */
     bool done;
-    uint64_t hits; /* messages or requests that the fault has hit; jobs that the client has handled */
-    void *owner;   /* the fault or background client */
-    void (*stop)(void *owner); /* ends the owner, which then calls activity_end */
+    uint64_t hits;             /* messages or requests hit by the fault, or jobs handled by the client */
+    void *owner;               /* the fault or background client */
+    void (*stop)(void *owner); /* stops the owner, which then calls activity_end */
     struct list_node in_list;
 };
 
@@ -34,24 +34,24 @@ struct activity {
 
 void activity_list_fini(struct activity_list *activity);
 
-/* Adds an entry and logs that it begins. Copies name, which may be NULL, and text; `unfinished` is borrowed.
- * `stop` may be NULL. The entry is valid until activity_end. */
+/* Adds an entry and logs its start. `name` and `text` are copied, and `unfinished` is borrowed. `name` and
+ * `stop` may be NULL. The entry remains valid until activity_end is called. */
 struct activity *activity_add(struct activity_list *activity, const char *name, const char *text,
                               const char *unfinished, void *owner, void (*stop)(void *owner));
 
-/* Counts a hit. After one the test may end. */
+/* Records a hit and clears `unfinished`, which allows the test to end. */
 void activity_hit(struct activity *entry);
 
-/* Ends the fault or background client, unless it is over. May free the entry. */
+/* Stops the fault or background client if it is still running. May free the entry. */
 void activity_stop(struct activity *entry);
 
-/* Owners call this when they have ended. Frees the entry if nothing can refer to it. */
+/* Marks the entry as done when its owner stops. Frees the entry unless it is named or unfinished. */
 void activity_end(struct activity *entry);
 
-/* The newest entry of this name, or NULL. */
+/* Returns the newest entry with the given name, or NULL. */
 struct activity *activity_find(const struct activity_list *activity, const char *name);
 
-/* The oldest unfinished entry, or NULL. */
+/* Returns the oldest unfinished entry, or NULL. */
 const struct activity *activity_first_unfinished(const struct activity_list *activity);
 
 #endif

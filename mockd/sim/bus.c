@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Each message on its way has a timer that fires when it arrives. The notice that a channel is lost is a
- * message too (BUS_SIGNAL), so link faults can hold, delay or lose it. */
+/* Each in-flight message has a timer that fires on arrival. The notification that a channel was lost is also
+ * a message (BUS_SIGNAL), so link faults can hold, delay or drop it. */
 #include "mockd/sim/bus.h"
 
 #include "mockd/base/node_name.h"
@@ -29,7 +29,7 @@ struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us,
 
     *bus =
         (struct bus){.clock = clock, .node_count = node_count, .delay_us = delay_us, .transport = transport};
-    bus->nodes = xcalloc(size, sizeof(*bus->nodes)); /* it never moves, as lists point into it */
+    bus->nodes = xcalloc(size, sizeof(*bus->nodes)); /* never reallocated, because lists point into it */
     list_init(&bus->messages);
     list_init(&bus->waiting);
     for (int i = 0; i < node_count; i++) {
@@ -56,8 +56,8 @@ void bus_log_message(const struct bus_message *message, const char *what, const 
                   .word = what, .by = cause, .message = message->number);
 }
 
-/* A message or the channel does not use the connection any more. */
-static void leave_connection(struct connection *connection)
+/* Releases one reference to the connection, and frees the connection if none remain. */
+static void unref_connection(struct connection *connection)
 {
     assert(connection->users > 0);
     if (--connection->users > 0)
@@ -70,8 +70,8 @@ static void leave_connection(struct connection *connection)
     free(connection);
 }
 
-/* The end at which the message arrives. */
-static struct bus_end *end_of(const struct bus_message *message)
+/* Returns the end of the connection that receives the message. */
+static struct bus_end *receiving_end(const struct bus_message *message)
 {
     return &message->connection->ends[message->is_back ? BACK : FORWARD];
 }
@@ -82,20 +82,20 @@ static void unlink_message(struct bus_message *message)
     list_remove(&message->on_connection);
 }
 
-static void lose_message(struct bus_message *message)
+static void drop_message(struct bus_message *message)
 {
     struct connection *connection = message->connection;
 
     clock_disarm(message->bus->clock, &message->timer);
     unlink_message(message);
     message->free(message);
-    leave_connection(connection);
+    unref_connection(connection);
 }
 
 void bus_free(struct bus *bus)
 {
     LIST_FOR_EACH_SAFE (struct bus_message, message, &bus->messages, on_bus)
-        lose_message(message);
+        drop_message(message);
     if (bus->transport != NULL)
         bus->transport->end(bus->transport->ctx);
     for (int i = 0; i < bus->node_count + bus->remote_count; i++) {
@@ -107,7 +107,7 @@ void bus_free(struct bus *bus)
     free(bus);
 }
 
-/* Faults strike only links between two nodes of this process. */
+/* Returns true if both endpoints are local nodes. Faults do not apply to other links. */
 static bool can_have_fault(const struct bus_message *message)
 {
     int count = message->bus->node_count;
@@ -115,14 +115,14 @@ static bool can_have_fault(const struct bus_message *message)
     return message->from >= 0 && message->from < count && message->to >= 0 && message->to < count;
 }
 
-static const void *holder_of(const struct bus *bus, const struct bus_message *message)
+static const void *find_holding_fault(const struct bus *bus, const struct bus_message *message)
 {
     return bus->faults.find_holder != NULL && can_have_fault(message)
                ? bus->faults.find_holder(bus->faults.ctx, message)
                : NULL;
 }
 
-/* A refusal comes at once, as nobody has to open the connection. */
+/* Returns the message's delay without faults. Remote messages and connection refusals have no delay. */
 static int64_t normal_delay_us(const struct bus_message *message)
 {
     const struct bus *bus = message->bus;
@@ -133,11 +133,11 @@ static int64_t normal_delay_us(const struct bus_message *message)
                : bus->delay_us;
 }
 
-/* Arms the message's timer. Timers of the same instant fire in the order in which they were armed, so a
- * message that must not overtake another one gets at least the same time. */
+/* Arms the message's arrival timer. To preserve ordering, a message is never scheduled earlier than its
+ * predecessor. Equal times are safe because timers fire in the order they were armed. */
 static void schedule(struct bus_message *message)
 {
-    int64_t *last_at_us = &end_of(message)->last_at_us;
+    int64_t *last_at_us = &receiving_end(message)->last_at_us;
 
     assert(message->held_by == NULL && message->due_us != CLOCK_NEVER);
     if (*last_at_us < message->due_us)
@@ -152,12 +152,12 @@ static void free_signal(struct bus_message *message)
 
 static void message_on_arrival(struct timer *timer);
 
-static void put_message(struct connection *connection, struct bus_message *message, bool is_back)
+static void enqueue_message(struct connection *connection, struct bus_message *message, bool is_reverse)
 {
     assert(message->free != NULL);
-    message->from = is_back ? connection->to : connection->from;
-    message->to = is_back ? connection->from : connection->to;
-    message->is_back = is_back;
+    message->from = is_reverse ? connection->to : connection->from;
+    message->to = is_reverse ? connection->from : connection->to;
+    message->is_back = is_reverse;
     message->connection = connection;
     message->bus = connection->bus;
     message->due_us = CLOCK_NEVER;
@@ -169,8 +169,8 @@ static void put_message(struct connection *connection, struct bus_message *messa
     list_append(&connection->messages, &message->on_connection);
 }
 
-/* Sends a message on its way that nothing holds. */
-static void depart(struct bus_message *message)
+/* Applies loss and delay faults to a message that is not held, and schedules its arrival. */
+static void transmit_message(struct bus_message *message)
 {
     const struct bus_faults *faults = &message->bus->faults;
     struct verdict verdict = {.is_lost = message->to < 0};
@@ -178,7 +178,7 @@ static void depart(struct bus_message *message)
     if (faults->strike != NULL && can_have_fault(message))
         verdict = faults->strike(faults->ctx, message, normal_delay_us(message));
     if (verdict.is_lost) {
-        lose_message(message);
+        drop_message(message);
         return;
     }
     message->late = verdict.late;
@@ -186,16 +186,16 @@ static void depart(struct bus_message *message)
     schedule(message);
 }
 
-void bus_send(struct connection *connection, struct bus_message *message, bool is_back)
+void bus_send(struct connection *connection, struct bus_message *message, bool is_reverse)
 {
-    put_message(connection, message, is_back);
-    message->held_by = holder_of(connection->bus, message);
+    enqueue_message(connection, message, is_reverse);
+    message->held_by = find_holding_fault(connection->bus, message);
     if (message->held_by == NULL)
-        depart(message);
+        transmit_message(message);
 }
 
-/* Tells the owner of the channel, if it is open, that the other node is gone, as a TCP reset does. */
-static void send_lost(struct connection *connection)
+/* Notifies the owner of an open channel that the peer is down, like a TCP reset. */
+static void send_lost_signal(struct connection *connection)
 {
     struct bus_message *signal;
 
@@ -206,8 +206,8 @@ static void send_lost(struct connection *connection)
     bus_send(connection, signal, true);
 }
 
-/* Gives the message to its node, or to the bus if it is a signal. */
-static void take_message(struct bus_message *message)
+/* Delivers the message to its node. A BUS_SIGNAL closes the channel instead. */
+static void deliver_message(struct bus_message *message)
 {
     struct connection *connection = message->connection;
     struct channel *channel = connection->channel;
@@ -223,14 +223,14 @@ static void take_message(struct bus_message *message)
             channel->on_lost(channel);
     } else if (!message->is_back && connection->state != CONNECTION_OPEN) {
         bus_log_message(message, "lost", "closed");
-        send_lost(connection);
+        send_lost_signal(connection);
         message->free(message);
     } else if (is_remote(bus, message->to)) {
         bus->transport->send(connection, message);
     } else {
         receiver->deliver(receiver->receiver, message);
     }
-    leave_connection(connection);
+    unref_connection(connection);
 }
 
 static void message_on_arrival(struct timer *timer)
@@ -239,35 +239,35 @@ static void message_on_arrival(struct timer *timer)
     struct inbox *inbox = message->bus->nodes[message->to].inbox;
 
     if (inbox == NULL || !inbox->is_behind) {
-        take_message(message);
+        deliver_message(message);
         return;
     }
-    list_remove(&message->on_connection); /* unread messages are in the order in which they arrived */
+    list_remove(&message->on_connection); /* keep unread messages in arrival order */
     list_append(&message->connection->messages, &message->on_connection);
-    inbox_add(inbox, &end_of(message)->input);
+    inbox_add(inbox, &receiving_end(message)->input);
 }
 
 static struct bus_message *first_unread(const struct bus_end *end)
 {
     LIST_FOR_EACH (struct bus_message, message, &end->connection->messages, on_connection)
-        if (end_of(message) == end && message->held_by == NULL && !timer_is_armed(&message->timer))
+        if (receiving_end(message) == end && message->held_by == NULL && !timer_is_armed(&message->timer))
             return message;
     return NULL;
 }
 
-/* Disque reads all messages of a connection before it reads the next one. */
-static void read_end(struct input *input)
+/* Reads every unread message at one end, because Disque drains a connection before moving to the next. */
+static void read_pending_messages(struct input *input)
 {
     const struct bus_end *end = container_of(input, const struct bus_end, input);
     struct bus_message *message;
 
     end->connection->users++;
     while ((message = first_unread(end)) != NULL)
-        take_message(message);
-    leave_connection(end->connection);
+        deliver_message(message);
+    unref_connection(end->connection);
 }
 
-/* Connects to the other node, or finds that it is down. */
+/* Establishes a pending connection, or refuses it if the target node is down. */
 static void connect_nodes(struct connection *connection)
 {
     struct bus *bus = connection->bus;
@@ -280,7 +280,7 @@ static void connect_nodes(struct connection *connection)
     connection->state = CONNECTION_OPEN;
     if (to < 0 || (!is_remote(bus, to) && bus->nodes[to].deliver == NULL)) {
         connection->state = CONNECTION_REFUSED;
-        send_lost(connection);
+        send_lost_signal(connection);
     } else if (is_remote(bus, to)) {
         bus->transport->open(bus->transport->ctx, connection);
     } else if (bus->nodes[to].inbox != NULL) {
@@ -290,13 +290,13 @@ static void connect_nodes(struct connection *connection)
 
 static bool is_connection_held(const struct connection *connection)
 {
-    return holder_of(connection->bus, &(struct bus_message){.from = connection->from,
-                                                            .to = connection->to,
-                                                            .kind = BUS_SIGNAL,
-                                                            .bus = connection->bus}) != NULL;
+    return find_holding_fault(connection->bus, &(struct bus_message){.from = connection->from,
+                                                                     .to = connection->to,
+                                                                     .kind = BUS_SIGNAL,
+                                                                     .bus = connection->bus}) != NULL;
 }
 
-/* A message that has arrived may wait until its node is thawed. No fault of the link can hold it any more. */
+/* Returns true if the message has reached its node, even if it is unread. Such a message cannot be held. */
 static bool has_arrived(const struct bus_message *message)
 {
     return message->held_by == NULL && message->timer.at_us <= clock_now_us(message->bus->clock);
@@ -308,39 +308,39 @@ void bus_review(struct bus *bus)
         if (!is_connection_held(connection))
             connect_nodes(connection);
     LIST_FOR_EACH_SAFE (struct bus_message, message, &bus->messages, on_bus) {
-        int64_t soon_us = clock_now_us(bus->clock) + normal_delay_us(message);
+        int64_t earliest_us = clock_now_us(bus->clock) + normal_delay_us(message);
         bool was_held = message->held_by != NULL;
 
         if (has_arrived(message))
             continue;
-        message->held_by = holder_of(bus, message);
+        message->held_by = find_holding_fault(bus, message);
         if (message->held_by != NULL) {
             clock_disarm(bus->clock, &message->timer);
         } else if (was_held) {
             bus_log_message(message, "released", NULL);
             if (message->due_us == CLOCK_NEVER) {
-                depart(message);
+                transmit_message(message);
                 continue;
             }
-            if (message->due_us < soon_us)
-                message->due_us = soon_us;
+            if (message->due_us < earliest_us)
+                message->due_us = earliest_us;
             schedule(message);
         }
     }
 }
 
-/* A message that is not late any more may free others that wait behind it, so all get a new time. */
+/* Reschedules every in-flight message, because removing one delay can unblock the messages behind it. */
 void bus_end_delay(struct bus *bus, const void *cause)
 {
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
-        int64_t soon_us = clock_now_us(bus->clock) + normal_delay_us(message);
+        int64_t earliest_us = clock_now_us(bus->clock) + normal_delay_us(message);
 
-        end_of(message)->last_at_us = 0;
+        receiving_end(message)->last_at_us = 0;
         if (message->late.cause == NULL || (cause != NULL && message->late.cause != cause))
             continue;
         message->due_us -= message->late.us;
-        if (message->due_us < soon_us)
-            message->due_us = soon_us;
+        if (message->due_us < earliest_us)
+            message->due_us = earliest_us;
         message->late = (struct message_delay){0};
     }
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
@@ -402,13 +402,13 @@ void bus_detach(struct bus *bus, int index)
         if (message->to != index || message->connection->state == CONNECTION_WAITING)
             continue;
         bus_log_message(message, "lost", "down");
-        lose_message(message);
+        drop_message(message);
     }
     LIST_FOR_EACH (struct connection, connection, &bus->nodes[index].connections, in_list) {
         if (connection->state != CONNECTION_OPEN)
             continue;
         connection->state = CONNECTION_LOST;
-        send_lost(connection);
+        send_lost_signal(connection);
     }
 }
 
@@ -423,7 +423,7 @@ void bus_open(struct bus *bus, struct channel *channel, int from, int to)
     *connection = (struct connection){.bus = bus, .channel = channel, .from = from, .to = to, .users = 1};
     for (int i = FORWARD; i <= BACK; i++) {
         connection->ends[i].connection = connection;
-        input_init(&connection->ends[i].input, read_end);
+        input_init(&connection->ends[i].input, read_pending_messages);
     }
     list_init(&connection->messages);
     list_append(&bus->waiting, &connection->in_list);
@@ -443,16 +443,16 @@ void bus_close(struct channel *channel)
         if (connection->state == CONNECTION_OPEN && !message->is_back)
             continue;
         bus_log_message(message, "lost", "closed");
-        lose_message(message);
+        drop_message(message);
     }
-    leave_connection(connection);
+    unref_connection(connection);
 }
 
 void bus_lose(struct connection *connection)
 {
     assert(connection->link != NULL);
     connection->state = CONNECTION_LOST;
-    send_lost(connection);
+    send_lost_signal(connection);
 }
 
 bool bus_has_backlog(const struct channel *channel)

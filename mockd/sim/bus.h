@@ -5,194 +5,193 @@
 #include "mockd/sim/clock.h"
 #include "mockd/sim/inbox.h"
 
-/* The cluster bus: the network between the nodes. Nodes are numbered from 0. A node opens a channel to
- * another one, and messages travel on it in both directions, in order, as on a TCP connection. The bus does
- * not look into messages. Link faults decide what happens to each.
+/* The cluster bus, which simulates the network between nodes. Nodes are numbered from 0. A node opens a
+ * channel to a peer, and the channel carries messages in order in both directions, like a TCP connection.
+ * Messages are opaque to the bus. Link faults determine the outcome of each message.
  *
- * A fault may hold messages back, as a cut cable does. They arrive when no fault holds them any more, even if
- * their sender has closed the channel or has crashed since. A channel that is opened while a fault holds what
- * the node sends is not yet connected: its messages wait in the node, and are lost if it closes the channel.
+ * A fault can hold messages, like an unplugged cable. Held messages are delivered when the fault ends, even
+ * if the sender has since closed the channel or crashed. A channel opened while a fault holds the node's
+ * outgoing traffic stays unconnected, and its messages are lost if the node closes it.
  *
- * Foreign nodes are those of other processes. They get the numbers after the nodes of this process, and a
- * carrier exchanges messages with them. */
+ * Remote nodes run in other processes. They are numbered after the local nodes and are reached through a
+ * bus_transport. */
 struct bus;
 struct log;
 
-/* What makes a message late: a fault, or NULL; and by how much. */
+/* Extra delay added to a message. `cause` is the fault responsible, or NULL if there is none. */
 struct message_delay {
     const void *cause;
     int64_t us;
 };
 
-/* The part of a message that the bus needs. It is embedded in the sender's own struct. */
+/* Message header used by the bus, embedded in the sender's message struct. */
 struct bus_message {
-    int from; /* index of a node */
-    int to;   /* index of a node; -1: no node has the address */
-    int kind; /* the type of message, for faults that strike only some; BUS_SIGNAL: sent by the bus itself */
-    uint64_t number; /* the message's number in the event log; 0: not logged */
+    int from;        /* index of the sending node */
+    int to;          /* index of the receiving node, or -1 if no node has the address */
+    int kind;        /* message type, used by faults to select messages; BUS_SIGNAL if sent by the bus */
+    uint64_t number; /* message number in the event log, or 0 if not logged */
     void (*free)(struct bus_message *message);
 
-    /* Set by the bus. */
+    /* The bus sets the remaining fields. */
     struct connection *connection;
-    bool is_back;        /* it travels to the node that opened the channel */
-    const void *held_by; /* the fault that holds the message back; or NULL */
-    int64_t due_us;      /* when it may arrive; CLOCK_NEVER: it has been held since it was sent */
+    bool is_back;        /* true if sent toward the node that opened the channel */
+    const void *held_by; /* fault holding the message, or NULL */
+    int64_t due_us;      /* earliest arrival time; CLOCK_NEVER if held since it was sent */
     struct message_delay late;
-    struct timer timer; /* fires when it arrives; not armed: it is held, or its node has not read it */
+    struct timer timer; /* arrival timer; disarmed while the message is held or unread */
     struct list_node on_bus;
     struct list_node on_connection;
     struct bus *bus;
 };
 
-/* The kind of the message by which the bus tells a node that a channel is lost. */
+/* Message kind that the bus uses to notify a node of a lost channel. */
 enum { BUS_SIGNAL = -1 };
 
-/* The end of a connection at the node that opens it. It is embedded in a struct of that node. Zero all fields
- * except on_lost to make a closed channel. */
+/* The initiating node's end of a connection, embedded in one of that node's structs. A channel with every
+ * field except on_lost zeroed is closed. */
 struct channel {
-    /* The other node is gone, or was not there. The channel is closed already. Or NULL. */
+    /* Called after the channel closes because the peer went down or was unreachable. May be NULL. */
     void (*on_lost)(struct channel *channel);
 
-    struct connection *connection; /* set by the bus; NULL: closed */
+    struct connection *connection; /* set by the bus; NULL if the channel is closed */
 };
 
 enum connection_state {
-    CONNECTION_WAITING, /* a fault has held it back since it was opened */
+    CONNECTION_WAITING, /* held by a fault since it was opened */
     CONNECTION_OPEN,
-    CONNECTION_REFUSED, /* the other node was not there; its signal is still on the way */
-    CONNECTION_LOST,    /* the other node is gone; likewise */
+    CONNECTION_REFUSED, /* the peer was down, and the BUS_SIGNAL is still in flight */
+    CONNECTION_LOST,    /* the peer went down later, and the BUS_SIGNAL is still in flight */
 };
 
-/* The end of a connection at which a node reads. */
+/* The receiving end of one direction of a connection. */
 struct bus_end {
     struct connection *connection;
     struct input input;
-    int64_t last_at_us; /* when the last message that was sent arrives */
+    int64_t last_at_us; /* arrival time of the most recently sent message */
 };
 
-/* A connection from one node to another. The bus owns it. It remains until its channel is closed and all
- * messages on it have arrived. */
+/* A connection between two nodes. The bus owns the connection and frees it once its channel is closed and all
+ * of its messages have arrived. */
 struct connection {
     struct bus *bus;
-    struct channel *channel; /* NULL: closed */
+    struct channel *channel; /* NULL once the channel is closed */
     int from;
     int to;
     enum connection_state state;
-    unsigned users;            /* how many refer to the connection: the channel, and each message */
-    void *link;                /* what the carrier needs, if one of the two nodes is foreign; else NULL */
-    struct bus_end ends[2];    /* the end at `to`, and the end at `from` for messages that travel back */
-    struct list_node in_list;  /* bus->waiting, or the connections to the same node */
-    struct list_node messages; /* its messages that are on their way, held or unread */
+    unsigned users;            /* reference count: one for the channel and one per message */
+    void *link;                /* transport state if either node is remote, otherwise NULL */
+    struct bus_end ends[2];    /* receiving ends at `to` (index 0) and at `from` (index 1) */
+    struct list_node in_list;  /* entry in bus->waiting or in the target node's connection list */
+    struct list_node messages; /* in-flight, held and unread messages */
 };
 
-/* Called when a message arrives at a node. Takes the message. */
+/* Called when a message arrives at a node. Takes ownership of the message. */
 typedef void bus_deliver_fn(void *receiver, struct bus_message *message);
 
-/* What happens to a message that no fault holds. */
+/* The combined effect of link faults on a message that is not held. */
 struct verdict {
     bool is_lost;
     struct message_delay late;
 };
 
-/* The faults of links. All zero: there are none. */
+/* Hooks for injecting link faults. A zero-initialized struct injects none. */
 struct bus_faults {
     void *ctx;
 
-    /* Returns the fault that holds the message back, or NULL. Called when a message is sent, and for all that
-     * have not arrived when faults have changed. */
+    /* Returns the fault that holds the message, or NULL. Called when a message is sent, and again for every
+     * undelivered message when the faults change. */
     const void *(*find_holder)(void *ctx, const struct bus_message *message);
 
-    /* Returns what happens to the message, which counts as a hit. Called once for each when nothing holds it,
-     * with the normal delay of the bus. */
+    /* Decides whether the message is lost or delayed, and records the fault hits. Called once per message, as
+     * soon as no fault holds it. `delay_us` is the normal bus delay. */
     struct verdict (*strike)(void *ctx, const struct bus_message *message, int64_t delay_us);
 };
 
-/* Exchanges messages with foreign nodes. */
+/* Callbacks for exchanging messages with remote nodes. */
 struct bus_transport {
     void *ctx;
 
-    /* A node of this process connects to a foreign node. Sets connection->link. */
+    /* Connects a local node to a remote node and sets connection->link. */
     void (*open)(void *ctx, struct connection *connection);
 
-    /* A connection that `open` has made has ended. What was sent on it must still arrive. */
+    /* Closes a connection created by `open`. Messages already sent must still be delivered. */
     void (*close)(struct connection *connection);
 
-    /* Sends a message to the foreign node. Takes it. */
+    /* Sends a message to the remote node. Takes ownership of the message. */
     void (*send)(struct connection *connection, struct bus_message *message);
 
-    /* True if earlier messages still wait until the foreign node reads. */
+    /* Returns true if earlier messages are still waiting for the remote node to read them. */
     bool (*is_behind)(const struct connection *connection);
 
-    /* The bus is about to be freed: closes all channels that foreign nodes have opened. */
+    /* Closes all channels opened by remote nodes. Called just before the bus is freed. */
     void (*end)(void *ctx);
 };
 
 struct bus_node {
     char *name;
-    const char *host; /* where it listens; the bus owns those of foreign nodes */
+    const char *host; /* listening address; owned by the bus if the node is remote */
     int port;
-    bus_deliver_fn *deliver; /* NULL: the node is down */
+    bus_deliver_fn *deliver; /* NULL while the node is down */
     void *receiver;
-    struct inbox *inbox;          /* while it is behind, messages to the node wait there; or NULL */
-    struct list_node connections; /* the connections to this node, without those that are waiting */
+    struct inbox *inbox;          /* buffers messages while the node has a backlog; may be NULL */
+    struct list_node connections; /* incoming connections, except those in CONNECTION_WAITING */
 };
 
 struct bus {
     struct clock *clock;
     int node_count;
     int64_t delay_us;
-    struct log *log; /* where it is logged what happens to messages; or NULL */
+    struct log *log; /* event log for message outcomes, or NULL */
     struct bus_faults faults;
-    bool (*is_alias)(void *ctx, const char *host); /* true if a client that connects there reaches the nodes
-                                                      too; or NULL */
+    /* Returns true if `host` is an alternative address of the local nodes. May be NULL. */
+    bool (*is_alias)(void *ctx, const char *host);
     void *alias_ctx;
-    const struct bus_transport *transport; /* or NULL */
-    struct list_node messages; /* the messages that are on their way, held or unread, in the order in which
-                                  they were sent */
-    struct list_node waiting;  /* the connections that a fault holds back since they were opened */
-    struct bus_node *nodes;    /* node_count of this process, then the foreign ones */
+    const struct bus_transport *transport; /* NULL if remote nodes are unsupported */
+    struct list_node messages;             /* in-flight, held and unread messages, in send order */
+    struct list_node waiting;              /* connections held by a fault since they were opened */
+    struct bus_node *nodes;                /* node_count local nodes, followed by the remote nodes */
     int remote_count;
 };
 
-/* A bus for this many nodes, none of which is attached yet. The caller sets their hosts and ports. A message
- * takes `delay_us`; one from or to a foreign node is passed on at once, as it has a real way to go. Without a
- * carrier, which is borrowed, there are no foreign nodes. */
+/* Creates a bus with `node_count` detached nodes. The caller sets their hosts and ports. Local messages take
+ * `delay_us` to arrive, while remote messages are forwarded immediately because they cross a real network.
+ * `transport` is borrowed and may be NULL, which disables remote nodes. */
 struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us,
                     const struct bus_transport *transport);
 
-/* For the carrier: a connection to a foreign node is lost. The channel's on_lost will follow. */
+/* Reports that the transport lost its connection to a remote node. The channel's on_lost is called later. */
 void bus_lose(struct connection *connection);
 
-/* Frees the bus and all messages on their way. All channels must be closed. */
+/* Frees the bus and all undelivered messages. All channels must already be closed. */
 void bus_free(struct bus *bus);
 
-/* What find_holder returns may have changed. Holds messages on their way that must not arrive any more, and
- * sends on those that nothing holds any more, in order. */
+/* Re-evaluates which messages are held after the faults change. In-flight messages that a fault now blocks
+ * are held, and messages that are no longer blocked are released in order. */
 void bus_review(struct bus *bus);
 
-/* Returns the name, which is HOST:PORT for a foreign node; "?" if `index` is negative. */
+/* Returns the node's name, HOST:PORT for a remote node, or "?" if `index` is negative. */
 const char *bus_name(const struct bus *bus, int index);
 
-/* The index of the node at this address. If no node of this process is there, a foreign node is added,
- * even if nobody listens. -1: there is no carrier, or there are BUS_REMOTE_MAX other foreign nodes. */
+/* Returns the index of the node at this address, adding a remote node if the address is unknown, whether or
+ * not it is reachable. Returns -1 if there is no transport or BUS_REMOTE_MAX has been reached. */
 int bus_find_or_add(struct bus *bus, const char *host, int port);
 
-/* For the carrier: the index of a node that has connected to this process. It counts as foreign even if it
- * has, or claims to have, the address of a node of this process. */
+/* Returns the index of a node that connected through the transport, adding the node if necessary. The node is
+ * treated as remote even if it reports the address of a local node. */
 int bus_find_or_add_remote(struct bus *bus, const char *host, int port);
 
 enum { BUS_REMOTE_MAX = 10000 };
 
-/* The node is up: `deliver` is called for each message that arrives at it. */
+/* Marks a node as up. `deliver` is called for each message that the node receives. */
 void bus_attach(struct bus *bus, int index, bus_deliver_fn *deliver, void *receiver);
 
-/* The node is down. Messages to it are lost, and owners of channels to it get on_lost; but channels that are
- * not connected yet may still find it up again. Messages that it has sent still arrive. It must have closed
- * its own channels. */
+/* Marks a node as down. The node must already have closed its own channels. Messages addressed to the node
+ * are lost, but messages that it already sent are still delivered. Established channels to the node receive
+ * on_lost, while pending channels can still connect if the node restarts. */
 void bus_detach(struct bus *bus, int index);
 
-/* Opens a closed channel between two nodes. If `to` is down, or -1, the channel looks open until on_lost is
- * called, at the same instant. */
+/* Opens a channel between two nodes. The channel must be closed. If `to` is down or is -1, the channel
+ * appears open until on_lost is called later in the same instant. */
 void bus_open(struct bus *bus, struct channel *channel, int from, int to);
 
 static inline bool bus_is_open(const struct channel *channel)
@@ -200,31 +199,31 @@ static inline bool bus_is_open(const struct channel *channel)
     return channel->connection != NULL;
 }
 
-/* True if the channel is open, but the other node is gone. */
+/* Returns true if the channel is still open although the peer is down. */
 static inline bool bus_is_dead(const struct channel *channel)
 {
     return channel->connection != NULL && channel->connection->state >= CONNECTION_REFUSED;
 }
 
-/* Closes a channel. Messages to its owner are lost. Those that it has sent still arrive, unless the channel
- * was not connected yet. Does nothing if the channel is closed. */
+/* Closes a channel, or does nothing if it is already closed. Incoming messages are lost. Outgoing messages
+ * are still delivered if the channel was connected. */
 void bus_close(struct channel *channel);
 
-/* Sends a message on the connection of an open channel: from the node that opened it or, if `is_back`, to
- * that node. Takes the message. */
-void bus_send(struct connection *connection, struct bus_message *message, bool is_back);
+/* Sends a message on an open channel's connection and takes ownership of the message. The sender is the node
+ * that opened the channel, or its peer if `is_reverse` is true. */
+void bus_send(struct connection *connection, struct bus_message *message, bool is_reverse);
 
-/* True if earlier messages on this channel still wait until a foreign node reads. */
+/* Returns true if earlier messages on the channel are still waiting for a remote node to read them. */
 bool bus_has_backlog(const struct channel *channel);
 
-/* Sends a message back on the channel by which `received` came. It is lost if that channel is closed. Takes
- * `message`. */
+/* Sends `message` back on the channel that `received` arrived on, and takes ownership of `message`. The
+ * message is lost if that channel is closed. */
 void bus_reply(const struct bus_message *received, struct bus_message *message);
 
-/* This fault makes no message late any more. NULL: no fault does. */
+/* Cancels the message delays caused by the fault `cause`, or by all faults if `cause` is NULL. */
 void bus_end_delay(struct bus *bus, const void *cause);
 
-/* Writes "A->B WHAT #NUMBER by CAUSE" to the event log if the message has a number. `cause` may be NULL. */
+/* Writes "A->B WHAT #NUMBER by CAUSE" to the event log if the message is numbered. `cause` may be NULL. */
 void bus_log_message(const struct bus_message *message, const char *what, const char *cause);
 
 #endif

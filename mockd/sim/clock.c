@@ -6,20 +6,20 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Timers due within this time have a heap of their own. Most timers are armed for the next milliseconds, and
- * would be slow to add to the heap that may hold the timers of a million jobs. */
+/* Timers due within this interval go in a separate heap. Most timers expire within milliseconds, and
+ * inserting them into a heap that may contain a million job timers would be slow. */
 #define SOON_US INT64_C(1000000)
 
 /* ---- Heap ---- */
 
-/* at_us is copied from the timer, because most comparisons need nothing else: reading the timer itself would
- * miss the cache. */
+/* A heap entry. `at_us` duplicates the timer's field so that most comparisons avoid the cache miss of
+ * dereferencing the timer. */
 struct heap_slot {
     int64_t at_us;
     struct timer *timer;
 };
 
-/* A slot has four children, not two: the heap is half as deep, and the children share a cache line. */
+/* A 4-ary heap is half as deep as a binary heap, and sibling slots share a cache line. */
 enum { CHILDREN = 4 };
 
 static void heap_fini(struct heap *heap)
@@ -49,7 +49,7 @@ static void set_slot(struct heap *heap, size_t index, struct heap_slot slot)
     slot.timer->heap_index = (uint32_t)index;
 }
 
-/* The index of the child that is due first; 0 if there is no child. */
+/* Returns the index of the child that is due first, or 0 if the slot has no children. */
 static size_t first_due_child(const struct heap *heap, size_t index)
 {
     size_t first = CHILDREN * index - (CHILDREN - 2), due = first;
@@ -62,8 +62,8 @@ static size_t first_due_child(const struct heap *heap, size_t index)
     return due;
 }
 
-/* Puts the slot at this index, which is free, or as far above or below it as its time says. */
-static void place(struct heap *heap, size_t index, struct heap_slot slot)
+/* Inserts `slot` at the vacant position `index`, sifting it up or down to restore the heap order. */
+static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
 {
     size_t child;
 
@@ -77,7 +77,7 @@ static void place(struct heap *heap, size_t index, struct heap_slot slot)
     set_slot(heap, index, slot);
 }
 
-/* Adds a timer, or moves it if its time or order has changed. */
+/* Inserts a timer, or repositions it if it is already in the heap. */
 static void heap_put(struct heap *heap, struct timer *timer)
 {
     if (timer->heap_index == 0) {
@@ -88,7 +88,7 @@ static void heap_put(struct heap *heap, struct timer *timer)
         assert(heap->count < UINT32_MAX);
         timer->heap_index = (uint32_t)++heap->count;
     }
-    place(heap, timer->heap_index, (struct heap_slot){timer->at_us, timer});
+    heap_sift(heap, timer->heap_index, (struct heap_slot){timer->at_us, timer});
 }
 
 static void heap_remove(struct heap *heap, struct timer *timer)
@@ -97,7 +97,7 @@ static void heap_remove(struct heap *heap, struct timer *timer)
 
     assert(timer->heap_index <= heap->count + 1 && heap->slots[timer->heap_index].timer == timer);
     if (last.timer != timer)
-        place(heap, timer->heap_index, last);
+        heap_sift(heap, timer->heap_index, last);
     timer->heap_index = 0;
 }
 
@@ -127,8 +127,8 @@ void clock_move(struct clock *clock, int64_t now_us)
 void clock_follow(struct clock *clock, int64_t now_us, int64_t real_us, double speed)
 {
     assert(clock_can_have_speed(speed));
-    clock->since_us = now_us;
-    clock->since_real_us = real_us;
+    clock->base_us = now_us;
+    clock->base_real_us = real_us;
     clock->speed = speed;
 }
 
@@ -144,8 +144,8 @@ bool clock_is_real(const struct clock *clock)
 
 int64_t clock_read(struct clock *clock, int64_t real_us)
 {
-    double passed_us = (double)(real_us - clock->since_real_us) * clock->speed;
-    int64_t exact_us = clock->since_us + (int64_t)passed_us;
+    double elapsed_us = (double)(real_us - clock->base_real_us) * clock->speed;
+    int64_t exact_us = clock->base_us + (int64_t)elapsed_us;
     int64_t whole_ms_us = exact_us - exact_us % 1000;
 
     assert(clock_is_real(clock));
@@ -156,13 +156,13 @@ int64_t clock_read(struct clock *clock, int64_t real_us)
 
 int64_t clock_real_us_at(const struct clock *clock, int64_t at_us)
 {
-    double left_us = (double)(at_us + clock->behind_us - clock->since_us) / clock->speed;
+    double left_us = (double)(at_us + clock->behind_us - clock->base_us) / clock->speed;
 
     assert(clock_is_real(clock));
-    return clock->since_real_us + (int64_t)left_us + !clock->is_exact;
+    return clock->base_real_us + (int64_t)left_us + !clock->is_exact;
 }
 
-static struct heap *heap_of(struct clock *clock, const struct timer *timer)
+static struct heap *timer_heap_of(struct clock *clock, const struct timer *timer)
 {
     return timer->heap == TIMER_DUE ? &timer->group->due : &clock->timers[timer->heap];
 }
@@ -170,9 +170,9 @@ static struct heap *heap_of(struct clock *clock, const struct timer *timer)
 static void move_timer(struct clock *clock, struct timer *timer, enum timer_heap heap)
 {
     if (timer_is_armed(timer) && timer->heap != heap)
-        heap_remove(heap_of(clock, timer), timer);
+        heap_remove(timer_heap_of(clock, timer), timer);
     timer->heap = (uint8_t)heap;
-    heap_put(heap_of(clock, timer), timer);
+    heap_put(timer_heap_of(clock, timer), timer);
 }
 
 void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
@@ -186,7 +186,7 @@ void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
 void clock_disarm(struct clock *clock, struct timer *timer)
 {
     if (timer_is_armed(timer))
-        heap_remove(heap_of(clock, timer), timer);
+        heap_remove(timer_heap_of(clock, timer), timer);
 }
 
 struct timer *clock_next(const struct clock *clock)

@@ -6,67 +6,66 @@
 
 #include <stdint.h>
 
-/* The cluster's time, and every timer in it. Times are in microseconds since 1970. Timers of the same instant
- * fire in the order in which they were armed. */
+/* The cluster's clock and all of its timers. Times are in microseconds since the Unix epoch. Timers with the
+ * same expiration time fire in the order they were armed. */
 
 #define CLOCK_NEVER INT64_MAX
 
 struct timer;
 typedef void timer_fn(struct timer *timer);
 
-/* Timers ordered by time. All zero is empty. */
+/* A min-heap of timers ordered by expiration time. A zero-initialized heap is empty. */
 struct heap {
-    struct heap_slot *slots; /* the heap begins at slots[1]; slots[0] is not used */
+    struct heap_slot *slots; /* 1-based array; slots[0] is unused */
     size_t count;
     size_t capacity;
 };
 
-/* Timers that can be paused together: those of a node whose process is stopped. Zero all fields to make a
- * group. */
+/* A set of timers that are paused together, such as those of a frozen node. A zero-initialized group is ready
+ * to use. */
 struct timer_group {
-    int paused;      /* calls of timer_group_pause without a timer_group_resume */
-    struct heap due; /* timers that came due while the group was paused */
+    int paused;      /* number of timer_group_pause calls not yet matched by a resume */
+    struct heap due; /* timers that expired while the group was paused */
 };
 
-/* The heap that a timer is in. */
+/* Identifies the heap that contains a timer. */
 enum timer_heap {
-    TIMER_SOON,  /* the clock's heap of timers that were due within a second when they were armed */
-    TIMER_LATER, /* the clock's heap of all others */
-    TIMER_DUE,   /* the heap of the timer's group */
+    TIMER_SOON,  /* the clock's heap for timers armed less than one second ahead */
+    TIMER_LATER, /* the clock's heap for all other timers */
+    TIMER_DUE,   /* the `due` heap of the timer's group */
 };
 
-/* Embed it in the struct that it is for, and use container_of in `fire`. Zero all fields except fire and
- * group to make a timer that is not armed. Keep it small: each job has one. */
+/* A one-shot timer. Embed it in the owning struct and use container_of in `fire`. A timer is disarmed when
+ * all fields except `fire` and `group` are zero. Keep this struct small, because every job has one. */
 struct timer {
     timer_fn *fire;
-    struct timer_group *group; /* or NULL */
+    struct timer_group *group; /* NULL if the timer is not in a group */
     int64_t at_us;
-    uint64_t order; /* the number of the call of clock_arm that armed it: of timers with the same time, the
-                       lowest fires first */
-    uint32_t heap_index; /* 0: not armed */
-    uint8_t heap;        /* enum timer_heap */
+    uint64_t order;      /* clock_arm sequence number; the lowest fires first if times are equal */
+    uint32_t heap_index; /* position in the heap, or 0 if disarmed */
+    uint8_t heap;        /* an enum timer_heap value */
 };
 
 struct clock {
     int64_t now_us;
-    uint64_t armed; /* how often clock_arm was called so far */
+    uint64_t armed; /* total number of clock_arm calls */
 
-    /* See clock_follow: */
-    double speed; /* how many times as fast as real time the clock runs; 0: its time is virtual */
-    int64_t since_us;
-    int64_t since_real_us;
-    int64_t behind_us; /* see clock_read */
-    bool is_exact;     /* real time stands still while anything is done: clock_read does not round */
+    /* State for following real time (see clock_follow). */
+    double speed; /* multiple of real-time speed, or 0 for virtual time */
+    int64_t base_us;
+    int64_t base_real_us;
+    int64_t behind_us; /* rounding offset applied by clock_read */
+    bool is_exact;     /* disables rounding, for time sources that pause during processing */
 
     struct heap timers[TIMER_DUE];
 };
 
-/* What a clock needs to follow real time. All zero: time is virtual. */
+/* Parameters for a clock that follows real time. A zero-initialized struct selects virtual time. */
 struct real_time {
-    double speed;          /* how many times as fast it runs */
-    int64_t since_1970_us; /* the present time of day, in microseconds since 1970 */
-    int64_t real_us;       /* now, since any moment: see clock_read */
-    bool is_exact;         /* see struct clock */
+    double speed;          /* multiple of real-time speed */
+    int64_t since_1970_us; /* current wall-clock time, in microseconds since the Unix epoch */
+    int64_t real_us;       /* current real time, from an arbitrary origin (see clock_read) */
+    bool is_exact;         /* initial value of clock.is_exact */
 };
 
 struct clock *clock_new(int64_t start_us);
@@ -78,29 +77,28 @@ static inline int64_t clock_now_us(const struct clock *clock)
     return clock->now_us;
 }
 
-/* Sets the time, unless that would turn it back. Fires no timers. */
+/* Advances the clock to `now_us` without firing any timers. Does nothing if `now_us` is in the past. */
 void clock_move(struct clock *clock, int64_t now_us);
 
-/* Lets the clock follow real time, which its user reads from the machine: microseconds since any moment. From
- * real_us on, the cluster's time is now_us plus `speed` times what has passed. */
+/* Makes the clock follow real time, which the caller supplies in microseconds from an arbitrary origin. From
+ * then on, cluster time is `now_us` plus `speed` times the real time elapsed since `real_us`. */
 void clock_follow(struct clock *clock, int64_t now_us, int64_t real_us, double speed);
 bool clock_can_have_speed(double speed);
 
-/* False in virtual time: then the clock changes only by clock_move. */
+/* Returns true if the clock follows real time. A virtual clock advances only through clock_move. */
 bool clock_is_real(const struct clock *clock);
 
-/* Returns the cluster's time at this real time. If nothing has happened in the present millisecond, the clock
- * goes back to its beginning, so that most requests come at whole milliseconds: such recordings are easier to
- * read. */
+/* Converts a real time to cluster time. The first reading in each millisecond is rounded down to the start of
+ * that millisecond, so that most requests have round timestamps and recordings are easier to read. */
 int64_t clock_read(struct clock *clock, int64_t real_us);
 
-/* The real time at which it will be at_us. */
+/* Returns the real time at which the clock will reach `at_us`. */
 int64_t clock_real_us_at(const struct clock *clock, int64_t at_us);
 
-/* Arms a timer, or moves one that is armed. A time in the past means now. */
+/* Arms a timer, or reschedules it if it is already armed. A time in the past is treated as now. */
 void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us);
 
-/* Does nothing if the timer is not armed. */
+/* Disarms a timer. Does nothing if the timer is not armed. */
 void clock_disarm(struct clock *clock, struct timer *timer);
 
 static inline bool timer_is_armed(const struct timer *timer)
@@ -108,20 +106,20 @@ static inline bool timer_is_armed(const struct timer *timer)
     return timer->heap_index != 0;
 }
 
-/* The next timer, or NULL; and when it is due, or CLOCK_NEVER. */
+/* Returns the earliest timer, or NULL. clock_next_us returns its expiration time, or CLOCK_NEVER. */
 struct timer *clock_next(const struct clock *clock);
 int64_t clock_next_us(const struct clock *clock);
 
-/* Fires the timers that are due and returns their number. Timers that they arm for now wait for the next
- * call. */
+/* Fires all due timers and returns the number fired. Timers armed by the callbacks do not fire until the next
+ * call, even if they are already due. */
 size_t clock_fire(struct clock *clock);
 
-/* While a group is paused, its timers that come due wait. They fire in order after it is resumed. A group
- * that is paused twice must be resumed twice. */
+/* Pauses or resumes a timer group. Timers that expire during a pause fire in order once the group is resumed.
+ * Calls nest, so each pause requires a matching resume. */
 void timer_group_pause(struct timer_group *group);
 void timer_group_resume(struct timer_group *group, struct clock *clock);
 
-/* Frees the memory of the group, in which no timer may wait any more. */
+/* Frees the group's memory. The group must have no expired timers waiting to fire. */
 void timer_group_fini(struct timer_group *group);
 
 #endif

@@ -7,11 +7,11 @@ void inbox_init(struct inbox *inbox)
 {
     *inbox = (struct inbox){0};
     list_init(&inbox->unread);
-    list_init(&inbox->turn_end);
+    list_init(&inbox->pass_end);
     list_init(&inbox->opened);
 }
 
-static void forget_all(struct list_node *inputs)
+static void unlink_all(struct list_node *inputs)
 {
     while (!list_is_empty(inputs))
         list_remove(inputs->next);
@@ -19,8 +19,8 @@ static void forget_all(struct list_node *inputs)
 
 void inbox_fini(struct inbox *inbox)
 {
-    forget_all(&inbox->unread);
-    forget_all(&inbox->opened);
+    unlink_all(&inbox->unread);
+    unlink_all(&inbox->opened);
 }
 
 void inbox_stop(struct inbox *inbox)
@@ -41,13 +41,13 @@ void inbox_add(struct inbox *inbox, struct input *input)
         list_append(&inbox->unread, &input->in_inbox);
 }
 
-/* A request such as DEBUG SLEEP may stop the process in the middle of a turn, which then goes on later. */
+/* A command such as DEBUG SLEEP can stop the process partway through a pass. The next call resumes it. */
 bool inbox_read(struct inbox *inbox)
 {
     inbox->is_stopped = false;
-    if (list_is_empty(&inbox->turn_end))
-        list_append(&inbox->unread, &inbox->turn_end);
-    while (!inbox->is_stopped && inbox->unread.next != &inbox->turn_end) {
+    if (list_is_empty(&inbox->pass_end))
+        list_append(&inbox->unread, &inbox->pass_end);
+    while (!inbox->is_stopped && inbox->unread.next != &inbox->pass_end) {
         struct input *input = container_of(inbox->unread.next, struct input, in_inbox);
 
         list_remove(&input->in_inbox);
@@ -55,7 +55,7 @@ bool inbox_read(struct inbox *inbox)
     }
     if (inbox->is_stopped)
         return false;
-    list_remove(&inbox->turn_end);
+    list_remove(&inbox->pass_end);
     while (!list_is_empty(&inbox->opened)) {
         struct list_node *first = inbox->opened.next;
 

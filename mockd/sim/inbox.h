@@ -4,21 +4,20 @@
 
 #include "mockd/base/list.h"
 
-/* What a node has not read, because its process stood still. When the process goes on, it reads its
- * connections in the order in which their first unread byte came, those of clients and of other nodes alike.
- * Connections that were opened meanwhile come last (§9.1). While the process runs, it reads everything at
- * once, and the inbox is empty. */
+/* Tracks the input that accumulates while a node's process is stopped. On resuming, the node reads client and
+ * bus connections in the order their first unread byte arrived. Connections opened while the process was
+ * stopped are read last (§9.1). A running process reads all input immediately, so its inbox is empty. */
 struct inbox {
-    bool is_stopped;           /* the process stands still */
-    bool is_behind;            /* it stands still, or has not read everything since */
-    struct list_node unread;   /* a list of struct input, in the order in which they are read */
-    struct list_node turn_end; /* in `unread`, behind the last input of the current turn */
-    struct list_node opened;   /* a list of struct input: connections that were opened meanwhile */
+    bool is_stopped;           /* true while the process is stopped */
+    bool is_behind;            /* true while stopped or still reading the backlog */
+    struct list_node unread;   /* list of struct input, in read order */
+    struct list_node pass_end; /* sentinel in `unread` that marks the end of the current pass */
+    struct list_node opened;   /* list of struct input for connections opened during the backlog */
 };
 
-/* What arrives at a node on one connection. It is embedded in the struct of the connection. */
+/* A connection's entry in a node's inbox, embedded in the connection's struct. */
 struct input {
-    /* Takes what has come. Calls inbox_add if it leaves some for the next turn. */
+    /* Consumes pending input. Calls inbox_add if any input remains for the next pass. */
     void (*read)(struct input *input);
     struct list_node in_inbox;
 };
@@ -31,19 +30,19 @@ static inline void input_init(struct input *input, void (*read)(struct input *in
 
 void inbox_init(struct inbox *inbox);
 
-/* Forgets all connections. */
+/* Removes all connections from the inbox. */
 void inbox_fini(struct inbox *inbox);
 
-/* The process stands still. */
+/* Marks the process as stopped, so that input starts to accumulate. */
 void inbox_stop(struct inbox *inbox);
 
-/* A connection to the node is opened. When it ends, remove its input from its list. */
+/* Registers a new connection to the node. The caller must unlink `input` when the connection closes. */
 void inbox_open(struct inbox *inbox, struct input *input);
 
-/* Something has come on the connection, and the inbox is behind. */
+/* Records that a connection has unread input. The inbox must have a backlog (is_behind). */
 void inbox_add(struct inbox *inbox, struct input *input);
 
-/* The process reads each connection once. Returns true if it is still behind, and can read again. */
+/* Reads once from each connection. Returns true if a backlog remains and the process is still running. */
 bool inbox_read(struct inbox *inbox);
 
 #endif

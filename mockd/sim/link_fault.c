@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Rules are in a list, newest first. For each message and each effect, the first rule that matches the
- * message and has that effect applies. */
+/* Rules are stored in a list, newest first. For each effect, the first rule that has the effect and matches
+ * the message is applied. */
 #include "mockd/sim/link_fault.h"
 
 #include "mockd/base/bytes.h"
@@ -20,23 +20,23 @@ struct rule {
 
 struct link_faults {
     struct bus *bus;
-    struct activity_list *active;
+    struct activity_list *activity;
     uint64_t seed;
-    struct rng *chances;    /* one stream for each link, or NULL until one is needed */
-    struct list_node rules; /* newest first, then the partitions */
-    int64_t ended_at_us;    /* when a rule ended last */
+    struct rng *link_rngs;  /* one random stream per link, allocated on first use */
+    struct list_node rules; /* active rules, newest first, followed by the partitions */
+    int64_t ended_at_us;    /* time at which a rule last ended */
 };
 
 struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct activity_list *activity)
 {
     struct link_faults *faults = xcalloc(1, sizeof(*faults));
 
-    *faults = (struct link_faults){.bus = bus, .active = activity, .seed = seed};
+    *faults = (struct link_faults){.bus = bus, .activity = activity, .seed = seed};
     list_init(&faults->rules);
     return faults;
 }
 
-/* Call bus_review afterwards if the rule may hold messages. */
+/* Ends and frees a rule. If the rule can hold messages, the caller must then call bus_update_holds. */
 static void free_rule(struct rule *rule)
 {
     rule->faults->ended_at_us = clock_now_us(rule->faults->bus->clock);
@@ -60,11 +60,11 @@ void link_faults_free(struct link_faults *faults)
 {
     LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list)
         free_rule(rule);
-    free(faults->chances);
+    free(faults->link_rngs);
     free(faults);
 }
 
-static bool is_on_link(const struct link_rule *rule, int from, int to)
+static bool matches_link(const struct link_rule *rule, int from, int to)
 {
     return (rule->from < 0 || rule->from == from) && (rule->to < 0 || rule->to == to);
 }
@@ -72,7 +72,7 @@ static bool is_on_link(const struct link_rule *rule, int from, int to)
 static bool matches_message(const struct rule *rule, const struct bus_message *message)
 {
     const struct link_rule *spec = &rule->spec;
-    bool is_kind =
+    bool kind_matches =
         message->kind == BUS_SIGNAL ? spec->kinds == LINK_ALL_KINDS : (spec->kinds >> message->kind & 1) != 0;
 
     if (spec->groups != NULL) {
@@ -80,11 +80,11 @@ static bool matches_message(const struct rule *rule, const struct bus_message *m
 
         return from != 0 && to != 0 && from != to;
     }
-    return is_kind && (is_on_link(spec, message->from, message->to) ||
-                       (spec->is_both_ways && is_on_link(spec, message->to, message->from)));
+    return kind_matches && (matches_link(spec, message->from, message->to) ||
+                            (spec->is_both_ways && matches_link(spec, message->to, message->from)));
 }
 
-/* The newest rule with this effect that matches the message, or NULL. */
+/* Returns the newest rule that has the given effect and matches the message, or NULL. */
 static struct rule *find_rule(const struct link_faults *faults, enum link_effect effect,
                               const struct bus_message *message)
 {
@@ -94,20 +94,20 @@ static struct rule *find_rule(const struct link_faults *faults, enum link_effect
     return NULL;
 }
 
-static uint64_t draw(struct link_faults *faults, const struct bus_message *message, uint64_t bound)
+static uint64_t link_random(struct link_faults *faults, const struct bus_message *message, uint64_t bound)
 {
     size_t count = (size_t)faults->bus->node_count;
 
-    if (faults->chances == NULL) {
-        faults->chances = xcalloc(count * count, sizeof(*faults->chances));
+    if (faults->link_rngs == NULL) {
+        faults->link_rngs = xcalloc(count * count, sizeof(*faults->link_rngs));
         for (size_t i = 0; i < count * count; i++)
-            faults->chances[i] = rng_stream(faults->seed, "link", i);
+            faults->link_rngs[i] = rng_stream(faults->seed, "link", i);
     }
-    return rng_below(&faults->chances[(size_t)message->from * count + (size_t)message->to], bound);
+    return rng_below(&faults->link_rngs[(size_t)message->from * count + (size_t)message->to], bound);
 }
 
-/* Logs and counts that the rule has this effect on the message. */
-static void note_hit(const struct rule *rule, enum link_effect effect, const struct bus_message *message)
+/* Counts a hit for the rule and logs its effect on the message. */
+static void record_hit(const struct rule *rule, enum link_effect effect, const struct bus_message *message)
 {
     static const char *const words[] = {[LINK_LOSES] = "lost",
                                         [LINK_DELAYS] = "late",
@@ -121,17 +121,17 @@ static void note_hit(const struct rule *rule, enum link_effect effect, const str
     bus_log_message(message, words[effect], cause);
 }
 
-/* Returns the rule with this effect that hits the message, or NULL. */
-static struct rule *hit(struct link_faults *faults, enum link_effect effect,
-                        const struct bus_message *message)
+/* Returns the matching rule for `effect` and records a hit if the rule triggers. Otherwise returns NULL. */
+static struct rule *try_trigger(struct link_faults *faults, enum link_effect effect,
+                                const struct bus_message *message)
 {
     struct rule *rule = find_rule(faults, effect, message);
-    uint32_t chance = effect == LINK_LOSES && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
+    uint32_t probability = effect == LINK_LOSES && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
 
-    if (rule == NULL || chance == 0 ||
-        (chance < PROBABILITY_ONE && draw(faults, message, PROBABILITY_ONE) >= chance))
+    if (rule == NULL || probability == 0 ||
+        (probability < PROBABILITY_ONE && link_random(faults, message, PROBABILITY_ONE) >= probability))
         return NULL;
-    note_hit(rule, effect, message);
+    record_hit(rule, effect, message);
     return rule;
 }
 
@@ -145,15 +145,15 @@ static const void *find_holder(void *ctx, const struct bus_message *message)
         if (rule == NULL)
             continue;
         if (rule != message->held_by && message->kind != BUS_SIGNAL)
-            note_hit(rule, holders[i], message);
+            record_hit(rule, holders[i], message);
         return rule;
     }
     return NULL;
 }
 
-/* Finds what all rules do to the message. That uses up a rule that drops one, and counts and logs each hit.
- */
-static struct verdict strike_message(void *ctx, const struct bus_message *message, int64_t delay_us)
+/* Applies the drop, loss and delay rules to a message, counting and logging each hit. A drop rule is removed
+ * once its count is exhausted. */
+static struct verdict apply_rules(void *ctx, const struct bus_message *message, int64_t delay_us)
 {
     static const enum link_effect losses[] = {LINK_DROPS, LINK_LOSES};
     struct link_faults *faults = ctx;
@@ -162,17 +162,17 @@ static struct verdict strike_message(void *ctx, const struct bus_message *messag
     int64_t range_us, late_us;
 
     for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
-        if ((rule = hit(faults, losses[i], message)) == NULL)
+        if ((rule = try_trigger(faults, losses[i], message)) == NULL)
             continue;
         if (losses[i] == LINK_DROPS && --rule->spec.left == 0)
             free_rule(rule);
         return (struct verdict){.is_lost = true};
     }
-    if ((rule = hit(faults, LINK_DELAYS, message)) != NULL) {
+    if ((rule = try_trigger(faults, LINK_DELAYS, message)) != NULL) {
         late_us = rule->spec.delay_min_us - delay_us;
         range_us = rule->spec.delay_max_us - rule->spec.delay_min_us;
         if (range_us > 0)
-            late_us += (int64_t)draw(faults, message, (uint64_t)range_us + 1);
+            late_us += (int64_t)link_random(faults, message, (uint64_t)range_us + 1);
         verdict.late = (struct message_delay){rule, late_us};
     }
     return verdict;
@@ -182,22 +182,22 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
                     const char *text)
 {
     struct rule *rule = xcalloc(1, sizeof(*rule));
-    /* A test that names messages expects them, unless chance decides whether the rule strikes them. */
-    bool is_needed = spec->kinds != LINK_ALL_KINDS &&
-                     (!(spec->effects & LINK_EFFECT(LOSES)) || spec->loss == PROBABILITY_ONE);
+    /* A rule that names specific message types must be hit at least once, unless it is probabilistic. */
+    bool must_hit = spec->kinds != LINK_ALL_KINDS &&
+                    (!(spec->effects & LINK_EFFECT(LOSES)) || spec->loss == PROBABILITY_ONE);
 
     assert(spec->effects != 0 && spec->delay_min_us <= spec->delay_max_us);
     *rule = (struct rule){.faults = faults, .spec = *spec};
     if (spec->groups != NULL)
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
     rule->entry =
-        activity_add(faults->active, name, text, is_needed ? ACTIVE_NEVER_HIT : NULL, rule, end_rule);
+        activity_add(faults->activity, name, text, must_hit ? ACTIVE_NEVER_HIT : NULL, rule, end_rule);
     if (spec->effects & LINK_EFFECT(PARTS))
         list_append(&faults->rules, &rule->in_list);
     else
         list_prepend(&faults->rules, &rule->in_list);
     faults->bus->faults =
-        (struct bus_faults){.ctx = faults, .find_holder = find_holder, .strike = strike_message};
+        (struct bus_faults){.ctx = faults, .find_holder = find_holder, .strike = apply_rules};
     bus_review(faults->bus);
 }
 
@@ -215,7 +215,7 @@ bool link_faults_had_none(const struct link_faults *faults, int64_t since_us)
     return list_is_empty(&faults->rules) && faults->ended_at_us < since_us;
 }
 
-static bool have_common_node(int one, int other)
+static bool endpoints_overlap(int one, int other)
 {
     return one < 0 || other < 0 || one == other;
 }
@@ -226,9 +226,9 @@ void link_fault_release(struct link_faults *faults, const struct link_rule *link
         const struct link_rule *held = &rule->spec;
 
         if ((held->effects & LINK_EFFECT(HOLDS)) != 0 &&
-            ((have_common_node(held->from, link->from) && have_common_node(held->to, link->to)) ||
-             ((held->is_both_ways || link->is_both_ways) && have_common_node(held->from, link->to) &&
-              have_common_node(held->to, link->from))))
+            ((endpoints_overlap(held->from, link->from) && endpoints_overlap(held->to, link->to)) ||
+             ((held->is_both_ways || link->is_both_ways) && endpoints_overlap(held->from, link->to) &&
+              endpoints_overlap(held->to, link->from))))
             free_rule(rule);
     }
     bus_review(faults->bus);

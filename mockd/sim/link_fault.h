@@ -5,58 +5,58 @@
 #include "mockd/sim/activity.h"
 #include "mockd/sim/bus.h"
 
-/* Faults of the links between nodes: loss, delay, partitions. They decide what the bus does with
- * each message. */
+/* Faults on the links between nodes, such as message loss, delays and partitions. These faults determine how
+ * the bus handles each message. */
 struct link_faults;
 
-/* What a rule does to the messages that it matches. */
+/* The effect of a rule on matching messages. */
 enum link_effect {
-    LINK_LOSES, /* with a chance */
+    LINK_LOSES, /* drops messages at random, with probability `loss` */
     LINK_DELAYS,
     LINK_HOLDS,
-    LINK_DROPS, /* loses the next `left` messages */
-    LINK_PARTS, /* holds all between two groups of nodes: see link_rule.groups */
+    LINK_DROPS, /* drops the next `left` messages */
+    LINK_PARTS, /* holds all messages between groups of nodes (see link_rule.groups) */
 };
 
 #define LINK_EFFECT(kind) (1u << LINK_##kind)
 #define LINK_ALL_KINDS    UINT32_MAX
 
-/* A rule can have several effects. If several rules have the same effect on a message, the newest applies. */
+/* A link fault rule with one or more effects. If matching rules share an effect, the newest one applies. */
 struct link_rule {
-    int from; /* index of a node; -1: any */
+    int from; /* index of the sending node, or -1 for any node */
     int to;
     bool is_both_ways;
-    uint32_t kinds; /* the messages that it strikes: 1 << bus_message.kind for each kind, or LINK_ALL_KINDS */
+    uint32_t kinds; /* message types to match, as a mask of 1 << bus_message.kind, or LINK_ALL_KINDS */
 
-    unsigned effects;     /* LINK_EFFECT(...) | ... */
-    uint32_t loss;        /* LOSES: the chance, out of PROBABILITY_ONE */
-    int64_t delay_min_us; /* DELAYS: the shortest delay */
+    unsigned effects;     /* bitmask of LINK_EFFECT values */
+    uint32_t loss;        /* loss probability for LINK_LOSES, out of PROBABILITY_ONE */
+    int64_t delay_min_us; /* minimum delay for LINK_DELAYS */
     int64_t delay_max_us;
-    uint64_t left; /* DROPS: how many messages are still to be lost */
+    uint64_t left; /* number of messages that LINK_DROPS has yet to drop */
 
-    int *groups; /* PARTS: the group of each node. Nodes in group 0 can reach all others */
+    int *groups; /* partition group of each node for LINK_PARTS; group 0 can reach every node */
 };
 
-/* `bus` and `active` are borrowed and must outlive the result. */
+/* Creates an empty set of link faults. `bus` and `activity` are borrowed and must outlive the set. */
 struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct activity_list *activity);
 
 void link_faults_free(struct link_faults *faults);
 
-/* Copies a rule, and adds its entry in the list of active faults, with this name (or NULL) and text. Ending
- * the entry ends the rule and releases the messages that it held. */
+/* Adds a copy of `rule` and registers it in the activity list with `name` (which may be NULL) and `text`.
+ * Stopping that activity removes the rule and releases the messages it held. */
 void link_fault_add(struct link_faults *faults, const struct link_rule *rule, const char *name,
                     const char *text);
 
-/* Ends each rule that holds messages of this link, also if it holds those of others. */
+/* Removes every hold rule that covers `link`, including rules that also cover other links. */
 void link_fault_release(struct link_faults *faults, const struct link_rule *link);
 
-/* Ends all rules and partitions, and delivers all held messages. */
+/* Removes all rules and partitions, and releases all held messages. */
 void link_fault_heal(struct link_faults *faults);
 
-/* True if no message from one node to the other can arrive. */
+/* Returns true if faults block every message from node `from` to node `to`. */
 bool link_is_cut(const struct link_faults *faults, int from, int to);
 
-/* True if no link has had a fault since this time. */
+/* Returns true if no link fault has been active since `since_us`. */
 bool link_faults_had_none(const struct link_faults *faults, int64_t since_us);
 
 #endif

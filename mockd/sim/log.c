@@ -11,9 +11,9 @@
 #include <stdlib.h>
 
 enum {
-    LINE_MAX_SIZE = 1023, /* without the time */
+    LINE_MAX_SIZE = 1023, /* maximum line length, excluding the timestamp */
     REQUEST_SIZE_MAX = 512,
-    QUOTED_SIZE_MAX = 64, /* of a queue, or a word of a request */
+    QUOTED_SIZE_MAX = 64, /* limit for a quoted queue name or request argument */
     HALF_SIZE_MAX = 1 << 24,
 };
 
@@ -26,14 +26,14 @@ void log_fini(struct log *log)
     buffer_fini(&log->line);
 }
 
-/* ---- Events as text ---- */
+/* ---- Event formatting ---- */
 
-/* Writes " BEFORE TEXT" or, without a text, nothing. */
-static void print_part(struct buffer *out, const char *before, const char *text)
+/* Appends `prefix` followed by `text`. Appends nothing if `text` is empty. */
+static void print_optional(struct buffer *out, const char *prefix, const char *text)
 {
     if (text[0] == '\0')
         return;
-    buffer_add_text(out, before);
+    buffer_add_text(out, prefix);
     buffer_add_text(out, text);
 }
 
@@ -48,7 +48,7 @@ static void print_event_text(const struct event *event, struct buffer *out)
     case EVENT_CLIENT:
     case EVENT_CONTINUED:
         buffer_printf(out, "%s %s", event->kind == EVENT_NODE ? event->node : event->from, event->word);
-        print_part(out, " ", event->text);
+        print_optional(out, " ", event->text);
         break;
     case EVENT_PEER:
     case EVENT_LINK:
@@ -60,9 +60,9 @@ static void print_event_text(const struct event *event, struct buffer *out)
         break;
     case EVENT_JOB:
         buffer_printf(out, "%s job %.*s %s", event->node, EVENT_JOB_SIZE, event->job, event->word);
-        print_part(out, " in ", event->text);
-        print_part(out, " by ", event->from);
-        print_part(out, event->from[0] != '\0' ? " " : " by ", event->by);
+        print_optional(out, " in ", event->text);
+        print_optional(out, " by ", event->from);
+        print_optional(out, event->from[0] != '\0' ? " " : " by ", event->by);
         break;
     case EVENT_UNREAD:
         buffer_printf(out, "%s %s %s", event->from, event->by, event->text);
@@ -77,17 +77,17 @@ static void print_event_text(const struct event *event, struct buffer *out)
     default:
         buffer_printf(out, "%s%s%s %s", event->from, event->kind == EVENT_ARRIVED ? "=>" : "->", event->node,
                       event->word);
-        print_part(out, " ", event->text);
+        print_optional(out, " ", event->text);
         if (event->job[0] != '\0')
             buffer_printf(out, " %.*s", EVENT_JOB_SIZE, event->job);
     }
     if (event->message != 0)
         buffer_printf(out, " #%" PRIu64, event->message);
     if (event->kind >= EVENT_LOST)
-        print_part(out, " by ", event->by);
+        print_optional(out, " by ", event->by);
 }
 
-/* An event is one line, whatever bytes it quotes. */
+/* Formats an event as a single line, truncating long text and replacing control characters with spaces. */
 static void print_event(const struct event *event, struct buffer *out)
 {
     size_t start;
@@ -125,7 +125,7 @@ void log_print_whole(const struct log *log, size_t count, char end, struct buffe
     log_print(log, count, end, out);
 }
 
-/* ---- The last events ---- */
+/* ---- Event storage ---- */
 
 const struct event *log_events(const struct log *log, size_t *count)
 {
@@ -133,7 +133,7 @@ const struct event *log_events(const struct log *log, size_t *count)
     return (const struct event *)(const void *)log->events.data;
 }
 
-/* Copies the strings of an event. Returns how many bytes its request has. */
+/* Copies the event's strings into `arena`. Returns the size of the copied request arguments in bytes. */
 static size_t copy_strings(struct event *event, struct arena *arena)
 {
     struct bytes *argv = arena_new(arena, event->argc, sizeof(*argv));
@@ -162,7 +162,7 @@ static size_t copy_strings(struct event *event, struct arena *arena)
     return request_size;
 }
 
-/* Quotes the words of a request. A long one goes on with the IDs of jobs only. */
+/* Appends the request's quoted arguments. After REQUEST_SIZE_MAX bytes, only job IDs are appended. */
 static void add_request(const struct event *event, struct buffer *out)
 {
     for (size_t i = 0; i < event->argc && out->size < LINE_MAX_SIZE; i++) {
@@ -174,7 +174,7 @@ static void add_request(const struct event *event, struct buffer *out)
     }
 }
 
-/* Writes $A.port for the port of node A. */
+/* Appends `text`, replacing each node's port number with a placeholder such as $A.port. */
 static void add_with_named_ports(const struct log *log, const char *text, struct buffer *out)
 {
     char name[NODE_NAME_SIZE];
@@ -233,7 +233,7 @@ void log_add(struct log *log, const struct event *event)
     print_event(&copy, &log->line);
     buffer_add(&log->line, "", 1);
     log->newer_size += log->line.size;
-    /* A cluster can run for days, so the older half is dropped when it is too much. */
+    /* A cluster can run for days, so bound memory use by discarding the older half of the log. */
     if (log->newer_size > HALF_SIZE_MAX) {
         buffer_consume(&log->events, log->newer_at);
         arena_fini(&log->strings[0]);
@@ -249,7 +249,7 @@ void log_add(struct log *log, const struct event *event)
     log->is_telling = false;
 }
 
-/* ---- Causes ---- */
+/* ---- Event causes ---- */
 
 void log_push_cause(struct log *log, const char *from, struct bytes by, uint64_t message)
 {

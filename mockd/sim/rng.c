@@ -26,8 +26,8 @@ uint64_t rng_next(struct rng *rng)
     return mix(rng->state);
 }
 
-/* Draws beyond the last multiple of `bound` would make small results more likely, so they are repeated. The
- * first comparison is there for speed: it nearly always saves the division of the second. */
+/* Uses rejection sampling to avoid modulo bias. The first comparison is an optimization that almost always
+ * skips the division in the second. */
 uint64_t rng_below(struct rng *rng, uint64_t bound)
 {
     uint64_t draw;

@@ -4,21 +4,21 @@
 
 #include <stdint.h>
 
-/* A stream of random numbers. All randomness of a cluster comes from its seed. Each purpose of each node has
- * its own stream, so that one more draw for one purpose does not change the others. */
+/* A pseudorandom number stream derived from the cluster's seed. Each node has a separate stream for each
+ * purpose, so that an extra draw from one stream does not affect the others. */
 struct rng {
     uint64_t state;
 };
 
-/* The same arguments give the same stream. */
+/* Creates a deterministic stream. The same arguments always produce the same sequence. */
 struct rng rng_stream(uint64_t seed, const char *purpose, uint64_t number);
 
 uint64_t rng_next(struct rng *rng);
 
-/* A number from 0 to bound - 1. All are equally likely. `bound` must not be 0. */
+/* Returns a uniformly distributed integer from 0 to bound - 1. `bound` must be nonzero. */
 uint64_t rng_below(struct rng *rng, uint64_t bound);
 
-/* Chances are integers from 0 to this. */
+/* Probabilities are represented as integers from 0 to PROBABILITY_ONE. */
 enum { PROBABILITY_ONE = 1000000 };
 
 #endif
