@@ -12,26 +12,26 @@
 #include <stdlib.h>
 
 struct client_fault {
-    struct client_fault_rule rule; /* `after` and `times` count down */
-    struct arena arena;            /* keeps its texts */
-    const char *text;              /* the step that began it */
-    struct activity *entry; /* NULL: the fault has ended, but may still change a blocked command's reply */
+    struct client_fault_rule rule; /* private copy, whose `after` and `times` count down */
+    struct arena arena;            /* owns the fault's strings */
+    const char *text;              /* text of the step that created the fault */
+    struct activity *entry; /* NULL once ended, although a blocked command's reply may still be affected */
     struct list_node in_list;
-    struct list_node sessions; /* the sessions that refer to it */
-    struct rng rng;            /* its own, so that other faults do not change its random numbers */
+    struct list_node sessions; /* sessions that reference this fault */
+    struct rng rng;            /* per-fault stream, so that faults do not affect each other */
 };
 
 struct client_faults {
-    struct activity_list *active;
+    struct activity_list *activity;
     uint64_t seed;
-    uint64_t count;       /* how many faults were ever added */
-    uint64_t connections; /* how many connections clients have opened so far */
-    uint64_t requests;    /* how many requests clients that are observed have sent so far */
+    uint64_t count;       /* total number of faults added */
+    uint64_t connections; /* total number of client connections opened */
+    uint64_t requests;    /* total number of requests from observed sessions */
     void *ctx;
-    struct list_node list; /* the newest first */
+    struct list_node list; /* all faults, newest first */
 };
 
-/* The bytes of the rule take the place of the reply; `no-reply` has none. */
+/* Replaces the reply with the rule's bytes, which are empty for `no-reply`. */
 static void act_reply(struct session *session, struct client_fault *fault, size_t start)
 {
     struct buffer *out = &session->client.out;
@@ -48,11 +48,11 @@ static void act_reset(struct session *session, struct client_fault *fault, size_
 static void act_hang(struct session *session, struct client_fault *fault, size_t start)
 {
     session->client.out.size = start;
-    session->end = SESSION_HANGS;
+    session->end = SESSION_HUNG;
 }
 
-/* Closes the connection after some bytes of the reply; `close` after none. */
-static void act_cut(struct session *session, struct client_fault *fault, size_t start)
+/* Truncates the reply to `count` bytes (0 for `close`) and closes the connection. */
+static void act_truncate(struct session *session, struct client_fault *fault, size_t start)
 {
     struct buffer *out = &session->client.out;
 
@@ -63,7 +63,7 @@ static void act_cut(struct session *session, struct client_fault *fault, size_t 
 
 /* ---- Delays ---- */
 
-/* Frees the fault if it has ended, or was hit often enough, and no session refers to it. */
+/* Frees the fault if it has ended or reached its hit limit, and no session references it. */
 static void free_if_done(struct client_fault *fault)
 {
     if ((fault->entry != NULL && fault->rule.times > 0) || !list_is_empty(&fault->sessions))
@@ -75,7 +75,7 @@ static void free_if_done(struct client_fault *fault)
     free(fault);
 }
 
-/* Releases the output. */
+/* Frees the throttle, which releases the delayed output. */
 static void free_throttle(struct throttle *throttle)
 {
     const struct session *session = throttle->session;
@@ -89,7 +89,7 @@ static void free_throttle(struct throttle *throttle)
     free(throttle);
 }
 
-void client_fault_abandon(struct session *session)
+void client_fault_detach(struct session *session)
 {
     struct client_fault *fault = session->client_fault;
 
@@ -115,7 +115,7 @@ static void throttle_on_timer(struct timer *timer)
 
     loop_wake(throttle->session->loop, throttle->session);
     if (throttle->held <= throttle->step) {
-        client_fault_abandon(throttle->session);
+        client_fault_detach(throttle->session);
         return;
     }
     throttle->open += throttle->step;
@@ -123,9 +123,9 @@ static void throttle_on_timer(struct timer *timer)
     arm_throttle(throttle);
 }
 
-/* Holds back the last `size` bytes of output, and releases `step` of them at a time. Does nothing if the
- * fault was ended while the command was blocked. */
-static void hold_back(struct session *session, struct client_fault *fault, size_t size, size_t step)
+/* Holds the last `size` bytes of output and releases them `step` bytes at a time. Does nothing if the fault
+ * was canceled while the command was blocked. */
+static void throttle_output(struct session *session, struct client_fault *fault, size_t size, size_t step)
 {
     const struct client_fault_rule *rule = &fault->rule;
     uint64_t range_us = (uint64_t)(rule->duration_max_us - rule->duration_min_us);
@@ -152,7 +152,7 @@ static void act_delay(struct session *session, struct client_fault *fault, size_
 {
     size_t size = session->client.out.size - start;
 
-    hold_back(session, fault, size, size);
+    throttle_output(session, fault, size, size);
 }
 
 static void act_late(struct session *session, struct client_fault *fault, size_t start)
@@ -170,28 +170,28 @@ static void act_dribble(struct session *session, struct client_fault *fault, siz
     size_t size = session->client.out.size - start, step = fault->rule.count;
 
     if (size > step)
-        hold_back(session, fault, size - step, step);
+        throttle_output(session, fault, size - step, step);
 }
 
-/* ---- The table of actions ---- */
+/* ---- Action table ---- */
 
 static const struct client_fault_action actions[] = {
     /* clang-format off */
     {"error",   NEEDS_REPLY,                  false, act_reply},
     {"reply",   NEEDS_REPLY,                  false, act_reply},
-    {"close",   0,                            false, act_cut},
+    {"close",   0,                            false, act_truncate},
     {"reset",   0,                            false, act_reset},
     {"no-reply", 0,                            false, act_reply},
     {"hang",    0,                            false, act_hang},
-    {"truncate",     NEEDS_COUNT,                  true,  act_cut},
+    {"truncate",     NEEDS_COUNT,                  true,  act_truncate},
     {"dribble", NEEDS_COUNT | NEEDS_DURATION, true,  act_dribble},
     {"delay",   NEEDS_DURATION,               true,  act_delay},
     {"late",    0,                            true,  act_late},
     /* clang-format on */
 };
 
-/* Delays the reply by 0 us: it leaves at the same virtual time, but after the step, whose timer was armed
- * first. */
+/* This action delays the reply by 0 us. The reply is sent at the same virtual time as the step but after it,
+ * because the step's timer was armed first. */
 const struct client_fault_action client_fault_step = {"step", NEEDS_STEP, true, act_delay};
 
 const struct client_fault_action *client_fault_action_find(const char *name)
@@ -206,7 +206,7 @@ struct client_faults *client_faults_new(uint64_t seed, struct activity_list *act
 {
     struct client_faults *faults = xcalloc(1, sizeof(*faults));
 
-    *faults = (struct client_faults){.active = activity, .seed = seed, .ctx = ctx};
+    *faults = (struct client_faults){.activity = activity, .seed = seed, .ctx = ctx};
     list_init(&faults->list);
     return faults;
 }
@@ -217,7 +217,7 @@ void client_faults_connect(struct client_faults *faults, struct session *session
     session->opened_after = faults->requests;
 }
 
-/* Releases the replies that the fault delays. Sessions whose command is still blocked keep the fault. */
+/* Ends the fault and releases its delayed replies. Blocked sessions keep their reference to the fault. */
 static void end_fault(void *owner)
 {
     struct client_fault *fault = owner;
@@ -235,9 +235,9 @@ static void end_fault(void *owner)
     free_if_done(fault);
 }
 
-/* True if a scenario or the event log calls the client so: by its name, by its number if it has none, or by
- * both. */
-static bool is_called(const struct session *session, const char *name)
+/* Returns true if `name` identifies the client. It can be the session name, the event log label (the client
+ * number or NAME.NUMBER), or the name set by CLIENT SETNAME. */
+static bool matches_client_name(const struct session *session, const char *name)
 {
     char number[SESSION_NAME_SIZE + 24];
 
@@ -247,7 +247,7 @@ static bool is_called(const struct session *session, const char *name)
            bytes_is(buffer_bytes(&session->client.name), name);
 }
 
-/* A request that already waits has no arguments any more: argc is 0. */
+/* Returns true if the request matches the rule. `argc` is 0 if the request is already blocked. */
 static bool matches_request(const struct client_fault_rule *rule, const struct session *session,
                             const struct bytes *argv, size_t argc)
 {
@@ -256,14 +256,14 @@ static bool matches_request(const struct client_fault_rule *rule, const struct s
     return (rule->command == NULL || rule->command == (argc > 0 ? command_find(argv[0]) : client->command)) &&
            (rule->node < 0 || rule->node == client->node->self->address.bus_index) &&
            (rule->connection == 0 || rule->connection == session->connection) &&
-           (rule->client[0] == '\0' || is_called(session, rule->client)) &&
+           (rule->client[0] == '\0' || matches_client_name(session, rule->client)) &&
            (rule->queue == NULL || (argc > 0 ? command_names_queue(argv, argc, bytes_of(rule->queue))
                                              : client_waits_for(client, bytes_of(rule->queue))));
 }
 
-/* Counts down `after` and draws by `chance` if the request matches. */
-static bool hits_request(struct client_fault *fault, const struct session *session, const struct bytes *argv,
-                         size_t argc)
+/* Returns true if the request triggers the fault. A matching request decrements `after` if it is nonzero. */
+static bool should_trigger(struct client_fault *fault, const struct session *session,
+                           const struct bytes *argv, size_t argc)
 {
     struct client_fault_rule *rule = &fault->rule;
 
@@ -284,14 +284,14 @@ void client_fault_name_here(const char *step, const char *node, struct buffer *o
         size_t size = strspn(step, letters);
         bool is_here = size == 4 && memcmp(step, "here", size) == 0;
 
-        size += size == 0; /* a character between two words */
+        size += size == 0; /* copy a separator as a single character */
         buffer_add_bytes(out, is_here ? bytes_of(node) : (struct bytes){step, size});
         step += size;
     }
 }
 
-/* Applies the fault to the request that the client has sent, or for which it waits. */
-static void strike(struct client_faults *faults, struct client_fault *fault, struct session *session)
+/* Injects the fault into the session's current request, which may be new or already blocked. */
+static void inject_fault(struct client_faults *faults, struct client_fault *fault, struct session *session)
 {
     struct buffer step = {0};
     char action[32], by[32];
@@ -316,18 +316,18 @@ static void strike(struct client_faults *faults, struct client_fault *fault, str
     buffer_fini(&step);
 }
 
-/* Without `on COMMAND` the fault is meant for the next request: a client that waits has sent an earlier one.
- */
-static void strike_waiting(struct loop *loop, struct client_fault *fault)
+/* Injects a new fault into matching requests that are already blocked. Used only for rules with `on COMMAND`,
+ * because other rules target the client's next request. */
+static void inject_into_blocked(struct loop *loop, struct client_fault *fault)
 {
     LIST_FOR_EACH (struct session, session, &loop->sessions, in_loop) {
         const struct client_fault *older = session->client_fault;
 
         if (session->client.node == NULL || !client_is_blocked(&session->client) ||
-            (older != NULL && older->entry != NULL) || !hits_request(fault, session, NULL, 0))
+            (older != NULL && older->entry != NULL) || !should_trigger(fault, session, NULL, 0))
             continue;
-        client_fault_abandon(session); /* the older one has ended */
-        strike(loop->client_faults, fault, session);
+        client_fault_detach(session); /* detach any older fault, which has already ended */
+        inject_fault(loop->client_faults, fault, session);
         loop_wake(loop, session);
     }
 }
@@ -345,22 +345,22 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
     if (rule->queue != NULL)
         fault->rule.queue = arena_copy(&fault->arena, bytes_of(rule->queue)).data;
     fault->rng = rng_stream(faults->seed, "client fault", faults->count++);
-    fault->entry =
-        activity_add(faults->active, name, text, rule->is_needed ? ACTIVE_NEVER_HIT : NULL, fault, end_fault);
+    fault->entry = activity_add(faults->activity, name, text, rule->is_needed ? ACTIVE_NEVER_HIT : NULL,
+                                fault, end_fault);
     list_init(&fault->sessions);
     list_prepend(&faults->list, &fault->in_list);
     if (rule->command != NULL)
-        strike_waiting(loop, fault);
+        inject_into_blocked(loop, fault);
 }
 
-void client_fault_take(struct client_faults *faults, struct session *session, const struct bytes *argv,
-                       size_t argc)
+void client_fault_check_request(struct client_faults *faults, struct session *session,
+                                const struct bytes *argv, size_t argc)
 {
     faults->requests += session->observer != NULL;
     LIST_FOR_EACH (struct client_fault, fault, &faults->list, in_list) {
-        if (!hits_request(fault, session, argv, argc))
+        if (!should_trigger(fault, session, argv, argc))
             continue;
-        strike(faults, fault, session);
+        inject_fault(faults, fault, session);
         return;
     }
 }
@@ -370,17 +370,17 @@ const char *client_fault_text(const struct client_fault *fault)
     return fault->text;
 }
 
-bool client_fault_runs(const struct client_fault *fault)
+bool client_fault_runs_command(const struct client_fault *fault)
 {
     return fault->rule.runs || fault->rule.action->sends_reply;
 }
 
 void client_fault_finish(struct session *session)
 {
-    assert(session->fault_from >= session->sent && session->fault_from <= session->client.out.size);
+    assert(session->fault_offset >= session->sent && session->fault_offset <= session->client.out.size);
     if (session->client_fault->rule.action != &client_fault_step)
         session_report_change(session, SESSION_FAULTED);
-    session->client_fault->rule.action->act(session, session->client_fault, session->fault_from);
+    session->client_fault->rule.action->act(session, session->client_fault, session->fault_offset);
     if (session->throttle == NULL)
-        client_fault_abandon(session);
+        client_fault_detach(session);
 }

@@ -10,106 +10,105 @@ struct command;
 struct loop;
 struct session;
 
-/* A fault on client connections: requests that match its rule get an error, half a reply, or none. It is
- * freed when it has ended and no session refers to it. */
+/* A fault on client connections. Matching requests receive an error, a partial reply or no reply. The fault
+ * is freed once it has ended and no session references it. */
 struct client_fault;
 
-/* All faults on the client connections of a cluster. */
+/* The set of client connection faults in a cluster. */
 struct client_faults;
 
-/* The arguments of an action. */
+/* Flags for the arguments that an action requires. */
 enum client_fault_needs {
     NEEDS_REPLY = 1,
-    NEEDS_COUNT = 2, /* a number of bytes must follow */
+    NEEDS_COUNT = 2, /* requires a byte count */
     NEEDS_DURATION = 4,
     NEEDS_STEP = 8,
 };
 
-/* What a fault does to a reply: a row of the table in client_fault.c. */
+/* An action that a fault performs on a reply. The actions are listed in client_fault.c. */
 struct client_fault_action {
     const char *name;
-    unsigned needs;   /* NEEDS_... | ... */
-    bool sends_reply; /* at least a part of the node's reply, so the command always runs */
-    /* Changes the reply: the output from `start` on, which is empty if the command did not run. */
+    unsigned needs;   /* bitmask of NEEDS_* flags */
+    bool sends_reply; /* sends at least part of the real reply, so the command always runs */
+    /* Modifies the reply, which starts at offset `start` and is empty if the command did not run. */
     void (*act)(struct session *session, struct client_fault *fault, size_t start);
 };
 
-/* Runs a step at this instant, once the request that calls it is over. */
+/* Schedules a step to run at the current virtual time, after the triggering request completes. */
 typedef void client_fault_step_fn(void *ctx, const char *step);
 
 struct client_fault_rule {
-    /* Which requests match. */
-    int node;                      /* the index of the node that it strikes; -1: any */
-    char client[64];               /* "worker", "3" or "worker.3": see is_called; "": any */
-    const struct command *command; /* the command that it strikes; NULL: any */
-    const char *queue;             /* the queue that the request must name; NULL: any or none */
-    uint64_t connection;           /* see session->connection; 0: any */
+    /* Criteria for matching requests. */
+    int node;                      /* index of the target node, or -1 for any node */
+    char client[64];               /* e.g. "worker", "3" or "worker.3"; "" matches any client */
+    const struct command *command; /* target command, or NULL for any command */
+    const char *queue;             /* queue that the request must name, or NULL for no restriction */
+    uint64_t connection;           /* session->connection to match, or 0 for any connection */
 
-    /* How many of them are hit. */
-    uint32_t chance; /* how often it strikes, out of PROBABILITY_ONE */
-    uint64_t after;  /* how many matching requests it leaves alone first */
-    uint64_t times;  /* how many requests it strikes at most; UINT64_MAX: no limit */
-    bool is_needed;  /* the test must not end before the first hit */
+    /* Limits on which matching requests trigger the fault. */
+    uint32_t chance; /* trigger probability, out of PROBABILITY_ONE */
+    uint64_t after;  /* number of matching requests to skip first */
+    uint64_t times;  /* maximum number of hits, or UINT64_MAX for no limit */
+    bool is_needed;  /* the test fails if the fault is never hit */
 
     const struct client_fault_action *action;
-    bool runs;                      /* the command runs even if the action does not send its reply */
-    struct bytes bytes;             /* the reply; or the step, with a NUL after it */
-    client_fault_step_fn *run_step; /* for the action client_fault_step */
+    bool runs;                      /* run the command even if the action discards its reply */
+    struct bytes bytes;             /* replacement reply, or NUL-terminated step text */
+    client_fault_step_fn *run_step; /* used only by the client_fault_step action */
     uint64_t count;
-    int64_t duration_min_us; /* the duration is drawn anew for each reply */
+    int64_t duration_min_us; /* minimum duration; a random value is drawn for each reply */
     int64_t duration_max_us;
 };
 
-/* Borrows the list of active faults, which outlives the result. Free it with free() when all its faults have
- * ended, and all sessions are freed. ctx is that of run_step. */
+/* Creates an empty fault set. `activity` is borrowed and must outlive the set. `ctx` is passed to run_step.
+ * Release the set with free() after all its faults have ended and all sessions have been freed. */
 struct client_faults *client_faults_new(uint64_t seed, struct activity_list *activity, void *ctx);
 
-/* Counts a new connection: sets session->connection and session->opened_after. */
+/* Registers a new connection and sets session->connection and session->opened_after. */
 void client_faults_connect(struct client_faults *faults, struct session *session);
 
-/* The action that runs a step of the scenario language, such as `crash A`. The reply waits for it. */
+/* An action that runs a scenario step, such as `crash A`, before the reply is sent. */
 extern const struct client_fault_action client_fault_step;
 
-/* Returns NULL if there is no such action. */
+/* Returns the action with the given name (case-insensitive), or NULL. */
 const struct client_fault_action *client_fault_action_find(const char *name);
 
-/* Starts a fault on the clients of the loop. If several match a request, the newest applies. One on a certain
- * command also applies to clients for which that command waits already. Copies the rule. Adds its entry to
- * the list of active faults, with this name (or NULL) and text. With is_needed the entry is unfinished until
- * the first hit. activity_stop ends the fault and releases the replies that it delays. */
+/* Adds a client fault using a copy of `rule`. If multiple faults match a request, the newest applies. A rule
+ * that names a command also applies to clients that are already blocked in that command. The fault is
+ * registered in the activity list with `name` (which may be NULL) and `text`, and is unfinished until its
+ * first hit if must_hit is set. activity_stop ends the fault and releases its delayed replies. */
 void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, const char *name,
                       const char *text);
 
-/* If a fault applies to this request, counts a hit and sets session->client_fault. The session calls
- * client_fault_finish or client_fault_abandon later. */
-void client_fault_take(struct client_faults *faults, struct session *session, const struct bytes *argv,
-                       size_t argc);
+/* Checks whether the request triggers a fault. If so, counts a hit and sets session->client_fault, and the
+ * session must later call client_fault_finish or client_fault_detach. */
+void client_fault_check_request(struct client_faults *faults, struct session *session,
+                                const struct bytes *argv, size_t argc);
 
-/* The step that began it. */
+/* Returns the text of the step that created the fault. */
 const char *client_fault_text(const struct client_fault *fault);
 
-/* Appends a step that a fault runs, with the name of the client's node in place of the word `here`. */
+/* Appends `step` to `out`, replacing each occurrence of the word `here` with the name `node`. */
 void client_fault_name_here(const char *step, const char *node, struct buffer *out);
 
-/* True if the command runs despite the fault. */
-bool client_fault_runs(const struct client_fault *fault);
+/* Returns true if the command is executed despite the fault. */
+bool client_fault_runs_command(const struct client_fault *fault);
 
-/* Applies the session's fault to its reply, which is complete. Removes the fault from the session, unless it
+/* Applies the session's fault to the completed reply. Detaches the fault from the session unless the fault
  * delays the reply. */
 void client_fault_finish(struct session *session);
 
-/* Removes the fault from the session, and releases the output that it delays. Does nothing if there is none.
- */
-void client_fault_abandon(struct session *session);
+/* Detaches the session's fault, if any, and releases the output that the fault was delaying. */
+void client_fault_detach(struct session *session);
 
-/* Delays the output of a session, which runs no requests meanwhile. */
+/* Delays a session's output. The session executes no requests while it is throttled. */
 struct throttle {
     struct session *session;
-    size_t open; /* bytes that may be sent now */
-    size_t held; /* how many bytes after those must wait */
-    size_t step; /* how many of them the timer releases at a time */
+    size_t open; /* bytes that can be sent now */
+    size_t held; /* bytes still held, following the sendable bytes */
+    size_t step; /* bytes released each time the timer fires */
     int64_t every_us;
-    bool ends_with_input; /* the next input from the client releases the output, not the timer */
+    bool ends_with_input; /* release the output on the next client input instead of on the timer */
     struct timer timer;
 };
 

@@ -9,16 +9,16 @@
 #include <stdlib.h>
 
 enum {
-    ROUNDS_MAX = 100000, /* how many rounds an instant of virtual time can have before it counts as stuck */
-    SERVED_ROUNDS_MAX = 16, /* how many rounds there are before sockets are polled again */
-    SERVED_MAX = 64,        /* sessions in these rounds, likewise */
+    ROUNDS_MAX = 100000,    /* rounds allowed at one virtual instant before reporting a livelock */
+    SERVED_ROUNDS_MAX = 16, /* maximum rounds between socket polls */
+    SERVED_MAX = 64,        /* maximum sessions served between socket polls */
     TASKS_SOON_US = 1000,
     FOLLOW_US = 1000,
-    PAUSE_US = 100000, /* a process that is so much too late was stopped: its clock jumps to the present */
+    PAUSE_US = 100000, /* lag after which the process is considered to have been suspended */
 };
 
-#define STUCK_PAUSE_US INT64_C(1000000)
-#define LONG_PAUSE_US  INT64_C(1000000)
+#define LIVELOCK_BACKOFF_US INT64_C(1000000)
+#define LONG_PAUSE_US       INT64_C(1000000)
 
 struct loop *loop_new(void)
 {
@@ -75,8 +75,8 @@ void loop_wake_first(struct loop *loop, struct session *session)
     list_prepend(&loop->woken, &session->in_woken);
 }
 
-/* Fires the timers that are due. After many rounds in which nothing else has happened, postpones the one that
- * always is. */
+/* Fires the due timers and returns the number fired. After ROUNDS_MAX consecutive rounds with only timer
+ * activity, postpones the next timer to break the livelock. */
 static size_t fire_timers(struct loop *loop)
 {
     size_t fired = clock_fire(loop->clock);
@@ -88,14 +88,14 @@ static size_t fire_timers(struct loop *loop)
     next = clock_next(loop->clock);
     if (loop->on_livelock != NULL)
         loop->on_livelock();
-    clock_arm(loop->clock, next, clock_now_us(loop->clock) + STUCK_PAUSE_US);
+    clock_arm(loop->clock, next, clock_now_us(loop->clock) + LIVELOCK_BACKOFF_US);
     return fired;
 }
 
-/* Serves the sessions in loop->woken, but not those that are added meanwhile. With fires_timers, everything
- * that a request causes at this instant happens before the next request, as in a replay: nodes get messages,
- * and answer them. Returns how many sessions it has served. */
-static size_t serve_pass(struct loop *loop, bool fires_timers)
+/* Serves the sessions currently in loop->woken and returns the number served. Sessions woken during the pass
+ * wait for the next one. If `with_timers` is true, due timers fire after each session, so that the bus
+ * traffic caused by one request completes before the next request, as it does in a replay. */
+static size_t serve_pass(struct loop *loop, bool with_timers)
 {
     size_t served = 0;
 
@@ -105,14 +105,14 @@ static size_t serve_pass(struct loop *loop, bool fires_timers)
 
         list_remove(&session->in_woken);
         session_serve(session);
-        while (fires_timers && fire_timers(loop) > 0)
+        while (with_timers && fire_timers(loop) > 0)
             continue;
     }
     list_remove(&loop->pass_end);
     return served;
 }
 
-/* Returns false if there was nothing to do. Timers fire only when no session has anything to do. */
+/* Runs one round and returns false if there was no work. Timers fire only when all sessions are idle. */
 static bool run_round(struct loop *loop)
 {
     size_t served;
@@ -165,11 +165,11 @@ void loop_keep_time(struct loop *loop, int64_t real_us)
     move_clock(loop, now_us < next_us ? now_us : next_us - 1);
 }
 
-/* Returns the time at which clients are served. A virtual clock follows real time in whole milliseconds: such
- * recordings are easier to read. */
+/* Returns the cluster time at which to serve clients. While timed faults are active, a virtual clock follows
+ * real time in whole milliseconds, which keeps recordings readable. */
 static int64_t read_clock(struct loop *loop)
 {
-    int64_t passed_us, now_us;
+    int64_t elapsed_us, now_us;
 
     if (clock_is_real(loop->clock))
         return clock_read(loop->clock, loop->real_us);
@@ -179,15 +179,15 @@ static int64_t read_clock(struct loop *loop)
     }
     if (loop->followed_real_us == 0)
         loop->followed_real_us = loop->real_us;
-    passed_us = loop->real_us - loop->followed_real_us;
-    passed_us -= passed_us % FOLLOW_US;
-    loop->followed_real_us += passed_us;
-    now_us = clock_now_us(loop->clock) + passed_us;
+    elapsed_us = loop->real_us - loop->followed_real_us;
+    elapsed_us -= elapsed_us % FOLLOW_US;
+    loop->followed_real_us += elapsed_us;
+    now_us = clock_now_us(loop->clock) + elapsed_us;
     return now_us < loop->follow_until_us ? now_us : loop->follow_until_us;
 }
 
-/* Moves the clock to this time, and fires the timers that are due by then. Stops at each, as a replay does:
- * clients get their replies at the time of the timer. What clients have sent waits for the end. */
+/* Advances the clock to `now_us`, stopping at each due timer so that the resulting replies carry the timer's
+ * timestamp, as in a replay. New client input is deferred until the clock has caught up. */
 static void catch_up(struct loop *loop, int64_t now_us)
 {
     struct list_node arrived;
@@ -205,40 +205,40 @@ static void catch_up(struct loop *loop, int64_t now_us)
     move_clock(loop, now_us);
 }
 
-/* True if the process was stopped, or had no processor, when a timer was due. Then time jumps, and what has
- * arrived meanwhile is read first: otherwise a node would suspect those of other processes, which have long
- * answered. Without such nodes, time jumps only after a second, since a recording cannot repeat a jump. Then
- * it must: else an ACKJOB that has arrived in time would be read after the job's RETRY, which is a second or
- * more. */
+/* Detects that the process was suspended or starved of CPU while a timer was due. In that case, jumps the
+ * clock to the present and returns true so that pending input is read before timers fire. Otherwise, a node
+ * would suspect remote peers whose replies are still unread. Without remote nodes, the threshold is one
+ * second because a recording cannot replay a jump. A longer pause still requires one, or a timely ACKJOB
+ * would be read after the job's RETRY (at least one second) had expired. */
 static bool skip_pause(struct loop *loop, int64_t real_us)
 {
-    bool has_foreign_nodes = loop->bus != NULL && loop->bus->remote_count > 0;
-    int64_t limit_us = has_foreign_nodes ? PAUSE_US : LONG_PAUSE_US;
+    bool has_remote_nodes = loop->bus != NULL && loop->bus->remote_count > 0;
+    int64_t limit_us = has_remote_nodes ? PAUSE_US : LONG_PAUSE_US;
     bool was_paused = !loop->has_skipped && clock_is_real(loop->clock) &&
                       real_us - loop->real_us > limit_us &&
                       clock_next_us(loop->clock) < clock_read(loop->clock, real_us - limit_us);
 
-    loop->has_skipped = was_paused; /* never twice in a row: reading may take long too */
+    loop->has_skipped = was_paused; /* never skip twice in a row, since reading can also be slow */
     loop->real_us = real_us;
     if (was_paused)
         move_clock(loop, clock_read(loop->clock, real_us));
     return was_paused;
 }
 
-/* Serves sessions and fires timers, all at one time. Returns true if another pass must follow at once:
- * because there is more to do, or because the clock is virtual, and clients may react to this pass before
- * time goes on.
+/* Serves sessions and fires timers without advancing the clock. Returns true if another pass must follow
+ * immediately, either because work remains or because clients need a chance to react before a virtual clock
+ * advances.
  *
- * In virtual time, messages between nodes may take no time. So sessions then run one request at a time: the
- * replies to a pipeline do not depend on how TCP has cut it, and a replay gets the same ones. */
+ * In virtual time, bus messages can arrive instantly, so sessions execute one request at a time. This makes
+ * the replies to a pipeline reproducible and independent of TCP segmentation. */
 static bool run_pass(struct loop *loop)
 {
     size_t moved = 1, served = 0;
     int round;
 
-    loop->runs_singly = !clock_is_real(loop->clock);
+    loop->single_request_mode = !clock_is_real(loop->clock);
     for (round = 0; round < SERVED_ROUNDS_MAX && served < SERVED_MAX && moved > 0; round++) {
-        /* In a replay, requests come one by one, after the timers of the same instant. */
+        /* Match replay order, in which requests run one at a time after the timers of the same instant. */
         moved = serve_pass(loop, true);
         served += moved;
         if (moved > 0)
@@ -259,7 +259,7 @@ void loop_start_task(struct loop *loop, struct task *task)
         list_append(&loop->tasks, &task->in_loop);
 }
 
-/* Returns the earliest time at which one of them can go on, or CLOCK_NEVER. */
+/* Runs every task once. Returns the earliest time at which a task can continue, or CLOCK_NEVER. */
 static int64_t run_tasks(struct loop *loop)
 {
     int64_t next_us = CLOCK_NEVER;
@@ -268,14 +268,14 @@ static int64_t run_tasks(struct loop *loop)
     list_take(&tasks, &loop->tasks);
     while (!list_is_empty(&tasks)) {
         struct task *task = container_of(tasks.next, struct task, in_loop);
-        int64_t again_at_us;
+        int64_t next_at_us;
 
         list_remove(&task->in_loop);
-        again_at_us = task->run(task);
-        if (again_at_us != TASK_OVER)
+        next_at_us = task->run(task);
+        if (next_at_us != TASK_OVER)
             list_append(&loop->tasks, &task->in_loop);
-        if (again_at_us != TASK_WAITS && again_at_us < next_us)
-            next_us = again_at_us;
+        if (next_at_us != TASK_WAITS && next_at_us < next_us)
+            next_us = next_at_us;
     }
     return next_us;
 }
@@ -285,8 +285,8 @@ void loop_run_tasks_soon(struct loop *loop)
     loop->tasks_at_real_us = loop->real_us + TASKS_SOON_US;
 }
 
-/* Runs the tasks, and moves a virtual clock as far as they allow. Returns when there is more to do. */
-static int64_t pass_time(struct loop *loop)
+/* Runs the tasks and advances a virtual clock as far as they allow. Returns the next real wakeup time. */
+static int64_t advance_time(struct loop *loop)
 {
     int64_t until_us, next_us;
 
@@ -307,7 +307,7 @@ static int64_t pass_time(struct loop *loop)
 int64_t loop_serve_at(struct loop *loop, int64_t real_us)
 {
     bool has_more;
-    int64_t again_at_us = real_us;
+    int64_t next_at_us = real_us;
 
     if (skip_pause(loop, real_us))
         return real_us;
@@ -316,6 +316,6 @@ int64_t loop_serve_at(struct loop *loop, int64_t real_us)
     if (!has_more && loop->on_instant != NULL)
         loop->on_instant(loop->instant_ctx);
     if (!has_more || clock_is_real(loop->clock))
-        again_at_us = pass_time(loop);
-    return has_more ? real_us : again_at_us;
+        next_at_us = advance_time(loop);
+    return has_more ? real_us : next_at_us;
 }

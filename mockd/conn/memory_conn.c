@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A session in memory: struct mockd_conn of mockd.h. mockd_send gives input to the session, which runs it
- * when the loop does. The replies wait here for mockd_recv. */
+/* In-memory sessions, which implement struct mockd_conn from mockd.h. mockd_send queues input, which is
+ * processed the next time the loop runs. Replies are buffered until mockd_recv reads them. */
 #include "mockd/conn/memory_conn.h"
 
 #include "mockd/conn/loop.h"
@@ -13,7 +13,7 @@
 struct mockd_conn {
     struct session session;
     struct buffer received;
-    size_t taken; /* bytes of `received` that mockd_recv has returned */
+    size_t consumed; /* bytes of `received` already returned by mockd_recv */
     void (*on_readable)(void *ctx);
     void *ctx;
 };
@@ -32,10 +32,10 @@ static void memory_send(struct session *session)
     struct buffer *received = &conn->received, *out = &session->client.out, empty = *received;
     struct bytes output = session_output(session);
 
-    if (received->size == 0 && output.size == out->size) { /* swaps the buffers instead of copying */
+    if (received->size == 0 && output.size == out->size) { /* swap buffers to avoid a copy */
         *received = *out;
         *out = empty;
-        session->finished = session->fault_from = 0;
+        session->finished = session->fault_offset = 0;
         client_count_output(&session->client, output.size);
     } else {
         buffer_add_bytes(received, output);
@@ -78,8 +78,8 @@ ssize_t mockd_send(struct mockd_conn *conn, const void *bytes, size_t size)
     return (ssize_t)size;
 }
 
-/* What mockd_recv returns after the last byte. */
-static ssize_t end_of(const struct session *session)
+/* Returns the result of mockd_recv when no data is buffered: MOCKD_RESET, 0 (EOF) or MOCKD_AGAIN. */
+static ssize_t empty_recv_result(const struct session *session)
 {
     if (session->is_closed && session->end == SESSION_RESET)
         return MOCKD_RESET;
@@ -88,24 +88,24 @@ static ssize_t end_of(const struct session *session)
 
 ssize_t mockd_recv(struct mockd_conn *conn, void *bytes, size_t size)
 {
-    size_t left = conn->received.size - conn->taken;
+    size_t left = conn->received.size - conn->consumed;
 
-    assert(conn->taken <= conn->received.size);
+    assert(conn->consumed <= conn->received.size);
     if (left == 0)
-        return end_of(&conn->session);
+        return empty_recv_result(&conn->session);
     if (size == 0)
         return 0;
     size = size < left ? size : left;
-    memcpy(bytes, conn->received.data + conn->taken, size);
-    conn->taken += size;
+    memcpy(bytes, conn->received.data + conn->consumed, size);
+    conn->consumed += size;
     if (size == left)
-        conn->received.size = conn->taken = 0;
+        conn->received.size = conn->consumed = 0;
     return (ssize_t)size;
 }
 
 bool mockd_is_readable(const struct mockd_conn *conn)
 {
-    return conn->taken < conn->received.size || end_of(&conn->session) != MOCKD_AGAIN;
+    return conn->consumed < conn->received.size || empty_recv_result(&conn->session) != MOCKD_AGAIN;
 }
 
 void memory_watch(struct mockd_conn *conn, void (*on_readable)(void *ctx), void *ctx)

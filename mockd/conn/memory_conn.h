@@ -7,15 +7,15 @@ struct node;
 struct mockd_conn;
 struct request_handler;
 
-/* Starts a session in memory, without sockets or system calls. The caller uses it with mockd_send, mockd_recv
- * and their like (mockd.h) and ends it with mockd_close. */
+/* Opens an in-memory session that uses no sockets or system calls. Use the connection with mockd_send,
+ * mockd_recv and the related functions in mockd.h, and close it with mockd_close. */
 struct mockd_conn *memory_connect(struct loop *loop, struct node *node, const char *name);
 
-/* Likewise, but a handler replies instead of a node. It is borrowed. */
+/* Like memory_connect, but requests are served by `handler` instead of a node. `handler` is borrowed. */
 struct mockd_conn *memory_connect_handler(struct loop *loop, const struct request_handler *handler);
 
-/* For clients that are a part of the cluster: calls on_readable when there is something to receive.
- * on_readable must not use the connection itself. The loop's observer is not told of the connection. */
+/* Registers a callback that runs when the connection is readable, and hides the connection from the loop's
+ * observer. Intended for the cluster's built-in clients. The callback must not use the connection. */
 void memory_watch(struct mockd_conn *conn, void (*on_readable)(void *ctx), void *ctx);
 
 #endif

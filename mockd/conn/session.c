@@ -12,16 +12,16 @@
 #include <stdlib.h>
 
 enum {
-    TURN_BYTES = 65536,     /* bytes of replies that a session writes before others are served */
-    KEPT_BYTES_MAX = 65536, /* capacity of an empty buffer that is kept for the next replies */
+    YIELD_BYTES = 65536,        /* reply bytes that a session may write before yielding to others */
+    RETAINED_BYTES_MAX = 65536, /* largest empty output buffer that is kept for reuse */
     LOGGED_REPLY_MAX = 512,
 };
 
-static void read_unread(struct input *input);
+static void read_deferred_input(struct input *input);
 
 /* ---- Output ---- */
 
-/* The output from this offset on. */
+/* Returns the session's output starting at offset `start`. */
 static struct bytes output_from(const struct session *session, size_t start)
 {
     const struct buffer *out = &session->client.out;
@@ -34,8 +34,8 @@ static size_t unsent(const struct session *session)
     return session->client.out.size - session->sent;
 }
 
-/* Drops what follows this offset. */
-static void cut_output(struct session *session, size_t start)
+/* Discards all output from offset `start` onward. */
+static void truncate_output(struct session *session, size_t start)
 {
     assert(start >= session->sent && start <= session->client.out.size);
     session->client.out.size = start;
@@ -43,12 +43,12 @@ static void cut_output(struct session *session, size_t start)
         session->finished = start;
 }
 
-static void move_back(size_t *offset, size_t size)
+static void rewind_offset(size_t *offset, size_t size)
 {
     *offset -= *offset > size ? size : *offset;
 }
 
-/* Removes sent bytes from the buffer once they are at least half of it, so each byte is moved once on
+/* Compacts the buffer only when at least half of it has been sent, so that each byte is moved at most once on
  * average. */
 void session_sent(struct session *session, size_t size)
 {
@@ -58,15 +58,15 @@ void session_sent(struct session *session, size_t size)
     if (session->throttle != NULL)
         session->throttle->open -= size;
     session->sent += size;
-    if (session->sent == out->size) { /* the usual case */
-        out->size = session->sent = session->finished = session->fault_from = 0;
+    if (session->sent == out->size) { /* common case: everything was sent */
+        out->size = session->sent = session->finished = session->fault_offset = 0;
     } else if (session->sent >= unsent(session)) {
         buffer_consume(out, session->sent);
-        move_back(&session->finished, session->sent);
-        move_back(&session->fault_from, session->sent);
+        rewind_offset(&session->finished, session->sent);
+        rewind_offset(&session->fault_offset, session->sent);
         session->sent = 0;
     }
-    if (out->size == 0 && out->capacity > KEPT_BYTES_MAX)
+    if (out->size == 0 && out->capacity > RETAINED_BYTES_MAX)
         buffer_fini(out);
     client_count_output(&session->client, size);
 }
@@ -80,7 +80,7 @@ struct bytes session_output(const struct session *session)
     return output;
 }
 
-/* ---- The event log, and those who listen ---- */
+/* ---- Event logging and observers ---- */
 
 static void log_client(const struct session *session, enum event_kind kind, const char *word,
                        const char *text)
@@ -103,7 +103,7 @@ void session_log_unread(struct log *log, const char *node, const char *label, co
     resp_fini(&reader);
 }
 
-/* Writes the reply as one line: each CRLF becomes a space. */
+/* Logs the reply on a single line, replacing each CRLF with a space. */
 static void log_reply(const struct session *session, struct bytes reply)
 {
     struct buffer line = {0};
@@ -143,7 +143,7 @@ static void session_on_wake(struct client *client)
     loop_wake(session->loop, session);
 }
 
-/* True if the event log already calls an open session by this name. */
+/* Returns true if an open session already uses this label in the event log. */
 static bool is_label_taken(const struct loop *loop, const char *label)
 {
     LIST_FOR_EACH (struct session, session, &loop->sessions, in_loop)
@@ -152,8 +152,8 @@ static bool is_label_taken(const struct loop *loop, const char *label)
     return false;
 }
 
-/* Returns "A.worker", as scenarios write it. A client without a name has its number instead, as in CLIENT
- * LIST. A second client with the same name has both: "A.worker.7". */
+/* Returns a newly allocated label in scenario syntax, such as "A.worker". An unnamed client is labeled with
+ * its CLIENT LIST number. If the name is already in use, the number is appended, as in "A.worker.7". */
 static char *make_label(const struct session *session)
 {
     const struct client *client = &session->client;
@@ -174,7 +174,7 @@ void session_init(struct session *session, struct loop *loop, struct node *node,
     session->observer = node != NULL ? loop->observer : NULL;
     if (node != NULL)
         client_faults_connect(loop->client_faults, session);
-    input_init(&session->input, read_unread);
+    input_init(&session->input, read_deferred_input);
     if (node != NULL)
         inbox_open(&node->inbox, &session->input);
     list_init(&session->in_woken);
@@ -194,9 +194,9 @@ static void close_session(struct session *session)
     if (session->is_closed)
         return;
     session->is_closed = true;
-    session->loop->wakes += node != NULL; /* `--clock auto` looks again who can still get a reply */
+    session->loop->wakes += node != NULL; /* makes `--clock auto` recheck the waiting clients */
     log_client(session, EVENT_CLIENT, session->end == SESSION_RESET ? "reset" : "closed", "");
-    client_fault_abandon(session);
+    client_fault_detach(session);
     session_report_change(session, SESSION_CLOSED);
     if (node != NULL)
         log_begin_cause(node->log, session->client.label, bytes_of("closed"), 0);
@@ -231,8 +231,8 @@ void session_close(struct session *session, bool is_reset)
         session->transport->closed(session);
 }
 
-/* If the node stands still, or has not read everything since, puts the client in line and returns true. */
-static bool stand_in_line(struct session *session)
+/* Queues the session in the node's inbox if the node is stopped or has a backlog. Returns true if queued. */
+static bool defer_to_inbox(struct session *session)
 {
     struct node *node = session->client.node;
 
@@ -243,7 +243,7 @@ static bool stand_in_line(struct session *session)
     return true;
 }
 
-static void take_input(struct session *session, const void *bytes, size_t size)
+static void feed_parser(struct session *session, const void *bytes, size_t size)
 {
     client_count_input(&session->client, size);
     resp_feed(&session->reader, bytes, size);
@@ -259,19 +259,19 @@ void session_feed(struct session *session, const void *bytes, size_t size)
         session_unread(session) == 0)
         session_log_unread(client->node->log, client->node->name, client->label, "waits with",
                            (struct bytes){bytes, size});
-    if (stand_in_line(session))
+    if (defer_to_inbox(session))
         buffer_add(&session->unread, bytes, size);
     else
-        take_input(session, bytes, size);
+        feed_parser(session, bytes, size);
     if (session->throttle != NULL && session->throttle->ends_with_input)
-        client_fault_abandon(session);
+        client_fault_detach(session);
     loop_wake(session->loop, session);
 }
 
 void session_end_input(struct session *session)
 {
     session->has_input_ended = true;
-    stand_in_line(session);
+    defer_to_inbox(session);
     loop_wake(session->loop, session);
 }
 
@@ -279,14 +279,14 @@ void session_lose(struct session *session)
 {
     if (session->end != SESSION_RESET)
         session->end = SESSION_LOST;
-    stand_in_line(session);
+    defer_to_inbox(session);
     loop_wake(session->loop, session);
 }
 
 void session_reset(struct session *session)
 {
     session->end = SESSION_RESET;
-    cut_output(session, session->sent);
+    truncate_output(session, session->sent);
     loop_wake(session->loop, session);
 }
 
@@ -319,18 +319,18 @@ bool session_takes_input(const struct session *session)
     return !session_is_backed_up(session) && session->unread.size < SESSION_WAITING_MAX;
 }
 
-/* Called after each request, and when a blocked client may have got its reply. */
+/* Applies any fault to the new reply and logs the result. Runs after each request and on each wakeup. */
 static void finish_reply(struct session *session)
 {
     struct client *client = &session->client;
     struct bytes reply = output_from(session, session->finished);
 
-    /* A command of a node replies once. MONITOR shows many. */
+    /* A node command produces exactly one reply, except for MONITOR, which streams replies. */
     assert(client->node == NULL || client->is_monitor || reply_size(reply) == (ssize_t)reply.size);
     if (session->client_fault != NULL && client_is_blocked(client) &&
-        !client_fault_runs(session->client_fault)) {
+        !client_fault_runs_command(session->client_fault)) {
         log_begin_cause(client->node->log, client->label, bytes_of("fault"), 0);
-        client_stop_waiting(client); /* the fault began after the request */
+        client_stop_waiting(client); /* the fault was added while the request was blocked */
         log_end_cause(client->node->log);
     }
     if (session->client_fault != NULL && session->throttle == NULL && !client_is_blocked(client))
@@ -344,12 +344,12 @@ static void finish_reply(struct session *session)
     log_reply(session, reply);
     if (client->node == NULL)
         return;
-    /* A monitor's output grows even if it sends no requests. */
+    /* Disconnect a slow MONITOR client, because its output grows even when it sends no requests. */
     if (client->is_monitor && session_is_backed_up(session))
         client_kill(client);
 }
 
-/* A fault may reply in place of the node, or change its reply. */
+/* Executes one request. A fault can modify the reply or prevent the command from running. */
 static void run_request(struct session *session, const struct bytes *argv, size_t argc)
 {
     struct client *client = &session->client;
@@ -360,18 +360,18 @@ static void run_request(struct session *session, const struct bytes *argv, size_
     log_event(client->node->log, EVENT_REQUEST, .node = client->node->name, .from = client->label,
               .argv = argv, .argc = argc);
     log_begin_cause(client->node->log, client->label, argv[0], 0);
-    session->fault_from = client->out.size;
-    client_fault_take(session->loop->client_faults, session, argv, argc);
-    if (session->client_fault == NULL || client_fault_runs(session->client_fault))
+    session->fault_offset = client->out.size;
+    client_fault_check_request(session->loop->client_faults, session, argv, argc);
+    if (session->client_fault == NULL || client_fault_runs_command(session->client_fault))
         command_run(client, argv, argc);
     else
         command_find_and_count(client, argv[0]);
     log_end_cause(client->node->log);
 }
 
-/* Input after a protocol error or QUIT is dropped (§1.1, §1.2). */
-static void answer_request_or_error(struct session *session, enum resp_result result,
-                                    const struct bytes *argv, size_t argc)
+/* Handles one parsed request or protocol error. Input after an error or QUIT is discarded (§1.1, §1.2). */
+static void handle_parse_result(struct session *session, enum resp_result result, const struct bytes *argv,
+                                size_t argc)
 {
     struct client *client = &session->client;
 
@@ -391,36 +391,36 @@ static void answer_request_or_error(struct session *session, enum resp_result re
         resp_fini(&session->reader);
 }
 
-/* Returns true if it stopped because there was enough output. Then there may be more requests. */
-static bool run_arrived_requests(struct session *session)
+/* Executes buffered requests. Returns true if it reached the output limit, so more requests may remain. */
+static bool run_buffered_requests(struct session *session)
 {
     struct client *client = &session->client;
     const struct bytes *argv = NULL;
     enum resp_result result;
-    size_t argc = 0, enough;
+    size_t argc = 0, output_limit;
 
-    finish_reply(session); /* a client that was blocked may have got its reply */
-    enough = client->out.size + (session->loop->runs_singly ? 1 /* a single reply */ : TURN_BYTES);
-    while (!session_is_backed_up(session) && client->out.size < enough) {
+    finish_reply(session); /* a blocked client may have received its reply */
+    output_limit = client->out.size + (session->loop->single_request_mode ? 1 /* one reply */ : YIELD_BYTES);
+    while (!session_is_backed_up(session) && client->out.size < output_limit) {
         if (client->is_closing || client->is_killed || client_is_held(client) || session->throttle != NULL ||
-            session->end != SESSION_GOES_ON)
+            session->end != SESSION_ACTIVE)
             return false;
         result = resp_next(&session->reader, &argv, &argc);
         if (result == RESP_MORE)
             return false;
-        answer_request_or_error(session, result, argv, argc);
+        handle_parse_result(session, result, argv, argc);
     }
     return true;
 }
 
-static bool is_session_over(const struct session *session)
+static bool should_close(const struct session *session)
 {
     const struct client *client = &session->client;
     bool has_input_ended = session->has_input_ended && session->unread.size == 0;
 
     if (!session_can_send(session) || client->is_killed)
         return true;
-    /* Disque drops a blocked client that closes its connection. */
+    /* Like Disque, drop a blocked client as soon as it closes its connection. */
     if (has_input_ended && (client_is_blocked(client) || session->throttle != NULL))
         return true;
     return (client->is_closing || has_input_ended) && unsent(session) == 0;
@@ -431,30 +431,30 @@ void session_serve(struct session *session)
     bool has_more;
 
     assert(!session->is_closed);
-    has_more = !client_is_frozen(&session->client) && run_arrived_requests(session);
+    has_more = !client_is_frozen(&session->client) && run_buffered_requests(session);
     if (client_is_frozen(&session->client)) {
-        stand_in_line(session);
+        defer_to_inbox(session);
         return;
     }
     session->transport->send(session);
     if (unsent(session) == 0)
         session_report_change(session, SESSION_SENT);
     if (has_more && !session_is_backed_up(session))
-        (session->loop->runs_singly ? loop_wake_first : loop_wake)(session->loop, session);
-    else if (is_session_over(session))
+        (session->loop->single_request_mode ? loop_wake_first : loop_wake)(session->loop, session);
+    else if (should_close(session))
         session_close(session, false);
 }
 
-/* A node that stood still reads its clients in turn. It notices that one has left when there is nothing else
- * to read. */
-static void read_unread(struct input *input)
+/* Reads the next chunk of input that accumulated while the node was stopped. A client disconnect is detected
+ * only after all of its input has been read. */
+static void read_deferred_input(struct input *input)
 {
     struct session *session = container_of(input, struct session, input);
     size_t left = session->unread.size - session->unread_start,
            size = left < RESP_READ_SIZE ? left : RESP_READ_SIZE;
 
     if (size > 0)
-        take_input(session, session->unread.data + session->unread_start, size);
+        feed_parser(session, session->unread.data + session->unread_start, size);
     session->unread_start += size;
     if (size < left) {
         inbox_add(&session->client.node->inbox, input);
@@ -462,7 +462,7 @@ static void read_unread(struct input *input)
         buffer_fini(&session->unread);
         session->unread_start = 0;
     }
-    while (run_arrived_requests(session) && !session_is_backed_up(session))
+    while (run_buffered_requests(session) && !session_is_backed_up(session))
         continue;
     if (size == left && !session->has_input_ended)
         session_report_change(session, SESSION_READ);
