@@ -123,12 +123,12 @@ expect 1 "^never triggered: fault any on PNIG : close$" --fault "fault any on PN
 own=$spawn
 mkdir "$folder/data"
 spawn="redis-server --port {port} --bind 127.0.0.1 --dir $folder/data"
-expect 2 "must keep its data in the folder in which it starts, not in $folder/data$" -- $shop
+expect 2 "working directory, not in $folder/data$" -- $shop
 spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG '' --appendonly yes --dir $folder/data"
 printf '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n' >"$folder/data/appendonly.aof"
-expect 2 "must start without data, and has 1 keys$" -- $shop
+expect 2 "empty.* 1$" -- $shop
 spawn="redis-server --port {port} --bind 127.0.0.1 --requirepass secret"
-expect 2 "must answer without a password, and says: NOAUTH" -- $shop
+expect 2 "password.*NOAUTH" -- $shop
 spawn=$own
 
 # Who ends a sweep still sees what it has found. Here the test does so, in its first run with a fault.
@@ -329,7 +329,7 @@ wait $! || code=$?
 
 # Who is told another address goes past the proxy.
 spawn="redis-server --port {port} --bind 127.0.0.1 --cluster-enabled yes"
-expect 2 "^scn: the server tells the test another address than {port}, in its reply to CLUSTER: " -- \
+expect 2 "^scn: .*CLUSTER redirects" -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo CLUSTER NODES >&3; read -r _ <&3; read -r _ <&3"
 spawn=$own
 
@@ -450,25 +450,25 @@ print(lines.readline(), lines.readline())"
 # Each fault needs something of the server.
 spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG ''"
 expect 2 "refuses CONFIG SET maxmemory-policy noeviction: ERR unknown command" --quick --only SCARD,oom -- $shop
-[ "$(grep -o "the server of --spawn" "$folder/said" | wc -l)" = 1 ] || { cat "$folder/said"; exit 1; } # one error is enough
+[ "$(grep -o "the --spawn server" "$folder/said" | wc -l)" = 1 ] || { cat "$folder/said"; exit 1; } # one error is enough
 
 # A server that is no child of the command, as in a container, would be that of the next run too.
 mkfifo "$folder/starts"
 (read -r port place <"$folder/starts" && cd "$place" && exec redis-server --port "$port" --bind 127.0.0.1 --save '') >"$folder/log" &
 spawn="echo {port} \$PWD >$folder/starts; sleep 99"
-expect 2 "has started a server that does not end with it" -- $shop
+expect 2 "left a server running" -- $shop
 kill $!
 spawn=$own
 
 # What cannot be swept.
 expect 2 "must connect to {port} or REDIS_URL, now redis://127.0.0.1:" -- true
-expect 2 "not a fault for a real server: crash A" --fault "crash A" -- $shop
-expect 2 "before its colon, not 'conn=3'$" --fault "fault any conn=3 : close" -- $shop
+expect 2 "not supported.*: crash A" --fault "crash A" -- $shop
+expect 2 "got 'conn=3'$" --fault "fault any conn=3 : close" -- $shop
 spawn="${scn%/*}/disque-server --port {port}"
 expect 2 "no fault fits --only ADDJOB,read-only$" --only ADDJOB,read-only -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'ADDJOB orders tea 0\r\n' >&3; read -r _ <&3"
 spawn="redis-server"
 expect 2 "^scn: the command of --spawn needs {port}" -- true
 spawn="echo oh; exit 3 # {port}"
-expect 2 "^scn: the command of --spawn has ended: oh$" -- true
+expect 2 "^scn: .*exited.*: oh$" -- true
 finish

@@ -491,7 +491,7 @@ class Proxy(unittest.TestCase):
         self.assertEqual(control("write-commands"), ["SET", "return-1#e0e1", "INCR", "EXEC"])
         self.assertEqual(control("unsupported"), [])
         client.ask("CONFIG SET appendonly yes")
-        self.assertEqual(control("unsupported"), ["write-lost", "with `--appendonly yes` the server has each command in its log, and forgets none"])
+        self.assertRegex(" ".join(control("unsupported")), "^write-lost .*appendonly")
         self.assertEqual(control("jobs"), [])  # only a simulated cluster knows
 
     def test_who_connects_to_the_control_port_and_is_silent_disturbs_nobody(self):
@@ -504,16 +504,16 @@ class Proxy(unittest.TestCase):
         self.assertEqual(node[::2], ["name", "id", "host", "port"])
 
     def test_what_only_a_simulated_cluster_can_do_is_an_error(self):
-        self.assertEqual(control("partition A | B"), "-ERR a real server cannot do this")
+        self.assertRegex(control("partition A | B"), "^-ERR .*not supported")
 
     def test_a_fault_that_no_real_server_has_is_an_error(self):
-        self.assertIn("-not a fault for a real server: crash A; it can have", control("new 1 then crash A"))
+        self.assertRegex(control("new 1 then crash A"), "^-.*not supported.*: crash A;")
 
     def test_a_test_that_cannot_be_swept_is_an_error(self):
         """Until the next run."""
         begin().stream.sendall(b"\x16\x03\x01\x02\x00\x01")
         time.sleep(0.1)
-        self.assertEqual(control("requests"), "-the test speaks TLS, which the sweep cannot read: let it connect to {port} without")
+        self.assertRegex(control("requests"), "^-.*TLS")
         client = begin()
 
         def fail(error):
@@ -522,14 +522,10 @@ class Proxy(unittest.TestCase):
 
         self.assertEqual(fail("OH 127.0.0.1:1"), [node])
         client.ask("CLUSTER 127.0.0.1")  # as the server of this test has renamed ECHO
-        self.assertIn("another address than {port}, in its reply to CLUSTER: ", control("nodes"))
+        self.assertIn("CLUSTER redirects", control("nodes"))
         client = begin()
         for error in "MOVED 1 127.0.0.1:1", "ASK 1 10.0.0.1:1":
-            self.assertRegex(
-                fail(error),
-                "^-the server tells the test another address than {port}, in its reply to return-redis-error-reply#[0-9a-f]{4}: the test then "
-                "connects there, past the faults. Let the test connect to a single server, without Redis Cluster and Sentinel$",
-            )
+            self.assertRegex(fail(error), "^-.*return-redis-error-reply#[0-9a-f]{4} redirects")
             client = begin()
 
 

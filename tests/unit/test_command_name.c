@@ -375,7 +375,7 @@ TEST_NO_FIXTURE(the_proxy_takes_the_step_of_each_fault_of_a_real_server)
         fault_print(&fault, &text);
         step = step_of(text.data);
         assert_ptr_equal(fault_find(step.action->name), kind);
-        assert_int_equal(step.action->hits_workers, (kind->where & WORKERS) != 0);
+        assert_int_equal(step.action->workers_only, (kind->where & WORKERS) != 0);
         assert_true(bytes_equal(step.command, fault.command));
         assert_int_equal(step.after, fault.after);
         buffer_fini(&text);

@@ -225,9 +225,9 @@ TEST(only_requests_of_workers_count_for_their_fault, struct fixture *f)
 /* A condition that was ignored would be another fault. */
 TEST(a_step_that_is_no_fault_is_an_error, struct fixture *f)
 {
-#define NO_FAULT "not a fault for a real server: "
-#define NUMBER   "expected a number behind `after`, got "
-#define KNOWN    "; it can have `refuse A for 1300ms`, `ignore"
+#define NO_FAULT "real server: "
+#define NUMBER   "integer, got "
+#define KNOWN    "; expected `refuse A for 1300ms`, `ignore"
     static const char *const cases[][2] = {
         {"fault any on PING after -1 : close", NUMBER "'-1'"},
         {"fault any on PING after : close", NUMBER "''"},
@@ -235,7 +235,7 @@ TEST(a_step_that_is_no_fault_is_an_error, struct fixture *f)
         {"fault any on PING : close x", NO_FAULT "fault any on PING : close x" KNOWN},
         {"fault any on PING : closed", NO_FAULT "fault any on PING : closed" KNOWN},
         {"fault any on PING : refuse A for 2", NO_FAULT "fault any on PING : refuse A for 2" KNOWN},
-        {"fault any on PING queue=mail : close", "not 'queue=mail'"},
+        {"fault any on PING queue=mail : close", "got 'queue=mail'"},
         {"hang", NO_FAULT "hang" KNOWN},
         {"fault any on PING : error \"-OOM no", NO_FAULT "fault any on PING : error \"-OOM no" KNOWN},
         {"fault any on PING", NO_FAULT "fault any on PING" KNOWN},

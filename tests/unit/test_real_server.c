@@ -106,11 +106,11 @@ static void a_command_that_ends_is_reported_with_what_it_has_said(void **state)
     static const struct {
         const char *spawn, *error;
     } all[] = {
-        {"exit 3", "the command of --spawn has ended"},
-        {"true", "the command of --spawn has ended"},
-        {"echo oh; echo no >&2; exit 3", "the command of --spawn has ended: oh no"},
-        {"seq 5", "the command of --spawn has ended: ... (2 lines omitted) 3 4 5"},
-        {"echo {port}", "the command of --spawn has ended: "},
+        {"exit 3", "the --spawn command exited during startup"},
+        {"true", "the --spawn command exited during startup"},
+        {"echo oh; echo no >&2; exit 3", "the --spawn command exited during startup: oh no"},
+        {"seq 5", "the --spawn command exited during startup: ... (2 lines omitted) 3 4 5"},
+        {"echo {port}", "the --spawn command exited during startup: "},
     };
     struct world *world = *state;
     int64_t start_us = real_now_us();
@@ -135,16 +135,16 @@ static void a_server_with_other_data_is_refused(void **state)
     } all[] = {
         {"", ""},
         {"DBSIZE ':0;'", ""},
-        {"DBSIZE ':1;'", "the server of --spawn must start without data, and has 1 keys"},
+        {"DBSIZE ':1;'", "the --spawn server must start empty, but DBSIZE returned 1"},
         {"dir '*2;$3;dir;$5;/data;'",
-         "the server of --spawn must keep its data in the folder in which it starts, not in /data"},
+         "the --spawn server must store its data in its initial working directory, not in /data"},
         {"dir \"*2;\\$3;dir;\\$21;$PWD;\"", ""},
         {"dir \"*2;\\$3;dir;\\$21;$PWD;\" DBSIZE ':70;'",
-         "the server of --spawn must start without data, and has 70 keys"},
+         "the --spawn server must start empty, but DBSIZE returned 70"},
         {"C '-NOAUTH Authentication required.;' DBSIZE ':1;'",
-         "the server of --spawn must answer without a password, and says: NOAUTH Authentication required."},
+         "the --spawn server must not require a password, but replied: NOAUTH Authentication required."},
         {"CONFIG '-ERR unknown command;' DBSIZE '-NOAUTH oh;'",
-         "the server of --spawn must answer without a password, and says: NOAUTH oh"},
+         "the --spawn server must not require a password, but replied: NOAUTH oh"},
         {"CONFIG '-ERR unknown command `CONFIG`;' DBSIZE '-ERR unknown command;'", ""}, /* such as Disque */
         {"PING '-NOAUTH oh;'", ""},
     };
@@ -171,8 +171,7 @@ static void a_server_that_does_not_end_with_its_command_is_refused(void **state)
     assert_int_equal(subprocess_start(&other, argv, true), 0);
     while (real_server_query(&world->server, "PING", NULL).kind != VALUE_STATUS)
         ;
-    assert_string_equal(start(world, ""),
-                        "the command of --spawn has started a server that does not end with it");
+    assert_string_equal(start(world, ""), "the --spawn command left a server running after it was killed");
     subprocess_fini(&other);
     assert_string_equal(start(world, ""), "");
 }
@@ -213,23 +212,22 @@ static void assert_error(struct world *world, void (*act)(struct real_server *se
 static void a_server_that_cannot_save_is_an_error(void **state)
 {
     start(*state, "SAVE '-ERR no disk;'");
-    assert_error(*state, real_server_save, "the server of --spawn does not SAVE its data: ERR no disk");
+    assert_error(*state, real_server_save, "SAVE failed on the --spawn server: ERR no disk");
     start(*state, "SAVE '-ERR unknown command;'");
     assert_error(*state, real_server_save, "");
     start(*state, "");
     assert_error(*state, real_server_save, "");
     start(*state, "SAVE ''");
-    assert_error(*state, real_server_save,
-                 "the server of --spawn does not SAVE its data: the connection was closed");
+    assert_error(*state, real_server_save, "SAVE failed on the --spawn server: the connection was closed");
 }
 
 static void a_server_that_keeps_its_memory_is_an_error(void **state)
 {
     start(*state, "SET '-ERR no;'");
     assert_error(*state, real_server_fill,
-                 "the server of --spawn refuses CONFIG SET maxmemory-policy noeviction: ERR no");
+                 "CONFIG SET maxmemory-policy noeviction failed on the --spawn server: ERR no");
     start(*state, "noeviction '+OK;' SET '-ERR no;'");
-    assert_error(*state, real_server_fill, "the server of --spawn refuses CONFIG SET maxmemory 1: ERR no");
+    assert_error(*state, real_server_fill, "CONFIG SET maxmemory 1 failed on the --spawn server: ERR no");
 }
 
 static void a_server_that_becomes_no_replica_stays(void **state)

@@ -13,32 +13,32 @@
 
 enum { PATH_SIZE = 300 };
 
-/* ---- Children ---- */
+/* ---- Child processes ---- */
 
-/* Calls `visit` for each child of a process, until it returns true. Returns whether it did. */
+/* Calls `visit` for each child of `parent`. Stops and returns true as soon as `visit` returns true. */
 static bool visit_children(pid_t parent, bool (*visit)(void *context, pid_t child), void *context)
 {
     char path[PATH_SIZE];
     struct dirent *thread;
-    bool is_over = false;
+    bool done = false;
     DIR *threads;
 
     snprintf(path, sizeof(path), "/proc/%d/task", (int)parent);
     threads = opendir(path);
-    while (threads != NULL && !is_over && (thread = readdir(threads)) != NULL) {
+    while (threads != NULL && !done && (thread = readdir(threads)) != NULL) {
         FILE *children;
         int child;
 
         snprintf(path, sizeof(path), "/proc/%d/task/%s/children", (int)parent, thread->d_name);
         children = thread->d_name[0] != '.' ? fopen(path, "re") : NULL;
-        while (children != NULL && !is_over && fscanf(children, "%d", &child) == 1)
-            is_over = visit(context, child);
+        while (children != NULL && !done && fscanf(children, "%d", &child) == 1)
+            done = visit(context, child);
         if (children != NULL)
             fclose(children);
     }
     if (threads != NULL)
         closedir(threads);
-    return is_over;
+    return done;
 }
 
 bool client_processes_are_known(void)
@@ -46,62 +46,63 @@ bool client_processes_are_known(void)
     return access("/proc/net/tcp", R_OK) == 0 && access("/proc/self/task", R_OK) == 0;
 }
 
-/* ---- Who is at the other end of a connection? ---- */
+/* ---- Finding the process that owns a connection ---- */
 
-/* Returns the number of the socket that is connected to this one; or 0. Java uses IPv6 for IPv4 too. */
+/* Returns the inode inode of the socket at the other end of `fd`, or 0 if not found. Also searches the IPv6
+ * table, because Java uses IPv6 sockets for IPv4 connections. */
 static unsigned long find_socket(int fd)
 {
     static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
-    struct sockaddr_in client, own;
+    struct sockaddr_in client, local;
     unsigned long found = 0;
     char line[256];
 
     if (getpeername(fd, (struct sockaddr *)&client, &(socklen_t){sizeof(client)}) != 0 ||
-        getsockname(fd, (struct sockaddr *)&own, &(socklen_t){sizeof(own)}) != 0)
+        getsockname(fd, (struct sockaddr *)&local, &(socklen_t){sizeof(local)}) != 0)
         return 0;
     for (size_t i = 0; i < ARRAY_LEN(tables) && found == 0; i++) {
         FILE *table = fopen(tables[i], "re");
-        unsigned long number;
+        unsigned long inode;
         unsigned from, to;
 
         while (table != NULL && found == 0 && fgets(line, sizeof(line), table) != NULL)
             if (sscanf(line, " %*d: %*[0-9A-F]:%x %*[0-9A-F]:%x %*x %*s %*s %*x %*d %*d %lu", &from, &to,
-                       &number) == 3 &&
-                from == ntohs(client.sin_port) && to == ntohs(own.sin_port))
-                found = number;
+                       &inode) == 3 &&
+                from == ntohs(client.sin_port) && to == ntohs(local.sin_port))
+                found = inode;
         if (table != NULL)
             fclose(table);
     }
     return found;
 }
 
-static bool has_socket(pid_t pid, unsigned long number)
+static bool has_socket(pid_t pid, unsigned long inode)
 {
-    char path[PATH_SIZE], wanted[48], target[48];
+    char path[PATH_SIZE], expected[48], target[48];
     struct dirent *entry;
-    bool has = false;
+    bool found = false;
     DIR *files;
 
     snprintf(path, sizeof(path), "/proc/%d/fd", (int)pid);
-    snprintf(wanted, sizeof(wanted), "socket:[%lu]", number);
+    snprintf(expected, sizeof(expected), "socket:[%lu]", inode);
     files = opendir(path);
-    while (files != NULL && !has && (entry = readdir(files)) != NULL) {
+    while (files != NULL && !found && (entry = readdir(files)) != NULL) {
         ssize_t size;
 
         snprintf(path, sizeof(path), "/proc/%d/fd/%s", (int)pid, entry->d_name);
         size = readlink(path, target, sizeof(target));
-        has = size > 0 && bytes_is((struct bytes){target, (size_t)size}, wanted);
+        found = size > 0 && bytes_is((struct bytes){target, (size_t)size}, expected);
     }
     if (files != NULL)
         closedir(files);
-    return has;
+    return found;
 }
 
-/* A search for the process that has a socket: parents before their children. */
+/* State of a depth-first search for the process that owns a socket. Parents are checked first. */
 struct search {
     unsigned long socket;
     pid_t found;
-    pid_t path[PARENTS_MAX]; /* those that have started it, the oldest first */
+    pid_t path[PARENTS_MAX]; /* ancestors of the current process, outermost first */
     size_t depth;
 };
 
@@ -127,14 +128,14 @@ int client_processes_find(struct client_processes *processes, int fd, pid_t root
     struct search search = {.socket = find_socket(fd)};
     struct client_process process = {0};
 
-    for (size_t i = 0; i < processes->count && search.socket > 0; i++) /* most have connected before */
+    for (size_t i = 0; i < processes->count && search.socket > 0; i++) /* try known clients first */
         if (has_socket(processes->list[i].pid, search.socket))
             return (int)i;
     if (search.socket == 0 || !visit_children(root, search_child, &search))
         return -1;
     process.pid = search.found;
     process.handle = (int)syscall(SYS_pidfd_open, process.pid, 0);
-    if (!has_socket(process.pid, search.socket)) { /* it has ended, and the PID may be another process */
+    if (!has_socket(process.pid, search.socket)) { /* the process exited; its PID may have been reused */
         if (process.handle >= 0)
             close(process.handle);
         return -1;
@@ -156,10 +157,10 @@ int client_processes_depth(const struct client_processes *processes, int index)
     return depth;
 }
 
-/* ---- Killing ---- */
+/* ---- Killing processes ---- */
 
-/* A process that is stopped starts nothing more, and waits for none of its children, so that their PIDs stay
- * theirs. */
+/* Kills a process and its descendants. Stops the process first so that it cannot fork or reap a child, which
+ * would allow the child's PID to be reused. */
 static bool kill_with_children(void *context, pid_t pid)
 {
     kill(pid, SIGSTOP);
@@ -168,15 +169,15 @@ static bool kill_with_children(void *context, pid_t pid)
     return false;
 }
 
-static int send_signal(const struct client_process *process, int number)
+static int send_signal(const struct client_process *process, int signo)
 {
-    return (int)syscall(SYS_pidfd_send_signal, process->handle, number, NULL, 0);
+    return (int)syscall(SYS_pidfd_send_signal, process->handle, signo, NULL, 0);
 }
 
 void client_process_kill(const struct client_process *process)
 {
     if (process->handle < 0 || send_signal(process, SIGSTOP) != 0)
-        return; /* it has ended */
+        return; /* the process found already exited */
     visit_children(process->pid, kill_with_children, NULL);
     send_signal(process, SIGKILL);
 }

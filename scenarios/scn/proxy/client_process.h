@@ -2,8 +2,7 @@
 #ifndef SCN_PROXY_CLIENT_PROCESS_H
 #define SCN_PROXY_CLIENT_PROCESS_H
 
-/* The processes of a test that have connected to the proxy: which of them are workers, and how to kill one.
- * /proc tells. */
+/* Uses /proc to track the proxy's client processes, so that a fault can identify and kill a worker. */
 
 #include "mockd/base/bytes.h"
 
@@ -13,29 +12,29 @@ enum { PARENTS_MAX = 16 };
 
 struct client_process {
     pid_t pid;
-    int handle; /* its pidfd, which never means another process that gets the same PID later */
-    pid_t parents[PARENTS_MAX]; /* who has started it, who has started that, and so on, up to scn; then 0 */
+    int handle;                 /* pidfd, which is safe against PID reuse */
+    pid_t parents[PARENTS_MAX]; /* ancestor PIDs below the root process, nearest first; zero-padded */
 };
 
-/* In the order of their first connections. All zero: none. */
+/* Client processes, in the order in which they first connected. A zero-initialized list is empty. */
 struct client_processes {
     struct client_process *list;
     size_t count;
 };
 
-/* True if this system tells which process has opened a connection. */
+/* Returns true if /proc is available to determine which process owns a connection. */
 bool client_processes_are_known(void);
 
-/* Returns the index of the process at the other end of a connection to 127.0.0.1, which it adds if it is new;
- * or -1 if it was not started by `root`, or has gone. Of several that share the socket, it is the one that
- * has started the others. */
+/* Returns the index of the process at the other end of the loopback connection `fd`, adding the process to
+ * the list if necessary. Returns -1 if the process has exited or is not a descendant of `root`. If a process
+ * shares the socket with its children, the parent is chosen. */
 int client_processes_find(struct client_processes *processes, int fd, pid_t root);
 
-/* How many of those that have started this process have connected too: 0 is the test itself, 1 a worker that
- * it has started. */
+/* Returns the number of the process's ancestors that are also clients of the proxy. The result is 0 for the
+ * test itself and 1 for a worker started by the test. */
 int client_processes_depth(const struct client_processes *processes, int index);
 
-/* Kills a process, and all that it has started. */
+/* Kills a process and all of its descendants. */
 void client_process_kill(const struct client_process *process);
 
 void client_processes_fini(struct client_processes *processes);

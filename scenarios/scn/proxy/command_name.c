@@ -6,39 +6,39 @@
 #include <ctype.h>
 
 enum {
-    TITLE_MAX = 24, /* bytes */
+    TITLE_MAX = 24, /* maximum length of a script title, in bytes */
     WORD_MAX = 24,
-    HASH_SHOWN = 4, /* digits */
+    HASH_DIGITS = 4, /* number of SHA-1 hex digits in a script name */
     KEY_MAX = 40,
-    RANDOM_MIN = 16, /* hexadecimal digits and dashes */
+    RANDOM_ID_MIN = 16, /* minimum run of hex digits and dashes that is treated as a random ID */
 };
 
 /* ---- Scripts ---- */
 
-/* Returns the text behind the comments about its licence, with which many files begin. */
-static struct bytes skip_licence(struct bytes text)
+/* Returns the script text without its leading license comments. */
+static struct bytes skip_license(struct bytes text)
 {
     static const char *const words[] = {"copyright", "Copyright", "License", "Licence", "license", "licence"};
 
     while (text.size > 0) {
         const char *end = memmem(text.data, text.size, "\n\n", 2);
         struct bytes paragraph = {text.data, end != NULL ? (size_t)(end - text.data) : text.size};
-        bool is_licence = false;
+        bool is_license = false;
 
         for (size_t i = 0; i < ARRAY_LEN(words) && bytes_has_prefix(bytes_trim(paragraph), "--"); i++)
-            is_licence |= memmem(paragraph.data, paragraph.size, words[i], strlen(words[i])) != NULL;
-        if (!is_licence || end == NULL)
+            is_license |= memmem(paragraph.data, paragraph.size, words[i], strlen(words[i])) != NULL;
+        if (!is_license || end == NULL)
             break;
         text = bytes_after(text, paragraph.size + 2);
     }
     return text;
 }
 
-/* Appends the first words of a script, mostly of a comment: "adds-a-job-to-the-queue". */
-static void add_title(struct buffer *out, struct bytes script)
+/* Appends a title such as "adds-a-job", built from the script's first words (usually a comment). */
+static void append_title(struct buffer *out, struct bytes script)
 {
-    struct bytes text = skip_licence(script);
-    const char *dash; /* the last one */
+    struct bytes text = skip_license(script);
+    const char *dash; /* last dash in the title */
 
     for (size_t i = 0; i < text.size && out->size <= TITLE_MAX; i++) {
         unsigned char c = (unsigned char)text.data[i];
@@ -51,7 +51,7 @@ static void add_title(struct buffer *out, struct bytes script)
             buffer_add_char(out, '-');
     }
     dash = out->size > 0 ? memrchr(out->data, '-', out->size) : NULL;
-    if (dash != NULL && (out->size > TITLE_MAX || dash[1] == '\0')) /* no word follows, or not all of it */
+    if (dash != NULL && (out->size > TITLE_MAX || dash[1] == '\0')) /* drop a partial word or final dash */
         out->size = (size_t)(dash - out->data);
     if (out->size == 0)
         buffer_add_text(out, "script");
@@ -65,7 +65,7 @@ static const struct script *find_script(const struct scripts *scripts, struct by
     return NULL;
 }
 
-static const struct script *note_script(struct scripts *scripts, struct arena *arena, struct bytes text)
+static const struct script *register_script(struct scripts *scripts, struct arena *arena, struct bytes text)
 {
     const struct script *known;
     struct script script;
@@ -75,8 +75,8 @@ static const struct script *note_script(struct scripts *scripts, struct arena *a
     known = find_script(scripts, bytes_of(script.hash));
     if (known != NULL)
         return known;
-    add_title(&name, text);
-    buffer_printf(&name, "#%.*s", HASH_SHOWN, script.hash);
+    append_title(&name, text);
+    buffer_printf(&name, "#%.*s", HASH_DIGITS, script.hash);
     script.name = arena_take(arena, &name);
     script.text = arena_copy(arena, text);
     scripts->list = arena_grow(arena, scripts->list, scripts->count, sizeof(script));
@@ -84,7 +84,7 @@ static const struct script *note_script(struct scripts *scripts, struct arena *a
     return &scripts->list[scripts->count++];
 }
 
-/* True if the script compares something with this word: == "fetch" or == 'fetch'. */
+/* Returns true if the script compares a value with the string `word`, as in == "fetch" or ~= 'fetch'. */
 static bool compares_with(struct bytes script, struct bytes word)
 {
     const char *end = script.data + script.size;
@@ -104,8 +104,8 @@ static bool compares_with(struct bytes script, struct bytes word)
     return false;
 }
 
-/* Returns what the script shall do, if its first argument tells; else nothing. */
-static struct bytes find_task(const struct script *script, const struct bytes *argv, size_t argc)
+/* Returns the script's first non-key argument if it selects a subcommand, or an empty string otherwise. */
+static struct bytes find_subcommand(const struct script *script, const struct bytes *argv, size_t argc)
 {
     int64_t keys;
     struct bytes word;
@@ -116,16 +116,16 @@ static struct bytes find_task(const struct script *script, const struct bytes *a
     for (size_t i = 0; i < word.size; i++)
         if (!isalnum((unsigned char)word.data[i]) && strchr("_-", word.data[i]) == NULL)
             return bytes_of("");
-    /* A number is an argument like others: scripts compare flags with "1". */
+    /* Numbers are not treated as subcommands, because scripts often compare flags with "1". */
     return word.size > 0 && word.size <= WORD_MAX && isalpha((unsigned char)word.data[0]) &&
                    compares_with(script->text, word)
                ? word
                : bytes_of("");
 }
 
-/* ---- Commands that wait ---- */
+/* ---- Blocking commands ---- */
 
-/* The keys are these words; a negative index counts from the end. */
+/* Positions of each blocking pop command's key arguments. A negative index counts from the end. */
 static const struct {
     const char *name;
     int first, last;
@@ -134,17 +134,17 @@ static const struct {
     {"BZPOPMIN", 1, -2}, {"BZPOPMAX", 1, -2}, {"BLMPOP", 3, 3}, {"BZMPOP", 3, 3},
 };
 
-/* Appends a key so that it is one word, and the same in each run: `*` stands for a UUID or the like. */
-static void add_key(struct buffer *out, struct bytes key)
+/* Appends a key as a single token, replacing UUIDs and similar IDs with `*` to keep it stable across runs. */
+static void append_key(struct buffer *out, struct bytes key)
 {
-    const size_t full = out->size + KEY_MAX;
+    const size_t limit = out->size + KEY_MAX;
 
-    for (size_t i = 0; i < key.size && out->size < full; i++) {
+    for (size_t i = 0; i < key.size && out->size < limit; i++) {
         size_t end = i;
 
         while (end < key.size && (isxdigit((unsigned char)key.data[end]) || key.data[end] == '-'))
             end++;
-        if (end - i < RANDOM_MIN) {
+        if (end - i < RANDOM_ID_MIN) {
             buffer_add_char(out,
                             isgraph((unsigned char)key.data[i]) && key.data[i] != ',' ? key.data[i] : '_');
         } else {
@@ -154,14 +154,15 @@ static void add_key(struct buffer *out, struct bytes key)
     }
 }
 
-static bool is_before(struct bytes a, struct bytes b)
+static bool sorts_before(struct bytes a, struct bytes b)
 {
     int order = memcmp(a.data, b.data, a.size < b.size ? a.size : b.size);
 
     return order < 0 || (order == 0 && a.size < b.size);
 }
 
-/* Returns the first key in the order of the alphabet: clients may shuffle them. Or nothing. */
+/* Returns the alphabetically first key of a blocking pop, or an empty string for any other command. Argument
+ * order is ignored because clients may shuffle the keys. */
 static struct bytes find_key(const struct bytes *argv, size_t argc)
 {
     struct bytes found = {0};
@@ -171,7 +172,7 @@ static struct bytes find_key(const struct bytes *argv, size_t argc)
 
         for (size_t i = (size_t)pops[k].first; bytes_is_word(argv[0], pops[k].name) && i <= last && i < argc;
              i++)
-            if (found.size == 0 || is_before(argv[i], found))
+            if (found.size == 0 || sorts_before(argv[i], found))
                 found = argv[i];
     }
     return found;
@@ -185,7 +186,7 @@ bool command_is_pop(struct bytes name)
     return false;
 }
 
-/* ---- Names ---- */
+/* ---- Command names ---- */
 
 struct bytes capitals(struct arena *arena, struct bytes word)
 {
@@ -200,37 +201,37 @@ struct bytes command_name(struct scripts *scripts, struct arena *arena, const st
 {
     const struct script *script = NULL;
     struct buffer name = {0};
-    struct bytes task;
+    struct bytes suffix;
 
     if (argc > 2 && bytes_is_word(argv[0], "script") && bytes_is_word(argv[1], "load"))
-        note_script(scripts, arena, argv[2]);
+        register_script(scripts, arena, argv[2]);
     if (argc > 1 && (bytes_is_word(argv[0], "eval") || bytes_is_word(argv[0], "eval_ro")))
-        script = note_script(scripts, arena, argv[1]);
+        script = register_script(scripts, arena, argv[1]);
     if (argc > 1 && (bytes_is_word(argv[0], "evalsha") || bytes_is_word(argv[0], "evalsha_ro")))
         script = find_script(scripts, argv[1]);
     if (script == NULL) {
-        task = find_key(argv, argc);
-        if (task.size == 0)
+        suffix = find_key(argv, argc);
+        if (suffix.size == 0)
             return capitals(arena, argv[0]);
         buffer_printf(&name, "%.*s:", BYTES_ARG(capitals(arena, argv[0])));
-        add_key(&name, task);
+        append_key(&name, suffix);
         return arena_take(arena, &name);
     }
-    task = find_task(script, argv, argc);
-    if (task.size == 0)
+    suffix = find_subcommand(script, argv, argc);
+    if (suffix.size == 0)
         return script->name;
-    buffer_printf(&name, "%.*s:%.*s", BYTES_ARG(script->name), BYTES_ARG(task));
+    buffer_printf(&name, "%.*s:%.*s", BYTES_ARG(script->name), BYTES_ARG(suffix));
     return arena_take(arena, &name);
 }
 
-/* The parts of TITLE#HASH:WORD or COMMAND:KEY, some of which may be empty. */
-struct parts {
+/* Components of a command name (TITLE#HASH:WORD or COMMAND:KEY). Missing components are empty. */
+struct name_parts {
     struct bytes title, hash, word;
 };
 
-static struct parts split(struct bytes name)
+static struct name_parts split_name(struct bytes name)
 {
-    struct parts parts;
+    struct name_parts parts;
 
     parts.hash = bytes_cut(&name, ':');
     parts.word = name;
@@ -240,45 +241,45 @@ static struct parts split(struct bytes name)
 
 bool command_is_script(struct bytes name)
 {
-    return split(name).hash.size > 0;
+    return split_name(name).hash.size > 0;
 }
 
 struct bytes command_title(struct bytes name)
 {
-    return split(name).title;
+    return split_name(name).title;
 }
 
-static bool are_same(struct bytes wanted, struct bytes part)
+static bool part_matches(struct bytes wanted, struct bytes part)
 {
     return wanted.size == 0 || bytes_equal(wanted, part);
 }
 
 bool command_is(struct bytes name, struct bytes wanted)
 {
-    struct parts all = split(name), some = split(wanted);
+    struct name_parts all = split_name(name), pattern = split_name(wanted);
 
-    return bytes_equal(some.title, all.title) && are_same(some.hash, all.hash) &&
-           are_same(some.word, all.word);
+    return bytes_equal(pattern.title, all.title) && part_matches(pattern.hash, all.hash) &&
+           part_matches(pattern.word, all.word);
 }
 
 struct bytes command_shorten(struct arena *arena, struct bytes name, const struct bytes *names, size_t count)
 {
-    struct parts own = split(name);
+    struct name_parts parts = split_name(name);
     bool needs_hash = false, needs_word = false;
     struct buffer out = {0};
 
     for (size_t i = 0; i < count; i++) {
-        struct parts other = split(names[i]);
+        struct name_parts other = split_name(names[i]);
 
-        if (!bytes_equal(other.title, own.title))
+        if (!bytes_equal(other.title, parts.title))
             continue;
-        needs_hash |= !bytes_equal(other.hash, own.hash);
-        needs_word |= bytes_equal(other.hash, own.hash) && !bytes_equal(other.word, own.word);
+        needs_hash |= !bytes_equal(other.hash, parts.hash);
+        needs_word |= bytes_equal(other.hash, parts.hash) && !bytes_equal(other.word, parts.word);
     }
-    buffer_add_bytes(&out, own.title);
+    buffer_add_bytes(&out, parts.title);
     if (needs_hash)
-        buffer_printf(&out, "#%.*s", BYTES_ARG(own.hash));
-    if (needs_word && own.word.size > 0)
-        buffer_printf(&out, ":%.*s", BYTES_ARG(own.word));
+        buffer_printf(&out, "#%.*s", BYTES_ARG(parts.hash));
+    if (needs_word && parts.word.size > 0)
+        buffer_printf(&out, ":%.*s", BYTES_ARG(parts.word));
     return arena_take(arena, &out);
 }

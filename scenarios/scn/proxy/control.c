@@ -15,13 +15,13 @@
 struct control_conn {
     struct list_node in_list;
     struct conn conn;
-    int64_t asked_us; /* when its question has come; 0: there is none */
+    int64_t received_at_us; /* arrival time of the pending command, or 0 if there is none */
 };
 
-/* ---- Questions ---- */
+/* ---- Control commands ---- */
 
-/* Scripts may write, and so may what MULTI has begun. */
-static void answer_writers(struct proxy *proxy, struct buffer *out)
+/* Replies with the recorded commands that can modify data. Scripts and EXEC are assumed to write. */
+static void handle_write_commands(struct proxy *proxy, struct buffer *out)
 {
     const struct exchanges *all = &proxy->exchanges;
     size_t begin = out->size, count = 0;
@@ -41,24 +41,24 @@ static void answer_writers(struct proxy *proxy, struct buffer *out)
     reply_array_at(out, begin, count);
 }
 
-static void answer_obstacles(struct proxy *proxy, struct buffer *out)
+static void handle_unsupported(struct proxy *proxy, struct buffer *out)
 {
     size_t begin = out->size, count = 0;
 
     if (!client_processes_are_known()) {
         reply_text(out, "killed");
-        reply_text(out, "without /proc nobody knows which process is a worker");
+        reply_text(out, "worker processes cannot be identified without /proc");
         count += 2;
     }
     if (real_server_has_log(&proxy->server)) {
         reply_text(out, "forgotten");
-        reply_text(out, "with `--appendonly yes` the server has each command in its log, and forgets none");
+        reply_text(out, "a server with `--appendonly yes` restores every write from its append-only file");
         count += 2;
     }
     reply_array_at(out, begin, count);
 }
 
-static void answer_nodes(struct proxy *proxy, struct buffer *out)
+static void handle_nodes(struct proxy *proxy, struct buffer *out)
 {
     reply_array(out, 1);
     reply_array(out, 8);
@@ -68,55 +68,55 @@ static void answer_nodes(struct proxy *proxy, struct buffer *out)
     reply_named_integer(out, "port", atoi(strchr(proxy->address, ':') + 1));
 }
 
-/* `new 3 then STEP`, or `new fresh-ports 3`, which fixtures ask */
-static void begin_trial(struct proxy *proxy, struct bytes line, struct buffer *out)
+/* Handles `new 3 [then STEP]` and `new fresh-ports 3`. Fixtures use the second form. */
+static void handle_new(struct proxy *proxy, struct bytes line, struct buffer *out)
 {
-    if (bytes_is(bytes_cut(&line, ' '), "fresh-ports")) /* else it is the number of nodes */
+    if (bytes_is(bytes_cut(&line, ' '), "fresh-ports")) /* otherwise the token is the node count */
         proxy_change_port(proxy);
-    bytes_cut(&line, ' '); /* `then`, or that number */
+    bytes_cut(&line, ' '); /* skip `then` or the node count */
     if (!exchanges_begin(&proxy->exchanges, line, out))
         return;
-    proxy_begin(proxy);
+    proxy_start_trial(proxy);
     reply_status(out, "OK");
 }
 
-/* `fault [NAME =] any on LPUSH : close` */
-static void add_fault(struct proxy *proxy, struct bytes line, struct buffer *out)
+/* Handles `fault [NAME =] any on LPUSH : close`. */
+static void handle_fault(struct proxy *proxy, struct bytes line, struct buffer *out)
 {
     struct bytes rest = line, name = bytes_cut(&rest, ' ');
-    struct buffer step = {0}, problem = {0};
+    struct buffer step = {0}, reason = {0};
 
     if (bytes_has_prefix(rest, "= "))
         line = bytes_after(rest, 2);
     else
         name = bytes_of("");
     buffer_printf(&step, "fault %.*s", BYTES_ARG(line));
-    if (exchanges_add_step(&proxy->exchanges, name, buffer_bytes(&step), &problem) != NULL)
+    if (exchanges_add_step(&proxy->exchanges, name, buffer_bytes(&step), &reason) != NULL)
         reply_status(out, "OK");
     else
-        reply_error(out, "ERR %s", problem.data);
+        reply_error(out, "ERR %s", reason.data);
     buffer_fini(&step);
-    buffer_fini(&problem);
+    buffer_fini(&reason);
 }
 
-/* `hits NAME [3 within 10s]`. Returns false if the answer is still to come. */
-static bool answer_hits(struct proxy *proxy, struct bytes line, int64_t asked_us, struct buffer *out)
+/* Handles `hits NAME [3 within 10s]`. Returns false if the reply must wait for more hits. */
+static bool handle_hits(struct proxy *proxy, struct bytes line, int64_t received_at_us, struct buffer *out)
 {
     struct bytes name = bytes_cut(&line, ' '), wanted = bytes_cut(&line, ' ');
-    const struct waiting_step *step = exchanges_find_step(&proxy->exchanges, name);
+    const struct active_step *step = exchanges_find_step(&proxy->exchanges, name);
     int64_t hits = step != NULL ? (int64_t)exchanges_count_hits(&proxy->exchanges, step) : 0;
     int64_t count = 0, within_us = 0;
 
-    bytes_cut(&line, ' '); /* within */
+    bytes_cut(&line, ' '); /* skip `within` */
     if (step == NULL)
-        reply_error(out, "ERR there is no fault with the name %.*s", BYTES_ARG(name));
+        reply_error(out, "ERR no fault named %.*s", BYTES_ARG(name));
     else if (wanted.size == 0)
         reply_integer(out, hits);
     else if (!bytes_to_integer(wanted, &count) || (line.size > 0 && !duration_parse(line, &within_us)))
         reply_error(out, "ERR expected `hits NAME 3 within 10s`");
     else if (hits >= count)
         reply_status(out, "OK");
-    else if (real_now_us() - asked_us < within_us)
+    else if (real_now_us() - received_at_us < within_us)
         return false;
     else
         reply_error(out, "FAILED expected %" PRId64 " hits of %.*s, got %" PRId64, count, BYTES_ARG(name),
@@ -124,28 +124,28 @@ static bool answer_hits(struct proxy *proxy, struct bytes line, int64_t asked_us
     return true;
 }
 
-static void end_fault(struct proxy *proxy, struct bytes name, struct buffer *out)
+static void handle_cancel(struct proxy *proxy, struct bytes name, struct buffer *out)
 {
-    struct waiting_step *step = exchanges_find_step(&proxy->exchanges, name);
+    struct active_step *step = exchanges_find_step(&proxy->exchanges, name);
 
     if (step != NULL)
         step->has_ended = true;
     reply_status(out, "OK");
 }
 
-/* `refuse A for 10s` */
-static void take_step(struct proxy *proxy, struct bytes text, struct buffer *out)
+/* Handles a step that takes effect immediately, such as `refuse A for 10s`. */
+static void handle_step(struct proxy *proxy, struct bytes text, struct buffer *out)
 {
     struct proxy_step step;
-    struct buffer problem = {0};
+    struct buffer reason = {0};
 
-    if (proxy_step_read(text, &step, &problem) && !step.needs_request) {
-        proxy_take_step(proxy, &step);
+    if (proxy_step_read(text, &step, &reason) && !step.needs_request) {
+        proxy_run_step(proxy, &step);
         reply_status(out, "OK");
     } else {
-        reply_error_bytes(out, bytes_of("ERR a real server cannot do this"));
+        reply_error_bytes(out, bytes_of("ERR step not supported with a real server"));
     }
-    buffer_fini(&problem);
+    buffer_fini(&reason);
 }
 
 static void crash_or_restart(struct proxy *proxy, bool is_crash, struct buffer *out)
@@ -153,7 +153,7 @@ static void crash_or_restart(struct proxy *proxy, bool is_crash, struct buffer *
     bool is_down = proxy->restart_at_us > 0;
 
     if (is_crash == is_down) {
-        reply_error(out, "FAILED the server is %s", is_down ? "down" : "up");
+        reply_error(out, "FAILED the server is already %s", is_down ? "down" : "up");
         return;
     }
     if (is_crash)
@@ -163,41 +163,42 @@ static void crash_or_restart(struct proxy *proxy, bool is_crash, struct buffer *
     reply_status(out, "OK");
 }
 
-/* Returns false if the answer is still to come. */
-static bool answer(struct proxy *proxy, struct bytes question, int64_t asked_us, struct buffer *out)
+/* Executes a control command and appends its reply to `out`. Returns false if the reply is not ready yet. */
+static bool execute_command(struct proxy *proxy, struct bytes command, int64_t received_at_us,
+                            struct buffer *out)
 {
-    struct bytes line = question, word = bytes_cut(&line, ' ');
+    struct bytes line = command, word = bytes_cut(&line, ' ');
     int64_t duration_us, count = INT64_MAX;
 
     if (bytes_is(word, "new")) {
-        begin_trial(proxy, line, out);
+        handle_new(proxy, line, out);
     } else if (bytes_is(word, "advance") && duration_parse(line, &duration_us)) {
         proxy->refused_us -= duration_us;
-        proxy_open_or_close(proxy);
+        proxy_update_listener(proxy);
         reply_status(out, "OK");
     } else if (bytes_is(word, "nodes")) {
-        answer_nodes(proxy, out);
+        handle_nodes(proxy, out);
     } else if (bytes_is(word, "requests")) {
         exchanges_list(&proxy->exchanges, out);
     } else if (bytes_is(word, "transcript") && (line.size == 0 || bytes_to_integer(line, &count))) {
         exchanges_print(&proxy->exchanges, (uint64_t)count, out);
     } else if (bytes_is(word, "write-commands")) {
-        answer_writers(proxy, out);
+        handle_write_commands(proxy, out);
     } else if (bytes_is(word, "unsupported")) {
-        answer_obstacles(proxy, out);
+        handle_unsupported(proxy, out);
     } else if (bytes_is(word, "fault")) {
-        add_fault(proxy, line, out);
+        handle_fault(proxy, line, out);
     } else if (bytes_is(word, "cancel")) {
-        end_fault(proxy, line, out);
+        handle_cancel(proxy, line, out);
     } else if (bytes_is(word, "hits")) {
-        return answer_hits(proxy, line, asked_us, out);
-    } else if (bytes_is(question, "crash") || bytes_is(question, "restart")) {
-        crash_or_restart(proxy, bytes_is(question, "crash"), out);
+        return handle_hits(proxy, line, received_at_us, out);
+    } else if (bytes_is(command, "crash") || bytes_is(command, "restart")) {
+        crash_or_restart(proxy, bytes_is(command, "crash"), out);
     } else if (bytes_is(word, "announce") || bytes_is(word, "jobs") || bytes_is(word, "why") ||
                bytes_is(word, "log")) {
-        reply_array(out, 0); /* sweeps and fixtures ask this too, and only a simulated cluster knows */
+        reply_array(out, 0); /* only a simulated cluster has data for these queries */
     } else {
-        take_step(proxy, question, out);
+        handle_step(proxy, command, out);
     }
     if (proxy->error.size > 0) {
         out->size = 0;
@@ -208,7 +209,7 @@ static bool answer(struct proxy *proxy, struct bytes question, int64_t asked_us,
 
 /* ---- Connections ---- */
 
-static void close_asker(struct control *control, struct control_conn *conn)
+static void close_control_conn(struct control *control, struct control_conn *conn)
 {
     conn_close(&conn->conn);
     list_remove(&conn->in_list);
@@ -216,7 +217,7 @@ static void close_asker(struct control *control, struct control_conn *conn)
     control->conn_count--;
 }
 
-size_t control_wants(const struct control *control, struct disq_ready *ready)
+size_t control_poll_handles(const struct control *control, struct disq_ready *ready)
 {
     size_t count = 0;
 
@@ -241,7 +242,7 @@ void control_read(struct control *control, const struct disq_env *env)
         conn_process(&conn->conn);
 }
 
-void control_answer(struct proxy *proxy)
+void control_dispatch(struct proxy *proxy)
 {
     struct redis_request request = {0};
     struct buffer out = {0};
@@ -250,16 +251,17 @@ void control_answer(struct proxy *proxy)
         ssize_t size = redis_request_read(&request, buffer_bytes(&conn->conn.in));
 
         out.size = 0;
-        if (size > 0 && conn->asked_us == 0)
-            conn->asked_us = real_now_us();
-        if (size > 0 && (request.argc == 0 || answer(proxy, request.argv[0], conn->asked_us, &out))) {
+        if (size > 0 && conn->received_at_us == 0)
+            conn->received_at_us = real_now_us();
+        if (size > 0 &&
+            (request.argc == 0 || execute_command(proxy, request.argv[0], conn->received_at_us, &out))) {
             conn_write(&conn->conn, buffer_bytes(&out));
             conn_send(&conn->conn);
             buffer_consume(&conn->conn.in, (size_t)size);
-            conn->asked_us = 0;
+            conn->received_at_us = 0;
         }
         if (size < 0 || conn->conn.state != CONN_OPEN)
-            close_asker(&proxy->control, conn);
+            close_control_conn(&proxy->control, conn);
     }
     redis_request_fini(&request);
     buffer_fini(&out);
@@ -268,6 +270,6 @@ void control_answer(struct proxy *proxy)
 void control_fini(struct control *control)
 {
     LIST_FOR_EACH_SAFE (struct control_conn, conn, &control->conns, in_list)
-        close_asker(control, conn);
+        close_control_conn(control, conn);
     close(control->listener);
 }

@@ -9,24 +9,24 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#define GAP_US 500000 /* a longer pause between two requests is shown */
+#define GAP_US 500000 /* the transcript shows pauses between requests that are longer than this */
 
 enum {
-    REPLY_SHOWN = 200,   /* bytes of a reply */
-    REQUEST_KEPT = 1000, /* bytes of a request */
+    REPLY_MAX_BYTES = 200,    /* maximum recorded length of a reply, in bytes */
+    REQUEST_MAX_BYTES = 1000, /* maximum recorded length of a request, in bytes */
 };
 
 bool exchanges_begin(struct exchanges *all, struct bytes steps, struct buffer *error)
 {
-    struct buffer problem = {0};
+    struct buffer reason = {0};
     bool ok = true;
 
     exchanges_fini(all);
     while (ok && steps.size > 0)
-        ok = exchanges_add_step(all, bytes_of(""), proxy_step_next(&steps), &problem) != NULL;
+        ok = exchanges_add_step(all, bytes_of(""), proxy_step_next(&steps), &reason) != NULL;
     if (!ok)
-        reply_error_bytes(error, buffer_bytes(&problem));
-    buffer_fini(&problem);
+        reply_error_bytes(error, buffer_bytes(&reason));
+    buffer_fini(&reason);
     return ok;
 }
 
@@ -39,10 +39,10 @@ void exchanges_fini(struct exchanges *all)
 
 /* ---- Steps ---- */
 
-struct waiting_step *exchanges_add_step(struct exchanges *all, struct bytes name, struct bytes text,
-                                        struct buffer *error)
+struct active_step *exchanges_add_step(struct exchanges *all, struct bytes name, struct bytes text,
+                                       struct buffer *error)
 {
-    struct waiting_step *step = arena_new(&all->arena, 1, sizeof(*step));
+    struct active_step *step = arena_new(&all->arena, 1, sizeof(*step));
 
     step->name = arena_copy(&all->arena, name);
     step->text = arena_copy(&all->arena, text);
@@ -53,26 +53,26 @@ struct waiting_step *exchanges_add_step(struct exchanges *all, struct bytes name
     return step;
 }
 
-struct waiting_step *exchanges_find_step(const struct exchanges *all, struct bytes name)
+struct active_step *exchanges_find_step(const struct exchanges *all, struct bytes name)
 {
-    struct waiting_step *step = all->steps;
+    struct active_step *step = all->steps;
 
     while (step != NULL && !bytes_equal(step->name, name))
         step = step->next;
     return step;
 }
 
-static bool could_hit(const struct waiting_step *step, const struct exchange *exchange)
+static bool step_matches(const struct active_step *step, const struct exchange *exchange)
 {
     return !step->has_ended && step->step.needs_request &&
            (step->step.command.size == 0 || command_is(exchange->name, step->step.command)) &&
-           (!step->step.action->hits_workers || exchange->sender.depth > 0);
+           (!step->step.action->workers_only || exchange->sender.depth > 0);
 }
 
-/* True if the reply decides whether this step hits. In a sweep it does for commands that wait for a
- * job: a worker that finds none is not hit. */
-static bool waits_for_reply(const struct exchanges *all, const struct waiting_step *step,
-                            const struct exchange *exchange)
+/* Returns true if the step's trigger depends on the reply. In a sweep, this applies only to blocking pops, so
+ * that the fault skips a worker that receives no job. */
+static bool depends_on_reply(const struct exchanges *all, const struct active_step *step,
+                             const struct exchange *exchange)
 {
     const struct action *action = step->step.action;
 
@@ -80,8 +80,8 @@ static bool waits_for_reply(const struct exchanges *all, const struct waiting_st
            action->instead == NULL;
 }
 
-/* True for nil, and for arrays that have nothing but nil, zeros and empty strings, as scripts reply that find
- * no job. */
+/* Returns true if the reply is nil or an array containing only nils, zeros and empty strings. Scripts
+ * typically return such an array when no job is available. */
 static bool is_empty(const struct value *reply)
 {
     if (reply->kind != VALUE_ARRAY)
@@ -96,8 +96,8 @@ static bool is_empty(const struct value *reply)
     return true;
 }
 
-/* Hits the request, if enough others came before. */
-static void hit_if_due(struct waiting_step *step, struct exchange *exchange)
+/* Applies the step to the exchange if the step's `after` count has been reached and it has hits remaining. */
+static void hit_if_due(struct active_step *step, struct exchange *exchange)
 {
     if (step->candidates++ < step->step.after || step->hits >= step->step.count)
         return;
@@ -106,31 +106,29 @@ static void hit_if_due(struct waiting_step *step, struct exchange *exchange)
     exchange->cause = step;
 }
 
-/* Finds the newest step that hits this request. */
+/* Applies the newest step that matches the request, if any. */
 static void find_action(struct exchanges *all, struct exchange *exchange)
 {
-    for (struct waiting_step *step = all->steps; step != NULL && exchange->action == NULL;
-         step = step->next) {
-        if (!could_hit(step, exchange))
+    for (struct active_step *step = all->steps; step != NULL && exchange->action == NULL; step = step->next) {
+        if (!step_matches(step, exchange))
             continue;
-        if (waits_for_reply(all, step, exchange))
+        if (depends_on_reply(all, step, exchange))
             exchange->is_undecided |= step->step.action->drops_rest && step->hits < step->step.count;
         else
             hit_if_due(step, exchange);
     }
 }
 
-/* Finds the newest step that hits this reply, also if it was added while the client waited. */
+/* Applies the newest step that matches the reply, including steps added while the client was blocked. */
 static void find_action_on_reply(struct exchanges *all, struct exchange *exchange, struct bytes reply)
 {
     struct value value;
-    bool is_nothing = value_parse(reply, &all->arena, &value) <= 0 || is_empty(&value);
+    bool is_empty_reply = value_parse(reply, &all->arena, &value) <= 0 || is_empty(&value);
 
-    for (struct waiting_step *step = all->steps; step != NULL && exchange->action == NULL;
-         step = step->next) {
-        if (!waits_for_reply(all, step, exchange) || !could_hit(step, exchange))
+    for (struct active_step *step = all->steps; step != NULL && exchange->action == NULL; step = step->next) {
+        if (!depends_on_reply(all, step, exchange) || !step_matches(step, exchange))
             continue;
-        if (is_nothing)
+        if (is_empty_reply)
             step->candidates++;
         else
             hit_if_due(step, exchange);
@@ -139,32 +137,32 @@ static void find_action_on_reply(struct exchanges *all, struct exchange *exchang
 
 /* ---- Requests ---- */
 
-/* Appends a hash: it tells a long text from others that begin alike. Is it sent again? */
-static void add_hash(struct buffer *out, struct bytes text)
+/* Appends a hash of `text`, so that a resent request can be recognized even after truncation. */
+static void append_hash(struct buffer *out, struct bytes text)
 {
-    uint64_t hash = 14695981039346656037u; /* FNV-1a */
+    uint64_t hash = 14695981039346656037u; /* 64-bit FNV-1a */
 
     for (size_t i = 0; i < text.size; i++)
         hash = (hash ^ (unsigned char)text.data[i]) * 1099511628211u;
     buffer_printf(out, "... (hash %016" PRIx64 ")", hash);
 }
 
-static void print_word(struct buffer *out, struct bytes word)
+static void print_argument(struct buffer *out, struct bytes word)
 {
-    bool is_plain = word.size > 0 && word.size <= REQUEST_KEPT;
+    bool is_plain = word.size > 0 && word.size <= REQUEST_MAX_BYTES;
 
     for (size_t k = 0; k < word.size && is_plain; k++)
         is_plain = isgraph((unsigned char)word.data[k]) && word.data[k] != '"';
     if (is_plain)
         buffer_add_bytes(out, word);
     else
-        buffer_add_quoted(out, word, REQUEST_KEPT);
-    if (word.size > REQUEST_KEPT)
-        add_hash(out, word);
+        buffer_add_quoted(out, word, REQUEST_MAX_BYTES);
+    if (word.size > REQUEST_MAX_BYTES)
+        append_hash(out, word);
 }
 
-/* EVAL or EVALSHA and the text or hash of a script are replaced by its title: clients use both. Passwords are
- * replaced by their names. */
+/* Formats a request for the transcript, replacing passwords with placeholders. Scripts are shown by title, so
+ * that EVAL and EVALSHA look the same. */
 static void print_request(struct buffer *out, struct bytes name, const struct bytes *argv, size_t argc,
                           struct vars *passwords)
 {
@@ -175,20 +173,20 @@ static void print_request(struct buffer *out, struct bytes name, const struct by
         if (is_password(argv, i))
             name_password(passwords, argv[i], out);
         else
-            print_word(out, is_script && i == 1 ? command_title(name) : argv[i]);
+            print_argument(out, is_script && i == 1 ? command_title(name) : argv[i]);
     }
 }
 
-/* Cuts a long request. */
-static void shorten(struct buffer *request)
+/* Truncates a long request and appends a hash of its full text. */
+static void truncate_request(struct buffer *request)
 {
     struct bytes whole = buffer_bytes(request);
     struct buffer hash = {0};
 
-    if (request->size <= REQUEST_KEPT)
+    if (request->size <= REQUEST_MAX_BYTES)
         return;
-    add_hash(&hash, whole);
-    request->size = REQUEST_KEPT;
+    append_hash(&hash, whole);
+    request->size = REQUEST_MAX_BYTES;
     buffer_add_bytes(request, buffer_bytes(&hash));
     buffer_fini(&hash);
 }
@@ -203,7 +201,7 @@ struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const stru
     exchange->at_us = now_us;
     exchange->name = command_name(&all->scripts, &all->arena, argv, argc);
     print_request(&text, exchange->name, argv, argc, &all->passwords);
-    shorten(&text);
+    truncate_request(&text);
     exchange->request = arena_take(&all->arena, &text);
     all->list = arena_grow(&all->arena, all->list, all->count, sizeof(struct exchange *));
     all->list[all->count++] = exchange;
@@ -216,12 +214,12 @@ void exchanges_end(struct exchanges *all, struct exchange *exchange, struct byte
     static const char *const refusals[] = {"READONLY", "UNBLOCKED", "OOM command"};
     struct buffer text = {0};
 
-    if (bytes_is(exchange->name, "ACL")) /* it may have hashes of passwords, or repeat a wrong one */
+    if (bytes_is(exchange->name, "ACL")) /* ACL replies may contain passwords or their hashes */
         buffer_add_text(&text, "not shown");
     else
         reply_print(reply, password_settings, &text);
-    if (text.size > REPLY_SHOWN) {
-        text.size = REPLY_SHOWN;
+    if (text.size > REPLY_MAX_BYTES) {
+        text.size = REPLY_MAX_BYTES;
         buffer_add_text(&text, "...");
     }
     exchange->reply = arena_take(&all->arena, &text);
@@ -232,7 +230,7 @@ void exchanges_end(struct exchanges *all, struct exchange *exchange, struct byte
     exchange->done = true;
 }
 
-/* ---- For the control port ---- */
+/* ---- Control port queries ---- */
 
 static bool had_effect(const struct exchanges *all, size_t at)
 {
@@ -247,7 +245,7 @@ static bool had_effect(const struct exchanges *all, size_t at)
     return false;
 }
 
-uint64_t exchanges_count_hits(const struct exchanges *all, const struct waiting_step *step)
+uint64_t exchanges_count_hits(const struct exchanges *all, const struct active_step *step)
 {
     uint64_t hits = 0;
 
@@ -275,8 +273,8 @@ void exchanges_list(const struct exchanges *all, struct buffer *out)
     }
 }
 
-/* Client libraries send these for each connection, and do not mind if the server does not know them. */
-static bool is_about_library(const struct exchange *exchange)
+/* Returns true for optional setup commands that client libraries send on every connection. */
+static bool is_library_setup(const struct exchange *exchange)
 {
     const char *request = exchange->request.data;
 
@@ -284,8 +282,8 @@ static bool is_about_library(const struct exchange *exchange)
            strcasestr(request, "CLIENT MAINT_NOTIFICATIONS") == request;
 }
 
-/* True if the client has sent the same request before, and got the same reply, as it waits for something. */
-static bool reproduced(const struct exchanges *all, size_t at)
+/* Returns true if the exchange repeats the connection's previous request and reply, as in a polling loop. */
+static bool repeats_previous(const struct exchanges *all, size_t at)
 {
     const struct exchange *exchange = all->list[at], *before;
 
@@ -298,8 +296,7 @@ static bool reproduced(const struct exchanges *all, size_t at)
     return false;
 }
 
-/* Writes a line for each request, and one or more for its reply, as in the transcript of a simulated cluster.
- */
+/* Uses the same transcript format as a simulated cluster: one line per request, followed by the reply. */
 void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer *out)
 {
     struct buffer text = {0};
@@ -310,7 +307,7 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
         const struct action *action = exchange->action;
 
         if (!had_effect(all, i) &&
-            (is_about_library(exchange) || (all->is_for_fixture && reproduced(all, i))))
+            (is_library_setup(exchange) || (all->is_for_fixture && repeats_previous(all, i))))
             continue;
         if (exchange->at_us - last_us > GAP_US) {
             buffer_add_text(&text, "# after ");
@@ -331,6 +328,6 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
             buffer_add_text(&text, action != NULL && action->ending != NULL ? action->ending : "no reply");
         buffer_add_char(&text, '\n');
     }
-    reply_line_ends(out, buffer_bytes(&text), count, "# ... lines are left out here");
+    reply_line_ends(out, buffer_bytes(&text), count, "# ... lines omitted");
     buffer_fini(&text);
 }

@@ -2,82 +2,83 @@
 #ifndef SCN_PROXY_EXCHANGES_H
 #define SCN_PROXY_EXCHANGES_H
 
-/* What a test has sent to a real server in one trial, what came of it, and what the proxy did with it. */
+/* Records the requests sent to a real server during one trial, with their replies and any injected faults. */
 
 #include "mockd/base/arena.h"
 #include "mockd/base/vars.h"
 #include "scenarios/scn/proxy/command_name.h"
 #include "scenarios/scn/proxy/proxy_step.h"
 
-/* Who sends a request. */
+/* The connection and process that sent a request. */
 struct sender {
-    uint64_t connection;   /* its number, from 1 */
-    uint64_t opened_after; /* how many requests came before that connection was opened */
-    int process;           /* see client_processes_find */
-    int depth;             /* see client_processes_depth */
+    uint64_t connection;   /* connection number, 1-based */
+    uint64_t opened_after; /* number of requests recorded before the connection opened */
+    int process;           /* index returned by client_processes_find, or -1 */
+    int depth;             /* 0 for the test, > 0 for a worker; see client_processes_depth */
 };
 
-/* A step of the proxy that waits for its request. */
-struct waiting_step {
-    struct waiting_step *next; /* an older one */
-    struct bytes name;         /* for `hits` and `cancel`; may be empty */
+/* A step that has been added to the trial, together with its trigger state. */
+struct active_step {
+    struct active_step *next; /* next older step */
+    struct bytes name;        /* name used by `hits` and `cancel`; may be empty */
     struct bytes text;
     struct proxy_step step;
-    uint64_t candidates; /* requests so far that it could hit */
-    uint64_t hits;       /* of these */
-    bool has_ended;      /* it hits no more */
+    uint64_t candidates; /* number of matching requests so far */
+    uint64_t hits;       /* number of requests that triggered the step */
+    bool has_ended;      /* true if the step has been canceled */
 };
 
 /* A request and its reply. */
 struct exchange {
     struct sender sender;
     int64_t at_us;
-    struct bytes name;           /* see command_name */
-    struct bytes request;        /* as people read it. Its begin and a hash, if it is long */
-    struct bytes reply;          /* likewise, without the hash; empty: there is none */
-    const struct action *action; /* what the proxy does with it; NULL: it passes it on */
-    struct waiting_step *cause;  /* the step of that action */
-    bool is_undecided;           /* the reply decides whether it is hit */
-    bool done;                   /* it has its reply, or will never have one */
+    struct bytes name;           /* command name, as returned by command_name */
+    struct bytes request;        /* human-readable request; if long, a prefix and a hash */
+    struct bytes reply;          /* human-readable reply, possibly truncated; empty if there is none */
+    const struct action *action; /* fault action to apply, or NULL to forward the request unchanged */
+    struct active_step *cause;   /* step that supplied `action` */
+    bool is_undecided;           /* true if the reply determines whether a fault is injected */
+    bool done;                   /* true if the reply has arrived or will never arrive */
 };
 
 struct exchanges {
-    struct arena arena; /* has all that follows */
+    struct arena arena; /* storage for the exchanges, scripts and steps */
     struct exchange **list;
     size_t count;
     struct scripts scripts;
-    struct vars passwords;      /* see name_password */
-    struct waiting_step *steps; /* the newest first */
-    /* It serves `scn proxy`, not a sweep. Then an action on the reply waits for one that has something in it:
-     * else it would hit a worker that polls and finds no job, and a test that wants to lose a job would pass.
-     * And the transcript leaves out what a client repeats. */
+    struct vars passwords;     /* placeholders assigned by password_print_placeholder */
+    struct active_step *steps; /* list of steps, newest first */
+    /* True for `scn proxy`, false for a sweep. With a fixture, reply faults wait for a non-empty reply,
+     * because a test meant to lose a job would otherwise pass when the fault hit an empty poll. The
+     * transcript also omits repeated exchanges. */
     bool is_for_fixture;
-    bool has_refused; /* a server that was demoted or is full has refused something */
+    bool has_refused; /* true if the server has rejected a request as read-only or out of memory */
 };
 
-/* Forgets everything, and adds the steps of the trial, with `then` between them; or none. Returns false and
- * an error reply if one is not for a real server. */
+/* Clears all state and adds the trial's `steps`, which are separated by `then` and may be empty. If a step is
+ * not supported with a real server, appends an error reply and returns false. */
 bool exchanges_begin(struct exchanges *all, struct bytes steps, struct buffer *error);
 
-/* Adds a step that hits requests from now on. Returns it, or NULL and the reason why it is none. */
-struct waiting_step *exchanges_add_step(struct exchanges *all, struct bytes name, struct bytes text,
-                                        struct buffer *error);
+/* Adds and returns a step for future requests. If `text` is invalid, sets `error` and returns NULL. */
+struct active_step *exchanges_add_step(struct exchanges *all, struct bytes name, struct bytes text,
+                                       struct buffer *error);
 
-/* Returns the newest step of this name, or NULL. */
-struct waiting_step *exchanges_find_step(const struct exchanges *all, struct bytes name);
+/* Returns the newest step with the given name, or NULL. */
+struct active_step *exchanges_find_step(const struct exchanges *all, struct bytes name);
 
-/* Returns how many requests this step has hit with an effect. */
-uint64_t exchanges_count_hits(const struct exchanges *all, const struct waiting_step *step);
+/* Returns the number of requests on which the step had an observable effect. */
+uint64_t exchanges_count_hits(const struct exchanges *all, const struct active_step *step);
 
-/* Adds a request, and finds out whether a step hits it. If it is undecided, exchanges_end does. */
+/* Records a request and checks whether it triggers a step. If that depends on the reply, the check is
+ * deferred to exchanges_complete. */
 struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const struct sender *sender,
                                const struct bytes *argv, size_t argc);
 
-/* Ends the exchange with this reply, or replaces the reply that it had. */
+/* Completes the exchange with `reply`, replacing any reply recorded earlier. */
 void exchanges_end(struct exchanges *all, struct exchange *exchange, struct bytes reply);
 
-/* Append what mockd replies to `requests` and `transcript COUNT`. Requests also have the fields `process`,
- * `depth`, `is-queued` by MULTI, and `is-chosen`, which is 1 even if nobody can see yet what comes of it. */
+/* Append mockd-style replies to `requests` and `transcript COUNT`. Requests have the extra fields `process`,
+ * `depth`, `is-queued` (by MULTI) and `is-chosen` (targeted by a fault, even if it has had no effect yet). */
 void exchanges_list(const struct exchanges *all, struct buffer *out);
 void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer *out);
 

@@ -16,20 +16,20 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CALM_US 100000  /* how long nothing arrives before a connection breaks, see `may_break` */
-#define BUSY_US 1000000 /* the same, if something always arrives */
-#define LATE_US 130000  /* a request that comes sooner after a late reply was sent without waiting for it */
-#define LAST_US 5000000 /* how late a reply can be, if the client waits for it */
+#define IDLE_US          100000  /* idle time required before a fault breaks a connection */
+#define IDLE_WAIT_MAX_US 1000000 /* maximum time to wait for that idle period */
+#define LATE_MIN_US      130000  /* requests sent within this time do not release a late reply */
+#define LATE_MAX_US      5000000 /* maximum delay of a late reply if the client keeps waiting */
 
 enum {
-    WAITING_MAX_BYTES = 1 << 20, /* for one side to read them, before nothing more is read from the other */
-    REPLY_KEPT = 250,            /* bytes of a string in a reply */
-    KNOWN_LINKS_MAX = 64,        /* see needs_processes */
+    BACKLOG_MAX_BYTES = 1 << 20, /* stop reading from one side when the other has this much unsent data */
+    REPLY_STRING_MAX = 250,      /* maximum recorded length of a string in a reply, in bytes */
+    PID_LOOKUPS_MAX = 64,        /* connections to identify in a baseline run */
 };
 
 /* ---- Connections ---- */
 
-static bool is_over(const struct link *link)
+static bool is_closing(const struct link *link)
 {
     return link->state == LINK_CLOSING || link->state == LINK_KILLING;
 }
@@ -45,11 +45,11 @@ static void close_link(struct link *link)
 
 void link_reset(struct link *link)
 {
-    const struct linger at_once = {.l_onoff = 1};
+    const struct linger no_linger = {.l_onoff = 1};
 
     if (link->client.state == CONN_OPEN)
-        setsockopt(link->client.handle, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
-    if (!is_over(link))
+        setsockopt(link->client.handle, SOL_SOCKET, SO_LINGER, &no_linger, sizeof(no_linger));
+    if (!is_closing(link))
         link->state = LINK_CLOSING;
 }
 
@@ -61,28 +61,27 @@ void link_release(struct proxy *proxy, struct link *link)
     proxy->has_released = true;
 }
 
-/* A fault ends a connection or the server only once nothing has arrived for a while. Else it would depend on
- * chance what a program that has several of them has read before: of two that become ready at once, it reads
- * either. */
-static bool may_break(const struct proxy *proxy)
+/* Returns true if a fault may now close a connection or stop the server. Waiting until traffic is idle keeps
+ * runs reproducible, because a program with multiple ready connections may read them in any order. */
+static bool can_disconnect(const struct proxy *proxy)
 {
-    return proxy->is_calm || real_now_us() - proxy->injected_at_us > BUSY_US;
+    return proxy->is_idle || real_now_us() - proxy->injected_at_us > IDLE_WAIT_MAX_US;
 }
 
-/* The kernel drops what clients send to connect while another connection waits to be accepted. */
+/* Makes connection attempts hang by filling the listen backlog, so that the kernel drops further SYNs. */
 static void ignore_clients(struct proxy *proxy)
 {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    struct sockaddr_in own = {0};
+    struct sockaddr_in local = {0};
 
     listen(proxy->listener, 0);
-    getsockname(proxy->listener, (struct sockaddr *)&own, &(socklen_t){sizeof(own)});
-    connect(fd, (struct sockaddr *)&own, sizeof(own));
+    getsockname(proxy->listener, (struct sockaddr *)&local, &(socklen_t){sizeof(local)});
+    connect(fd, (struct sockaddr *)&local, sizeof(local));
     close(fd);
 }
 
-/* A port that refuses connections stays bound. */
-void proxy_open_or_close(struct proxy *proxy)
+/* The socket stays bound while it refuses connections, so that no other process can claim the port. */
+void proxy_update_listener(struct proxy *proxy)
 {
     enum port_state state = PORT_OPEN;
 
@@ -101,15 +100,15 @@ void proxy_open_or_close(struct proxy *proxy)
     proxy->port_state = state;
 }
 
-/* It takes milliseconds to find out who connects. That is done in runs that kill a worker, and in those
- * without a fault; there, of very many connections only for the first. */
-static bool needs_processes(const struct proxy *proxy)
+/* Returns true if a new connection's process should be identified. The lookup takes milliseconds, so it is
+ * limited to runs that kill a worker and to the first connections of a baseline or fixture run. */
+static bool needs_pid_lookup(const struct proxy *proxy)
 {
-    const struct waiting_step *step = proxy->exchanges.is_for_fixture ? NULL : proxy->exchanges.steps;
+    const struct active_step *step = proxy->exchanges.is_for_fixture ? NULL : proxy->exchanges.steps;
 
     if (step == NULL)
-        return proxy->link_count < KNOWN_LINKS_MAX;
-    while (step != NULL && !step->step.action->hits_workers)
+        return proxy->link_count < PID_LOOKUPS_MAX;
+    while (step != NULL && !step->step.action->workers_only)
         step = step->next;
     return step != NULL;
 }
@@ -126,7 +125,7 @@ static void accept_clients(struct proxy *proxy)
         link->sender.connection = ++proxy->link_count;
         link->sender.opened_after = proxy->exchanges.count;
         link->sender.process =
-            needs_processes(proxy) ? client_processes_find(&proxy->clients, fd, proxy->root) : -1;
+            needs_pid_lookup(proxy) ? client_processes_find(&proxy->clients, fd, proxy->root) : -1;
         link->client = (struct conn){.env = env, .state = CONN_OPEN, .handle = fd, .may_end_first = true};
         conn_open(&link->server, env, proxy->server.address);
         list_append(&proxy->links, &link->in_list);
@@ -135,11 +134,11 @@ static void accept_clients(struct proxy *proxy)
 
 /* ---- Requests and replies ---- */
 
-/* Returns the oldest exchange of the connection that is not over; or NULL. */
-static struct exchange *find_oldest(const struct proxy *proxy, struct link *link)
+/* Returns the connection's oldest incomplete exchange, or NULL. */
+static struct exchange *find_oldest_pending(const struct proxy *proxy, struct link *link)
 {
-    for (; link->answered < proxy->exchanges.count; link->answered++) {
-        struct exchange *exchange = proxy->exchanges.list[link->answered];
+    for (; link->first_pending < proxy->exchanges.count; link->first_pending++) {
+        struct exchange *exchange = proxy->exchanges.list[link->first_pending];
 
         if (exchange->sender.connection == link->sender.connection && !exchange->done)
             return exchange;
@@ -155,22 +154,22 @@ void link_reply(struct link *link, struct bytes reply)
         conn_write(&link->client, reply);
 }
 
-/* Sends the replies that were kept, if the first of them has waited for so long. */
-static void deliver_late(struct link *link, int64_t after_us)
+/* Sends the delayed replies once the link's fixed delay (or `after_us`, if there is none) has elapsed. */
+static void flush_late_replies(struct link *link, int64_t after_us)
 {
-    if (link->late_for_us > 0)
-        after_us = link->late_for_us;
+    if (link->reply_delay_us > 0)
+        after_us = link->reply_delay_us;
     if (link->late_at_us == 0 || real_now_us() - link->late_at_us < after_us)
         return;
     conn_write(&link->client, buffer_bytes(&link->late));
     link->late.size = 0;
-    link->late_at_us = link->late_for_us = 0;
+    link->late_at_us = link->reply_delay_us = 0;
 }
 
-/* If it is the turn of a request that the server did not get, the fault decides what comes of it. */
-static void end_unseen(struct proxy *proxy, struct link *link)
+/* Runs the fault's reply handler if the oldest pending request was never forwarded to the server. */
+static void complete_unforwarded(struct proxy *proxy, struct link *link)
 {
-    struct exchange *exchange = find_oldest(proxy, link);
+    struct exchange *exchange = find_oldest_pending(proxy, link);
 
     if (exchange == NULL || exchange->action == NULL || exchange->action->instead == NULL ||
         exchange->action->instead[0] != '\0')
@@ -180,13 +179,13 @@ static void end_unseen(struct proxy *proxy, struct link *link)
     exchange->action->on_reply(proxy, link, exchange, bytes_of(""));
 }
 
-/* `bytes` is the request as the client has sent it. */
-static void take_request(struct proxy *proxy, struct link *link, struct bytes bytes)
+/* Records a request, applies any fault and forwards the request. `bytes` holds the raw request. */
+static void handle_request(struct proxy *proxy, struct link *link, struct bytes bytes)
 {
     const struct exchange *exchange;
     const struct action *action;
 
-    /* In a fixture the test itself has started the proxy, so all that `root` has started are workers. */
+    /* With a fixture, `root` is the test process itself, so all of its descendants are workers. */
     link->sender.depth = client_processes_depth(&proxy->clients, link->sender.process) +
                          (proxy->exchanges.is_for_fixture && link->sender.process >= 0);
     exchange = exchanges_add(&proxy->exchanges, real_now_us(), &link->sender, proxy->request.argv,
@@ -194,12 +193,12 @@ static void take_request(struct proxy *proxy, struct link *link, struct bytes by
     action = exchange->action;
     if (exchange->is_undecided)
         link->requests = REQUESTS_HELD;
-    deliver_late(link, LATE_US);
+    flush_late_replies(link, LATE_MIN_US);
     if (proxy->saves_before_requests || (action != NULL && action->on_request != NULL))
-        conn_send(&link->server); /* what came before it in the same pipeline is not hit */
+        conn_send(&link->server); /* flush earlier pipelined requests, which the fault must not affect */
     if (action != NULL && action->on_request != NULL) {
         action->on_request(proxy, link, &exchange->cause->step);
-        proxy_open_or_close(proxy); /* before the client gets a reply and connects again */
+        proxy_update_listener(proxy); /* update the port before the client can reconnect */
     }
     if (proxy->saves_before_requests)
         real_server_save(&proxy->server, &proxy->error);
@@ -210,68 +209,66 @@ static void take_request(struct proxy *proxy, struct link *link, struct bytes by
         conn_write(&link->server, bytes_of("\r\n"));
     if (action != NULL && action->drops_rest)
         link->requests = REQUESTS_DROPPED;
-    end_unseen(proxy, link);
+    complete_unforwarded(proxy, link);
 }
 
-/* True if this is a reply to the request, not a message to a subscriber. But what SUBSCRIBE gets looks like
- * one, and comes for each channel. PING is the only other command between messages in version 2. */
-static bool is_reply_to(const struct exchange *exchange, struct bytes reply, struct bytes version2)
+/* Returns true if `reply` is a reply to the request and not a Pub/Sub message. SUBSCRIBE confirmations look
+ * like messages and arrive once per channel. In RESP2, a subscriber can otherwise send only PING. */
+static bool is_reply_to(const struct exchange *exchange, struct bytes reply, struct bytes resp2)
 {
     bool is_list = reply.data[0] == '*' || reply.data[0] == '>';
 
     if (memmem(exchange->name.data, exchange->name.size, "SUBSCRIBE", 9) != NULL)
-        return !is_list ||
-               memmem(version2.data, version2.size < 21 ? version2.size : 21, "subscribe", 9) != NULL;
+        return !is_list || memmem(resp2.data, resp2.size < 21 ? resp2.size : 21, "subscribe", 9) != NULL;
     return reply.data[0] != '>' &&
            !(is_list && bytes_is(exchange->name, "PING") && !bytes_has_prefix(reply, "*2"));
 }
 
-/* Redis Cluster and Sentinel tell clients where to connect. Who then goes past the proxy meets no fault. */
-static void check_addresses(struct proxy *proxy, const struct exchange *exchange, struct bytes version2)
+/* Reports an error if Redis Cluster or Sentinel redirects the client, which would then bypass the proxy. */
+static void check_redirect(struct proxy *proxy, const struct exchange *exchange, struct bytes resp2)
 {
-    bool is_moved = bytes_has_prefix(version2, "-MOVED ") || bytes_has_prefix(version2, "-ASK ");
+    bool is_moved = bytes_has_prefix(resp2, "-MOVED ") || bytes_has_prefix(resp2, "-ASK ");
 
-    const char *port = strchr(proxy->server.address, ':'); /* a node may not know its own host */
-    bool names_server = memmem(version2.data, version2.size, "127.0.0.1", 9) != NULL ||
-                        memmem(version2.data, version2.size, port, strlen(port)) != NULL;
+    const char *port = strchr(proxy->server.address, ':'); /* a node may advertise only its port */
+    bool mentions_server = memmem(resp2.data, resp2.size, "127.0.0.1", 9) != NULL ||
+                           memmem(resp2.data, resp2.size, port, strlen(port)) != NULL;
 
     if (!is_moved &&
-        (!names_server || (!bytes_is(exchange->name, "CLUSTER") && !bytes_is(exchange->name, "SENTINEL"))))
+        (!mentions_server || (!bytes_is(exchange->name, "CLUSTER") && !bytes_is(exchange->name, "SENTINEL"))))
         return;
     proxy->error.size = 0;
     buffer_printf(
         &proxy->error,
-        "the server tells the test another address than {port}, in its reply to %.*s: the test then "
-        "connects there, past the faults. Let the test connect to a single server, without Redis "
-        "Cluster and Sentinel",
+        "the server's reply to %.*s redirects the test away from {port}, which bypasses fault injection; "
+        "use a standalone server instead of Redis Cluster or Sentinel",
         BYTES_ARG(exchange->name));
 }
 
-static void take_reply(struct proxy *proxy, struct link *link, struct bytes reply)
+static void handle_reply(struct proxy *proxy, struct link *link, struct bytes reply)
 {
-    struct exchange *exchange = find_oldest(proxy, link);
-    struct buffer version2 = {0}; /* as people read it */
+    struct exchange *exchange = find_oldest_pending(proxy, link);
+    struct buffer resp2 = {0}; /* RESP2 form of the reply, for the transcript */
 
-    resp3_convert(reply, REPLY_KEPT, &version2);
-    if (exchange == NULL || !is_reply_to(exchange, reply, buffer_bytes(&version2))) {
+    resp3_convert(reply, REPLY_STRING_MAX, &resp2);
+    if (exchange == NULL || !is_reply_to(exchange, reply, buffer_bytes(&resp2))) {
         link_reply(link, reply);
     } else {
-        exchanges_end(&proxy->exchanges, exchange, buffer_bytes(&version2));
+        exchanges_end(&proxy->exchanges, exchange, buffer_bytes(&resp2));
         if (exchange->is_undecided)
             link_release(proxy, link);
-        check_addresses(proxy, exchange, buffer_bytes(&version2));
+        check_redirect(proxy, exchange, buffer_bytes(&resp2));
         if (exchange->action != NULL && exchange->action->on_reply != NULL) {
             proxy->injected_at_us = real_now_us();
             exchange->action->on_reply(proxy, link, exchange, reply);
         } else {
             link_reply(link, reply);
         }
-        end_unseen(proxy, link);
+        complete_unforwarded(proxy, link);
     }
-    buffer_fini(&version2);
+    buffer_fini(&resp2);
 }
 
-static void pass_replies(struct proxy *proxy, struct link *link)
+static void forward_replies(struct proxy *proxy, struct link *link)
 {
     struct bytes replies;
     size_t size;
@@ -280,39 +277,38 @@ static void pass_replies(struct proxy *proxy, struct link *link)
     replies = buffer_bytes(&link->server.in);
     while (link->state == LINK_OPEN && proxy->restart != RESTART_FROM_SAVED &&
            (size = resp3_read(&link->reader, replies)) > 0) {
-        take_reply(proxy, link, (struct bytes){replies.data, size});
+        handle_reply(proxy, link, (struct bytes){replies.data, size});
         replies = bytes_after(replies, size);
     }
     buffer_consume(&link->server.in, link->server.in.size - replies.size);
-    deliver_late(link, LAST_US);
-    conn_send(&link->client); /* conn_process would take a request too, and nothing would end the next wait */
-    if ((link->client.state != CONN_OPEN && !is_over(link)) ||
+    flush_late_replies(link, LATE_MAX_US);
+    conn_send(&link->client); /* send only, because a request read here would not wake the next poll */
+    if ((link->client.state != CONN_OPEN && !is_closing(link)) ||
         (link->server.state != CONN_OPEN && link->state == LINK_OPEN && link->late_at_us == 0))
         link->state = LINK_CLOSING;
 }
 
-/* Waits until the server has replied to the request that `forget` may undo, or lets its client wait.
- * Only then may another request come: the server saves its data before that. A client that does not read its
- * replies is not waited for. */
-static void answer_held(struct proxy *proxy)
+/* Waits until each request that `lose-write` may undo has completed or blocked. This must happen before the
+ * next request, which triggers a SAVE. Skips clients that are not reading their replies. */
+static void await_held_replies(struct proxy *proxy)
 {
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
-        while (link->requests == REQUESTS_HELD && !is_over(link) && !link->server.is_paused &&
+        while (link->requests == REQUESTS_HELD && !is_closing(link) && !link->server.is_paused &&
                !real_server_blocks(&proxy->server, link->server.handle))
-            pass_replies(proxy, link);
+            forward_replies(proxy, link);
 }
 
-void proxy_answer_last(struct proxy *proxy)
+void proxy_await_last_reply(struct proxy *proxy)
 {
     const struct exchange *last = proxy->exchanges.list[proxy->exchanges.count - 1];
 
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
-        while (link->sender.connection == last->sender.connection && !last->done && !is_over(link) &&
+        while (link->sender.connection == last->sender.connection && !last->done && !is_closing(link) &&
                !link->server.is_paused && !real_server_blocks(&proxy->server, link->server.handle))
-            pass_replies(proxy, link);
+            forward_replies(proxy, link);
 }
 
-static void pass_requests(struct proxy *proxy, struct link *link)
+static void forward_requests(struct proxy *proxy, struct link *link)
 {
     struct bytes rest;
     ssize_t size = 0;
@@ -321,22 +317,22 @@ static void pass_requests(struct proxy *proxy, struct link *link)
     rest = buffer_bytes(&link->client.in);
     if (rest.size > 1 && rest.data[0] == 0x16 && rest.data[1] == 3 && proxy->error.size == 0)
         buffer_add_text(&proxy->error,
-                        "the test speaks TLS, which the sweep cannot read: let it connect to {port} without");
-    while (link->requests == REQUESTS_PARSED && !is_over(link) &&
+                        "the test uses TLS, which is not supported; connect to {port} without TLS");
+    while (link->requests == REQUESTS_PARSED && !is_closing(link) &&
            (size = redis_request_read(&proxy->request, rest)) > 0) {
         struct bytes request = {rest.data, (size_t)size};
 
         if (proxy->saves_before_requests)
-            answer_held(proxy);
+            await_held_replies(proxy);
         if (proxy->restart == RESTART_FROM_SAVED)
             break;
         rest = bytes_after(rest, request.size);
         if (proxy->request.argc > 0)
-            take_request(proxy, link, request);
+            handle_request(proxy, link, request);
     }
     if (size < 0)
         link->requests = REQUESTS_RAW;
-    if (is_over(link) || link->requests == REQUESTS_DROPPED)
+    if (is_closing(link) || link->requests == REQUESTS_DROPPED)
         rest.size = 0;
     if (link->requests == REQUESTS_RAW) {
         conn_write(&link->server, rest);
@@ -346,11 +342,11 @@ static void pass_requests(struct proxy *proxy, struct link *link)
     conn_send(&link->server);
     if (link->client.has_ended && (link->requests != REQUESTS_HELD || rest.size == 0) &&
         link->server.state == CONN_OPEN && link->server.out.size == 0)
-        shutdown(link->server.handle, SHUT_WR); /* it replies to the rest, then closes the connection */
+        shutdown(link->server.handle, SHUT_WR); /* the server sends any remaining replies, then closes */
 }
 
-/* The server has no scripts afterwards. If it keeps its data, it has replied to all that it did before it has
- * saved them. */
+/* Stops the server and schedules its restart, which clears the script cache. If the data is preserved, first
+ * forwards the replies to all commands that were executed before the SAVE. */
 static void restart_server(struct proxy *proxy)
 {
     bool has_data = proxy->restart == RESTART_WITH_DATA;
@@ -359,37 +355,37 @@ static void restart_server(struct proxy *proxy)
         real_server_save(&proxy->server, &proxy->error);
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list) {
         if (has_data)
-            pass_replies(proxy, link);
+            forward_replies(proxy, link);
         link_reset(link);
     }
     subprocess_fini(&proxy->server.process);
     proxy->restart = NO_RESTART;
-    proxy->restart_at_us = real_now_us() + (has_data ? proxy->restart_lasts_us : 0);
+    proxy->restart_at_us = real_now_us() + (has_data ? proxy->downtime_us : 0);
 }
 
-void proxy_begin(struct proxy *proxy)
+void proxy_start_trial(struct proxy *proxy)
 {
     LIST_FOR_EACH_SAFE (struct link, link, &proxy->links, in_list)
         close_link(link);
     proxy->link_count = 0;
     client_processes_fini(&proxy->clients);
-    proxy->refused_us = proxy->ignored_until_us = proxy->restart_at_us = proxy->full_until_us = 0;
+    proxy->refused_us = proxy->ignored_until_us = proxy->restart_at_us = proxy->oom_until_us = 0;
     proxy->restart = NO_RESTART;
     proxy->saves_before_requests = proxy->has_released = false;
     proxy->error.size = 0;
     real_server_renew(&proxy->server, &proxy->error);
-    for (const struct waiting_step *each = proxy->exchanges.steps; each != NULL; each = each->next)
+    for (const struct active_step *each = proxy->exchanges.steps; each != NULL; each = each->next)
         if (!each->step.needs_request)
-            proxy_take_step(proxy, &each->step);
-    proxy_open_or_close(proxy);
+            proxy_run_step(proxy, &each->step);
+    proxy_update_listener(proxy);
 }
 
-void proxy_take_step(struct proxy *proxy, const struct proxy_step *step)
+void proxy_run_step(struct proxy *proxy, const struct proxy_step *step)
 {
     step->action->on_request(proxy, NULL, step);
     if (proxy->restart != NO_RESTART)
         restart_server(proxy);
-    proxy_open_or_close(proxy);
+    proxy_update_listener(proxy);
 }
 
 void proxy_change_port(struct proxy *proxy)
@@ -407,7 +403,7 @@ void proxy_crash(struct proxy *proxy)
         link_reset(link);
     subprocess_fini(&proxy->server.process);
     proxy->restart_at_us = INT64_MAX;
-    proxy_open_or_close(proxy);
+    proxy_update_listener(proxy);
 }
 
 void proxy_restart(struct proxy *proxy)
@@ -415,17 +411,17 @@ void proxy_restart(struct proxy *proxy)
     if (proxy->restart_at_us > 0)
         real_server_start(&proxy->server, &proxy->error);
     proxy->restart_at_us = 0;
-    proxy_open_or_close(proxy);
+    proxy_update_listener(proxy);
 }
 
-/* ---- The process ---- */
+/* ---- Event loop ---- */
 
-/* Finds out whether clients and server have been silent for a while. */
+/* Waits for I/O and records whether the clients and the server have been idle for IDLE_US. */
 static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *ready)
 {
-    const bool has_more = proxy->has_released; /* requests that have arrived before */
-    int64_t until_us = real_now_us() + (has_more ? 0 : CALM_US);
-    size_t count = control_wants(&proxy->control, ready), first = count + 1;
+    const bool has_more = proxy->has_released; /* released requests may already be buffered */
+    int64_t until_us = real_now_us() + (has_more ? 0 : IDLE_US);
+    size_t count = control_poll_handles(&proxy->control, ready), first = count + 1;
 
     ready[count++] = (struct disq_ready){.handle = signals, .events = DISQ_READABLE};
     if (proxy->port_state == PORT_OPEN)
@@ -433,12 +429,12 @@ static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list) {
         const struct conn *const sides[] = {&link->client, &link->server};
 
-        if (link->late_for_us > 0 && link->late_at_us + link->late_for_us < until_us)
-            until_us = link->late_at_us + link->late_for_us;
+        if (link->reply_delay_us > 0 && link->late_at_us + link->reply_delay_us < until_us)
+            until_us = link->late_at_us + link->reply_delay_us;
         link->client.is_paused =
-            link->server.out.size > WAITING_MAX_BYTES || proxy->restart == RESTART_FROM_SAVED;
+            link->server.out.size > BACKLOG_MAX_BYTES || proxy->restart == RESTART_FROM_SAVED;
         link->server.is_paused =
-            link->state == LINK_HANGING || link->client.out.size + link->late.size > WAITING_MAX_BYTES;
+            link->state == LINK_HANGING || link->client.out.size + link->late.size > BACKLOG_MAX_BYTES;
         for (int i = 0; i < 2; i++)
             if (sides[i]->state == CONN_OPEN && conn_wants(sides[i]).events != 0)
                 ready[count++] = conn_wants(sides[i]);
@@ -447,8 +443,8 @@ static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *
     proxy->server.env.wait(NULL, ready, count, until_us);
     for (size_t i = first; i < count; i++)
         if (ready[i].revents != 0 || has_more)
-            proxy->heard_at_us = real_now_us();
-    proxy->is_calm = real_now_us() - proxy->heard_at_us >= CALM_US;
+            proxy->last_activity_at_us = real_now_us();
+    proxy->is_idle = real_now_us() - proxy->last_activity_at_us >= IDLE_US;
 }
 
 static bool has_input(int fd)
@@ -456,12 +452,12 @@ static bool has_input(int fd)
     return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) > 0;
 }
 
-/* Closes the connections that are over. */
-static void end_links(struct proxy *proxy)
+/* Closes connections that are marked for closing and have no pending output. */
+static void close_finished_links(struct proxy *proxy)
 {
     LIST_FOR_EACH_SAFE (struct link, link, &proxy->links, in_list) {
-        if (!is_over(link) || link->client.out.size + link->server.out.size > 0 ||
-            (link->requests == REQUESTS_DROPPED && link->client.state == CONN_OPEN && !may_break(proxy)))
+        if (!is_closing(link) || link->client.out.size + link->server.out.size > 0 ||
+            (link->requests == REQUESTS_DROPPED && link->client.state == CONN_OPEN && !can_disconnect(proxy)))
             continue;
         if (link->state == LINK_KILLING && link->sender.process >= 0)
             client_process_kill(&proxy->clients.list[link->sender.process]);
@@ -469,7 +465,7 @@ static void end_links(struct proxy *proxy)
     }
 }
 
-/* For as many connections as the server takes. */
+/* Raises the file descriptor limit, so that the proxy can accept as many connections as the server. */
 static void raise_descriptor_limit(void)
 {
     struct rlimit limit;
@@ -480,10 +476,10 @@ static void raise_descriptor_limit(void)
     setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-void proxy_run(struct proxy *proxy, const sigset_t *ends)
+void proxy_run(struct proxy *proxy, const sigset_t *stop_signals)
 {
     enum { LISTENERS = 3 };
-    int signals = signalfd(-1, ends, SFD_CLOEXEC);
+    int signals = signalfd(-1, stop_signals, SFD_CLOEXEC);
     struct disq_ready *ready = NULL;
 
     while (!has_input(signals)) {
@@ -491,27 +487,28 @@ void proxy_run(struct proxy *proxy, const sigset_t *ends)
 
         ready = xrealloc(ready, count * sizeof(*ready));
         wait_for_input(proxy, signals, ready);
-        control_read(&proxy->control, &proxy->server.env); /* questions about all that has arrived before */
+        control_read(&proxy->control,
+                     &proxy->server.env); /* read first, so replies cover all prior traffic */
         if (proxy->exchanges.is_for_fixture)
-            proxy->refused_us -= real_now_us() - proxy->turned_at_us;
-        proxy->turned_at_us = real_now_us();
+            proxy->refused_us -= real_now_us() - proxy->last_loop_at_us;
+        proxy->last_loop_at_us = real_now_us();
         accept_clients(proxy);
         LIST_FOR_EACH (struct link, link, &proxy->links, in_list) {
-            pass_requests(proxy, link);
-            pass_replies(proxy, link);
+            forward_requests(proxy, link);
+            forward_replies(proxy, link);
         }
-        if (proxy->restart != NO_RESTART && may_break(proxy))
+        if (proxy->restart != NO_RESTART && can_disconnect(proxy))
             restart_server(proxy);
         if (proxy->restart_at_us > 0 && real_now_us() >= proxy->restart_at_us)
             proxy_restart(proxy);
-        if (proxy->full_until_us > 0 && real_now_us() >= proxy->full_until_us) {
-            proxy->full_until_us = 0;
-            real_server_give_memory(&proxy->server, &proxy->error);
+        if (proxy->oom_until_us > 0 && real_now_us() >= proxy->oom_until_us) {
+            proxy->oom_until_us = 0;
+            real_server_restore_memory(&proxy->server, &proxy->error);
         }
-        proxy_open_or_close(proxy); /* before clients see that their connection is closed */
-        end_links(proxy);
+        proxy_update_listener(proxy); /* update the port before clients see the disconnect */
+        close_finished_links(proxy);
         real_server_drain(&proxy->server);
-        control_answer(proxy);
+        control_dispatch(proxy);
     }
     free(ready);
     close(signals);
@@ -550,7 +547,7 @@ int proxy_start(const char *spawn, char control[32], pid_t *pid)
         close(proxy.control.listener);
         return *pid < 0 ? errno : 0;
     }
-    setpgid(0, 0); /* a terminal's signals are for scn */
+    setpgid(0, 0); /* leave scn's process group to avoid terminal signals */
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigprocmask(SIG_BLOCK, &signals, NULL);
@@ -560,5 +557,5 @@ int proxy_start(const char *spawn, char control[32], pid_t *pid)
         proxy_run(&proxy, &signals);
         proxy_fini(&proxy);
     }
-    exit(0); /* _exit would lose the counts of `make coverage` */
+    exit(0); /* _exit would not write the coverage data */
 }

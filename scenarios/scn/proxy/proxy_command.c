@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The command `scn proxy`: a real server for the tests of a fixture, which chooses the faults. */
+/* Implements `scn proxy`, which runs a real server behind the fault proxy for use by test fixtures. */
 #include "scenarios/scn/proxy/proxy.h"
 #include "scenarios/scn/runner/options.h"
 
@@ -11,13 +11,13 @@
 
 struct proxy_options {
     const char *spawn;
-    bool shows_help;
+    bool show_help;
 };
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--spawn", "COMMAND", "a command", "starts the server, such as redis-server --port {port} --bind 127.0.0.1", cli_read_text, offsetof(struct proxy_options, spawn)},
-    {"--help",  NULL,      NULL,        "print this help", NULL, offsetof(struct proxy_options, shows_help)},
+    {"--spawn", "COMMAND", "a command", "command that starts the server, e.g. redis-server --port {port} --bind 127.0.0.1", cli_read_text, offsetof(struct proxy_options, spawn)},
+    {"--help",  NULL,      NULL,        "print this help", NULL, offsetof(struct proxy_options, show_help)},
     {0},
 };
 /* clang-format on */
@@ -28,9 +28,9 @@ static int print_help(void)
 {
     fputs("usage: scn proxy --spawn COMMAND\n"
           "\n"
-          "Starts a real server for the fixture `redis_server`, and lets its tests choose\n"
-          "what goes wrong. Prints a line of JSON with the port for clients and the control\n"
-          "port. Ends with the process that has started it. See docs/fixtures.md.\n"
+          "Runs a real server behind a fault-injecting proxy for the `redis_server`\n"
+          "fixture. Prints the client and control ports as one line of JSON, and exits when\n"
+          "its parent process does. See docs/fixtures.md.\n"
           "\n"
           "Options:\n"
           "\n",
@@ -40,10 +40,10 @@ static int print_help(void)
     return EXIT_PASSED;
 }
 
-/* Prints the ports, or why there are none. */
-static int serve(struct proxy *proxy, const char *control, const sigset_t *ends)
+/* Starts the server, prints the ports and runs the proxy until it is signaled. Returns the exit status. */
+static int serve(struct proxy *proxy, const char *control, const sigset_t *stop_signals)
 {
-    proxy_begin(proxy);
+    proxy_start_trial(proxy);
     if (proxy->error.size > 0) {
         fprintf(stderr, "scn: %s\n", proxy->error.data);
         return EXIT_INVALID;
@@ -51,7 +51,7 @@ static int serve(struct proxy *proxy, const char *control, const sigset_t *ends)
     printf("{\"nodes\": [{\"name\": \"A\", \"host\": \"127.0.0.1\", \"port\": %s}], \"control\": %s}\n",
            strchr(proxy->address, ':') + 1, strchr(control, ':') + 1);
     if (fflush(stdout) == 0)
-        proxy_run(proxy, ends);
+        proxy_run(proxy, stop_signals);
     return EXIT_PASSED;
 }
 
@@ -61,26 +61,26 @@ int proxy(char **argv)
     struct proxy proxy = {.root = getppid(), .exchanges.is_for_fixture = true};
     int count = cli_parse(&cli, &options, argv + 1, stderr), code;
     char control[32];
-    sigset_t ends;
+    sigset_t stop_signals;
 
-    if (count >= 0 && options.shows_help)
+    if (count >= 0 && options.show_help)
         return print_help();
     if (count != 0 || options.spawn == NULL || strstr(options.spawn, "{port}") == NULL) {
         if (count >= 0)
-            fputs("scn: expected a command with {port}: scn proxy --spawn 'redis-server --port {port} --bind "
-                  "127.0.0.1'\n",
+            fputs("scn: expected --spawn with a command containing {port}, e.g. scn proxy --spawn "
+                  "'redis-server --port {port} --bind 127.0.0.1'\n",
                   stderr);
         return EXIT_INVALID;
     }
     prctl(PR_SET_PDEATHSIG, SIGTERM);
-    sigemptyset(&ends);
-    sigaddset(&ends, SIGTERM);
-    sigaddset(&ends, SIGINT);
-    sigprocmask(SIG_BLOCK, &ends, NULL);
+    sigemptyset(&stop_signals);
+    sigaddset(&stop_signals, SIGTERM);
+    sigaddset(&stop_signals, SIGINT);
+    sigprocmask(SIG_BLOCK, &stop_signals, NULL);
     proxy.control.listener = bind_free_port(control);
     listen(proxy.control.listener, SOMAXCONN);
     proxy_init(&proxy, options.spawn);
-    code = serve(&proxy, control, &ends);
+    code = serve(&proxy, control, &stop_signals);
     proxy_fini(&proxy);
     return code;
 }

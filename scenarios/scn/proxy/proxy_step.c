@@ -5,57 +5,60 @@
 #include "scenarios/scn/proxy/proxy.h"
 #include "scenarios/scn/runner/run.h"
 
-/* ---- When the request has come ---- */
+/* ---- Request handlers ---- */
 
-static void refuse(struct proxy *proxy, struct link *link, const struct proxy_step *step)
+static void refuse_connections(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
     proxy->refused_us = step->lasts_us;
 }
 
-static void ignore(struct proxy *proxy, struct link *link, const struct proxy_step *step)
+static void ignore_connections(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
     proxy->ignored_until_us = real_now_us() + step->lasts_us;
 }
 
-static void stop(struct proxy *proxy, struct link *link, const struct proxy_step *step)
+static void schedule_restart(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
     proxy->restart = RESTART_WITH_DATA;
-    proxy->restart_lasts_us = step->lasts_us;
+    proxy->downtime_us = step->lasts_us;
 }
 
-/* The server of all open connections can only read. New ones get another server. */
-static void demote(struct proxy *proxy, struct link *link, const struct proxy_step *step)
+/* Makes the server read-only for existing connections, and routes new connections to a new primary. */
+static void make_read_only(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
     real_server_fail_over(&proxy->server, &proxy->error);
 }
 
-static void fill(struct proxy *proxy, struct link *link, const struct proxy_step *step)
+static void limit_memory(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
     real_server_fill(&proxy->server, &proxy->error);
-    proxy->full_until_us = real_now_us() + ACTION_LASTS_US;
+    proxy->oom_until_us = real_now_us() + ACTION_LASTS_US;
 }
 
-/* From now on the server saves its data before each request, until `forget`: BLPOP gets its reply because
- * somebody else adds a job much later. */
-static void remember(struct proxy *proxy, struct link *link, const struct proxy_step *step)
+/* Saves a snapshot before every request until roll_back_write runs. A single snapshot is not enough, because
+ * a blocked BLPOP may be served much later by another client's write. */
+static void start_snapshots(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
     proxy->saves_before_requests = true;
     link->requests = REQUESTS_HELD;
 }
 
-/* ---- When its reply has come ---- */
+/* ---- Reply handlers ---- */
 
-static void end(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void close_connection(struct proxy *proxy, struct link *link, struct exchange *exchange,
+                             struct bytes reply)
 {
     link->state = LINK_CLOSING;
 }
 
-static void hang(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void hang_connection(struct proxy *proxy, struct link *link, struct exchange *exchange,
+                            struct bytes reply)
 {
     link->state = LINK_HANGING;
 }
 
-static void reset(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void reset_connection(struct proxy *proxy, struct link *link, struct exchange *exchange,
+                             struct bytes reply)
 {
     link_reset(link);
 }
@@ -63,45 +66,46 @@ static void reset(struct proxy *proxy, struct link *link, struct exchange *excha
 static void truncate_reply(struct proxy *proxy, struct link *link, struct exchange *exchange,
                            struct bytes reply)
 {
-    reply.size = reply.size > 3 ? 3 : reply.size - 1; /* "_\r\n" is whole with three bytes */
+    reply.size = reply.size > 3 ? 3 : reply.size - 1; /* a RESP3 null is only three bytes long */
     link_reply(link, reply);
     link->state = LINK_CLOSING;
 }
 
-static void keep(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void hold_reply(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
 {
     if (link->late_at_us == 0)
         link->late_at_us = real_now_us();
     link_reply(link, reply);
 }
 
-static void delay(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void delay_reply(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
 {
-    link->late_for_us = exchange->cause->step.lasts_us;
-    keep(proxy, link, exchange, reply);
+    link->reply_delay_us = exchange->cause->step.lasts_us;
+    hold_reply(proxy, link, exchange, reply);
 }
 
-static void restart(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void reset_and_restart(struct proxy *proxy, struct link *link, struct exchange *exchange,
+                              struct bytes reply)
 {
     link_reset(link);
-    stop(proxy, link, &exchange->cause->step);
+    schedule_restart(proxy, link, &exchange->cause->step);
 }
 
-/* The client gets the reply. Then the server comes back without what the request has changed, as after a
- * failover to a replica that did not have it yet. If the reply to BLPOP came because of another request, that
- * is forgotten too: its client has got its own reply before. */
-static void forget(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+/* Forwards the reply, then restarts the server without the request's write, as in a failover to a lagging
+ * replica. If another client's write unblocked a BLPOP, that write is also lost after being acknowledged. */
+static void roll_back_write(struct proxy *proxy, struct link *link, struct exchange *exchange,
+                            struct bytes reply)
 {
-    proxy_answer_last(proxy);
+    proxy_await_last_reply(proxy);
     proxy->saves_before_requests = false;
     link_release(proxy, link);
     link_reply(link, reply);
     if (!bytes_has_prefix(reply, "+QUEUED") && real_server_has_changed(&proxy->server))
         proxy->restart = RESTART_FROM_SAVED;
     else
-        exchange->action = NULL; /* there is nothing to forget */
+        exchange->action = NULL; /* there is no write to roll back */
     if (proxy->exchanges.is_for_fixture && exchange->action == NULL)
-        exchange->cause->hits--; /* the next one may have something */
+        exchange->cause->hits--; /* rearm the fault for the next request */
 }
 
 static void kill_client(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
@@ -109,7 +113,8 @@ static void kill_client(struct proxy *proxy, struct link *link, struct exchange 
     link->state = LINK_KILLING;
 }
 
-static void reply_error(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
+static void inject_error(struct proxy *proxy, struct link *link, struct exchange *exchange,
+                         struct bytes reply)
 {
     struct buffer error = {0};
 
@@ -119,35 +124,35 @@ static void reply_error(struct proxy *proxy, struct link *link, struct exchange 
     buffer_fini(&error);
 }
 
-/* ---- The table ---- */
+/* ---- Action table ---- */
 
 static const struct action actions[] = {
-    {"refuse A for ", refuse, .hit_condition = HIT_ON_CONNECT},
-    {"ignore A for ", ignore, .hit_condition = HIT_ON_CONNECT},
-    {"hang", .on_reply = hang, .instead = "", .drops_rest = true},
-    {"close", .on_reply = end, .instead = "", .drops_rest = true, .ending = "closed"},
-    {"execute-then reset", .on_reply = reset, .drops_rest = true, .transcript_prefix = "lost: "},
-    {"execute-then close", .on_reply = end, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"refuse A for ", refuse_connections, .hit_condition = HIT_ON_CONNECT},
+    {"ignore A for ", ignore_connections, .hit_condition = HIT_ON_CONNECT},
+    {"hang", .on_reply = hang_connection, .instead = "", .drops_rest = true},
+    {"close", .on_reply = close_connection, .instead = "", .drops_rest = true, .ending = "closed"},
+    {"execute-then reset", .on_reply = reset_connection, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"execute-then close", .on_reply = close_connection, .drops_rest = true, .transcript_prefix = "lost: "},
     {"truncate 3", .on_reply = truncate_reply, .drops_rest = true, .transcript_prefix = "truncated: "},
-    {"late", .on_reply = keep, .transcript_prefix = "late: "},
-    {"delay ", .on_reply = delay, .transcript_prefix = "late: "},
-    {"restart", .on_reply = restart, .drops_rest = true, .transcript_prefix = "lost: "},
-    {"restart for ", .on_reply = restart, .drops_rest = true, .transcript_prefix = "lost: "},
-    {"read-only", demote, .hit_condition = HIT_ON_REFUSAL},
-    {"oom", fill, .hit_condition = HIT_ON_REFUSAL},
-    {"lose-write", remember, forget, .transcript_prefix = "write lost: "},
-    {"execute-then kill", .on_reply = kill_client, .drops_rest = true, .hits_workers = true,
+    {"late", .on_reply = hold_reply, .transcript_prefix = "late: "},
+    {"delay ", .on_reply = delay_reply, .transcript_prefix = "late: "},
+    {"restart", .on_reply = reset_and_restart, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"restart for ", .on_reply = reset_and_restart, .drops_rest = true, .transcript_prefix = "lost: "},
+    {"read-only", make_read_only, .hit_condition = HIT_ON_REFUSAL},
+    {"oom", limit_memory, .hit_condition = HIT_ON_REFUSAL},
+    {"lose-write", start_snapshots, roll_back_write, .transcript_prefix = "write lost: "},
+    {"execute-then kill", .on_reply = kill_client, .drops_rest = true, .workers_only = true,
      .transcript_prefix = "killed before: "},
 };
 
-/* `restart for 10s` without a request */
-static const struct action any_time = {"restart for ", .on_request = stop};
+/* The standalone form of `restart for 10s`, which is not triggered by a request. */
+static const struct action standalone_restart = {"restart for ", .on_request = schedule_restart};
 
-static const struct action any_error = {"error", .on_reply = reply_error, .instead = "refused"};
+static const struct action error_action = {"error", .on_reply = inject_error, .instead = "refused"};
 
-/* ---- Reading a step ---- */
+/* ---- Step parsing ---- */
 
-static bool take_text(struct bytes *rest, const char *text)
+static bool consume_prefix(struct bytes *rest, const char *text)
 {
     if (!bytes_has_prefix(*rest, text))
         return false;
@@ -155,11 +160,10 @@ static bool take_text(struct bytes *rest, const char *text)
     return true;
 }
 
-/* Reads the conditions of `fault any` up to the colon. Returns false and an error if something else stands
- * there. */
-static bool read_conditions(struct bytes *rest, struct proxy_step *step, struct buffer *error)
+/* Parses the conditions between `fault any` and the colon. On failure, sets `error` and returns false. */
+static bool parse_conditions(struct bytes *rest, struct proxy_step *step, struct buffer *error)
 {
-    const char *colon = memmem(rest->data, rest->size, " : ", 3); /* a name may have one without blanks */
+    const char *colon = memmem(rest->data, rest->size, " : ", 3); /* command names may contain a bare colon */
     struct bytes words = {rest->data, colon != NULL ? (size_t)(colon - rest->data) : rest->size};
     int64_t number;
 
@@ -174,40 +178,38 @@ static bool read_conditions(struct bytes *rest, struct proxy_step *step, struct 
         } else if (bytes_is(word, "after")) {
             word = bytes_cut(&words, ' ');
             if (word.size == 0 || !bytes_to_integer(word, &number) || number < 0) {
-                buffer_printf(error, "expected a number behind `after`, got '%.*s'", BYTES_ARG(word));
+                buffer_printf(error, "after: expected a non-negative integer, got '%.*s'", BYTES_ARG(word));
                 return false;
             }
             step->after = (uint64_t)number;
         } else if (word.size > 1 && word.data[0] == 'x' && bytes_to_integer(bytes_after(word, 1), &number) &&
                    number > 0) {
             step->count = (uint64_t)number;
-        } else if (word.size > 0 && !bytes_is(word, "optional")) { /* fixtures look for that themselves */
-            buffer_printf(
-                error,
-                "the fault of a real server can have `on COMMAND`, `after N`, `xN` and `always` before its "
-                "colon, not '%.*s'",
-                BYTES_ARG(word));
+        } else if (word.size > 0 && !bytes_is(word, "optional")) { /* fixtures handle `optional` */
+            buffer_printf(error,
+                          "expected `on COMMAND`, `after N`, `xN` or `always` before the colon, got '%.*s'",
+                          BYTES_ARG(word));
             return false;
         }
     }
     return true;
 }
 
-static bool is_name(struct bytes text, const char *name, int64_t *lasts_us)
+static bool match_action_name(struct bytes text, const char *name, int64_t *duration_us)
 {
     size_t size = strlen(name);
 
     if (name[size - 1] != ' ')
         return bytes_is(text, name);
-    return bytes_has_prefix(text, name) && duration_parse(bytes_after(text, size), lasts_us);
+    return bytes_has_prefix(text, name) && duration_parse(bytes_after(text, size), duration_us);
 }
 
-static const struct action *find_in_table(struct bytes text, struct proxy_step *step)
+static const struct action *find_action(struct bytes text, struct proxy_step *step)
 {
-    if (!step->needs_request && is_name(text, any_time.name, &step->lasts_us))
-        return &any_time;
+    if (!step->needs_request && match_action_name(text, standalone_restart.name, &step->lasts_us))
+        return &standalone_restart;
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
-        if (is_name(text, actions[i].name, &step->lasts_us) &&
+        if (match_action_name(text, actions[i].name, &step->lasts_us) &&
             (step->needs_request || actions[i].hit_condition == HIT_ON_CONNECT))
             return &actions[i];
     return NULL;
@@ -218,7 +220,7 @@ struct bytes proxy_step_next(struct bytes *steps)
     struct bytes step = {steps->data, 0};
     bool is_quoted = false;
 
-    for (; steps->size > 0 && (is_quoted || !take_text(steps, " then ")); step.size++) {
+    for (; steps->size > 0 && (is_quoted || !consume_prefix(steps, " then ")); step.size++) {
         is_quoted ^= steps->data[0] == '"' && (step.size == 0 || steps->data[-1] != '\\');
         *steps = bytes_after(*steps, 1);
     }
@@ -230,21 +232,21 @@ bool proxy_step_read(struct bytes text, struct proxy_step *step, struct buffer *
     struct bytes rest = text;
 
     *step = (struct proxy_step){.lasts_us = ACTION_LASTS_US, .count = 1};
-    step->needs_request = take_text(&rest, "fault any");
-    if (step->needs_request && !read_conditions(&rest, step, error))
+    step->needs_request = consume_prefix(&rest, "fault any");
+    if (step->needs_request && !parse_conditions(&rest, step, error))
         return false;
     if (step->needs_request && bytes_has_prefix(rest, "error \"-") && rest.data[rest.size - 1] == '"') {
-        step->action = &any_error;
+        step->action = &error_action;
         step->error = (struct bytes){rest.data + 7, rest.size - 8};
         return true;
     }
-    step->action = find_in_table(rest, step);
+    step->action = find_action(rest, step);
     if (step->action != NULL)
         return true;
-    buffer_printf(error, "not a fault for a real server: %.*s; it can have", BYTES_ARG(text));
+    buffer_printf(error, "fault not supported with a real server: %.*s; expected", BYTES_ARG(text));
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
         buffer_printf(error, "%s `%s%s`", i > 0 ? "," : "", actions[i].name,
                       strchr(actions[i].name, '\0')[-1] == ' ' ? "1300ms" : "");
-    buffer_add_text(error, " and `error \"-TEXT\"`, such as fault any on LPUSH after 1 : close");
+    buffer_add_text(error, " or `error \"-TEXT\"`, e.g. fault any on LPUSH after 1 : close");
     return false;
 }

@@ -15,50 +15,50 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define START_US 20000000 /* for a server to answer PING; scn waits for the proxy a little longer */
-#define ASK_US   5000000
+#define START_TIMEOUT_US 20000000 /* startup timeout; scn waits slightly longer than this for the proxy */
+#define QUERY_TIMEOUT_US 5000000
 
 enum {
-    LOOK_EVERY_MS = 5,
-    FOLDERS_OPEN_MAX = 16,
-    ERROR_LINES = 3, /* of what the server has printed before it ended */
+    POLL_INTERVAL_MS = 5,
+    OPEN_DIRS_MAX = 16,
+    ERROR_LINES = 3, /* lines of server output to include in an error message */
 };
 
-/* ---- Port and folder ---- */
+/* ---- Port and data directory ---- */
 
-/* A second socket is bound to the port that the system has chosen for the first: it keeps the port when it
- * does not listen. */
+/* The first socket obtains a free port from the kernel. The second socket binds to that port explicitly, so
+ * that it keeps the port even after it stops listening. */
 int bind_free_port(char address[32])
 {
-    struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(own);
+    struct sockaddr_in local = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof(local);
     int fds[2];
 
     for (int i = 0; i < 2; i++) {
         fds[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         setsockopt(fds[i], SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
-        if (bind(fds[i], (struct sockaddr *)&own, size) != 0)
-            abort(); /* no port of 127.0.0.1 is free */
-        getsockname(fds[i], (struct sockaddr *)&own, &size);
+        if (bind(fds[i], (struct sockaddr *)&local, size) != 0)
+            abort(); /* no free port on 127.0.0.1 */
+        getsockname(fds[i], (struct sockaddr *)&local, &size);
     }
     close(fds[0]);
-    snprintf(address, 32, "127.0.0.1:%d", ntohs(own.sin_port));
+    snprintf(address, 32, "127.0.0.1:%d", ntohs(local.sin_port));
     return fds[1];
 }
 
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *place)
+static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *ftw)
 {
     return remove(path);
 }
 
-static void remove_folder(struct real_server *server)
+static void remove_data_dir(struct real_server *server)
 {
     if (server->dir[0] != '\0')
-        nftw(server->dir, remove_entry, FOLDERS_OPEN_MAX, FTW_DEPTH | FTW_PHYS);
+        nftw(server->dir, remove_entry, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS);
     server->dir[0] = '\0';
 }
 
-/* ---- The server ---- */
+/* ---- Server process ---- */
 
 void real_server_init(struct real_server *server, const char *spawn)
 {
@@ -80,13 +80,14 @@ struct value real_server_query(struct real_server *server, const char *command, 
         reply_bulk(&request, *last);
     reply_array_at(&request, 0, count + (last != NULL));
     arena_fini(&server->arena);
-    conn_ask(&server->env, server->address, buffer_bytes(&request), 1, ASK_US, &server->arena, &reply);
+    conn_ask(&server->env, server->address, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, &server->arena,
+             &reply);
     buffer_fini(&request);
     return reply;
 }
 
-/* An error is an answer too, unless the server still loads its data. */
-static bool answers_ping(struct real_server *server)
+/* Returns true if the server replies to PING. Any reply counts, including an error, except for -LOADING. */
+static bool responds_to_ping(struct real_server *server)
 {
     struct value reply = real_server_query(server, "PING", NULL);
 
@@ -94,69 +95,69 @@ static bool answers_ping(struct real_server *server)
            !(reply.kind == VALUE_ERROR && bytes_has_prefix(reply.text, "LOADING"));
 }
 
-/* True if the server would not do it, although it knows the command. */
-static bool is_refusal(const struct value *reply)
+/* Returns true if the query failed or returned an error other than "unknown command". */
+static bool is_query_error(const struct value *reply)
 {
     return reply->kind == VALUE_FAILURE ||
            (reply->kind == VALUE_ERROR && !bytes_has_prefix(reply->text, "ERR unknown command"));
 }
 
-static bool fail(struct real_server *server, const char *what, struct buffer *error)
+static bool fail_startup(struct real_server *server, const char *reason, struct buffer *error)
 {
-    buffer_printf(error, "the command of --spawn %s%s", what, server->process.output.size > 0 ? ":" : "");
+    buffer_printf(error, "the --spawn command %s%s", reason, server->process.output.size > 0 ? ":" : "");
     text_add_lines(error, buffer_bytes(&server->process.output), ERROR_LINES, " ");
     return false;
 }
 
-/* SAVE must not overwrite data that are not of this sweep. Disque does not know all of these commands, and
- * the disque-server of mockd has no folder. */
-static bool is_own_and_empty(struct real_server *server, struct buffer *error)
+/* Checks that the server is empty and uses the temporary directory, so that SAVE cannot overwrite user data.
+ * Tolerates Disque, which lacks some of these commands, and mockd's disque-server, which has no directory. */
+static bool check_data_isolation(struct real_server *server, struct buffer *error)
 {
     struct value reply = real_server_query(server, "CONFIG GET dir", NULL);
-    char own[PATH_MAX] = ""; /* the server's folder, without symbolic links, as the server says it */
+    char cwd[PATH_MAX] = ""; /* data directory with symlinks resolved, as CONFIG GET reports it */
 
-    getcwd(own, sizeof(own));
-    if (reply.count == 2 && reply.items[1].text.size > 0 && !bytes_is(reply.items[1].text, own)) {
-        buffer_printf(
-            error, "the server of --spawn must keep its data in the folder in which it starts, not in %.*s",
-            BYTES_ARG(reply.items[1].text));
+    getcwd(cwd, sizeof(cwd));
+    if (reply.count == 2 && reply.items[1].text.size > 0 && !bytes_is(reply.items[1].text, cwd)) {
+        buffer_printf(error,
+                      "the --spawn server must store its data in its initial working directory, not in %.*s",
+                      BYTES_ARG(reply.items[1].text));
         return false;
     }
-    if (!is_refusal(&reply))
+    if (!is_query_error(&reply))
         reply = real_server_query(server, "DBSIZE", NULL);
-    if (is_refusal(&reply))
-        buffer_printf(error, "the server of --spawn must answer without a password, and says: %.*s",
+    if (is_query_error(&reply))
+        buffer_printf(error, "the --spawn server must not require a password, but replied: %.*s",
                       BYTES_ARG(reply.text));
     else if (reply.kind == VALUE_INTEGER && reply.integer > 0)
-        buffer_printf(error, "the server of --spawn must start without data, and has %" PRId64 " keys",
+        buffer_printf(error, "the --spawn server must start empty, but DBSIZE returned %" PRId64,
                       reply.integer);
     return error->size == 0;
 }
 
 bool real_server_start(struct real_server *server, struct buffer *error)
 {
-    int64_t deadline_us = real_now_us() + START_US;
+    int64_t deadline_us = real_now_us() + START_TIMEOUT_US;
     char *argv[] = {"sh", "-c", (char *)server->spawn, NULL};
-    struct vars places = {0};
+    struct vars placeholders = {0};
     struct arena arena = {0};
     int rc;
 
-    if (answers_ping(server))
-        return fail(server, "has started a server that does not end with it", error);
-    vars_bind(&places, bytes_of("port"), bytes_of(strchr(server->address, ':') + 1));
+    if (responds_to_ping(server))
+        return fail_startup(server, "left a server running after it was killed", error);
+    vars_bind(&placeholders, bytes_of("port"), bytes_of(strchr(server->address, ':') + 1));
     rc = chdir(server->dir) != 0 ? errno : 0;
     if (rc == 0)
-        rc = subprocess_start(&server->process, subprocess_expand(&places, argv, &arena), false);
-    vars_fini(&places);
+        rc = subprocess_start(&server->process, subprocess_expand(&placeholders, argv, &arena), false);
+    vars_fini(&placeholders);
     arena_fini(&arena);
     if (rc != 0)
-        return fail(server, strerror(rc), error);
-    while (!answers_ping(server)) {
+        return fail_startup(server, strerror(rc), error);
+    while (!responds_to_ping(server)) {
         if (subprocess_has_exited(&server->process))
-            return fail(server, "has ended", error);
+            return fail_startup(server, "exited during startup", error);
         if (real_now_us() > deadline_us)
-            return fail(server, "does not answer PING at {port}, which must be a port without TLS", error);
-        poll(NULL, 0, LOOK_EVERY_MS);
+            return fail_startup(server, "did not reply to PING on {port}, which must not use TLS", error);
+        poll(NULL, 0, POLL_INTERVAL_MS);
     }
     return true;
 }
@@ -165,22 +166,22 @@ bool real_server_renew(struct real_server *server, struct buffer *error)
 {
     subprocess_fini(&server->process);
     subprocess_fini(&server->demoted);
-    remove_folder(server);
+    remove_data_dir(server);
     strcpy(server->dir, "/tmp/scn-sweep-XXXXXX");
     if (mkdtemp(server->dir) == NULL) {
-        buffer_printf(error, "cannot make a folder in /tmp: %s", strerror(errno));
+        buffer_printf(error, "cannot create a directory in /tmp: %s", strerror(errno));
         server->dir[0] = '\0';
         return false;
     }
-    return real_server_start(server, error) && is_own_and_empty(server, error);
+    return real_server_start(server, error) && check_data_isolation(server, error);
 }
 
 void real_server_save(struct real_server *server, struct buffer *error)
 {
     struct value reply = real_server_query(server, "SAVE", NULL);
 
-    if (is_refusal(&reply) && error->size == 0)
-        buffer_printf(error, "the server of --spawn does not SAVE its data: %.*s", BYTES_ARG(reply.text));
+    if (is_query_error(&reply) && error->size == 0)
+        buffer_printf(error, "SAVE failed on the --spawn server: %.*s", BYTES_ARG(reply.text));
 }
 
 void real_server_fail_over(struct real_server *server, struct buffer *error)
@@ -195,25 +196,25 @@ void real_server_fail_over(struct real_server *server, struct buffer *error)
     real_server_start(server, error);
 }
 
-/* ---- What it keeps ---- */
+/* ---- Memory limit and server state ---- */
 
-static void set_memory(struct real_server *server, const char *command, struct buffer *error)
+static void set_config(struct real_server *server, const char *command, struct buffer *error)
 {
     struct value reply = real_server_query(server, command, NULL);
 
     if (reply.kind != VALUE_STATUS && error->size == 0)
-        buffer_printf(error, "the server of --spawn refuses %s: %.*s", command, BYTES_ARG(reply.text));
+        buffer_printf(error, "%s failed on the --spawn server: %.*s", command, BYTES_ARG(reply.text));
 }
 
 void real_server_fill(struct real_server *server, struct buffer *error)
 {
-    set_memory(server, "CONFIG SET maxmemory-policy noeviction", error);
-    set_memory(server, "CONFIG SET maxmemory 1", error);
+    set_config(server, "CONFIG SET maxmemory-policy noeviction", error);
+    set_config(server, "CONFIG SET maxmemory 1", error);
 }
 
-void real_server_give_memory(struct real_server *server, struct buffer *error)
+void real_server_restore_memory(struct real_server *server, struct buffer *error)
 {
-    set_memory(server, "CONFIG SET maxmemory 0", error);
+    set_config(server, "CONFIG SET maxmemory 0", error);
 }
 
 bool real_server_has_changed(struct real_server *server)
@@ -227,13 +228,13 @@ bool real_server_has_changed(struct real_server *server)
 
 bool real_server_blocks(struct real_server *server, int socket)
 {
-    struct sockaddr_in own = {0};
+    struct sockaddr_in local = {0};
     struct value reply = real_server_query(server, "CLIENT LIST", NULL);
     const char *line, *flags;
     char address[32];
 
-    getsockname(socket, (struct sockaddr *)&own, &(socklen_t){sizeof(own)});
-    snprintf(address, sizeof(address), " addr=127.0.0.1:%u ", ntohs(own.sin_port));
+    getsockname(socket, (struct sockaddr *)&local, &(socklen_t){sizeof(local)});
+    snprintf(address, sizeof(address), " addr=127.0.0.1:%u ", ntohs(local.sin_port));
     line = reply.kind == VALUE_BULK ? strstr(reply.text.data, address) : NULL;
     flags = line != NULL ? strstr(line, " flags=") : NULL;
     return flags == NULL || memchr(flags + 7, 'b', strcspn(flags + 7, " ")) != NULL;
@@ -258,7 +259,7 @@ bool real_server_can_write(struct real_server *server, struct bytes command)
     return false;
 }
 
-/* ---- Its end ---- */
+/* ---- Output and cleanup ---- */
 
 void real_server_drain(struct real_server *server)
 {
@@ -272,7 +273,7 @@ void real_server_fini(struct real_server *server)
 {
     subprocess_fini(&server->process);
     subprocess_fini(&server->demoted);
-    remove_folder(server);
+    remove_data_dir(server);
     arena_fini(&server->arena);
     close(server->port_holder);
 }

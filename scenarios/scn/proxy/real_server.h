@@ -2,69 +2,68 @@
 #ifndef SCN_PROXY_REAL_SERVER_H
 #define SCN_PROXY_REAL_SERVER_H
 
-/* A real server, such as redis-server, that the command of --spawn starts. It has a port and a folder of its
- * own, and ends with the process that has started it. */
+/* Manages a real server, such as redis-server, started by the --spawn command. Each server has a private port
+ * and data directory, and is killed when the process that started it exits. */
 
 #include "client/disq.h"
 #include "mockd/base/value.h"
 #include "scenarios/scn/runner/subprocess.h"
 
 struct real_server {
-    const char *spawn; /* the command; {port} in it stands for the port */
+    const char *spawn; /* shell command, with {port} as a placeholder for the port */
     struct disq_env env;
-    int port_holder;           /* a socket that is bound to the port, so that nobody else gets it */
-    char address[32];          /* 127.0.0.1:PORT */
-    char dir[64];              /* the folder in which it runs; "": there is none yet */
-    struct subprocess process; /* subprocess_fini kills it as a power failure would: it saves nothing */
-    struct subprocess demoted; /* the process before real_server_fail_over */
-    struct arena arena;        /* keeps its last reply */
+    int port_holder;           /* bound socket that reserves the server's port */
+    char address[32];          /* address in the form 127.0.0.1:PORT */
+    char dir[64];              /* working directory, or "" if not created yet */
+    struct subprocess process; /* server process; subprocess_fini kills it without saving */
+    struct subprocess demoted; /* former primary after real_server_fail_over */
+    struct arena arena;        /* storage for the most recent reply */
 };
 
-/* Binds a free port of 127.0.0.1. Returns a socket that does not listen yet, and stores the address. */
+/* Returns a non-listening socket bound to a free port on 127.0.0.1, and stores its address. */
 int bind_free_port(char address[32]);
 
-/* Chooses a port. Borrows `spawn`. */
+/* Initializes `server` and reserves a port. The `spawn` string must outlive the server. */
 void real_server_init(struct real_server *server, const char *spawn);
 
-/* Starts the server without any data, in place of the one before. Returns true once it answers PING; else
- * appends the reason to `error`. A server that has other data is an error too. */
+/* Replaces the current server, if any, with an empty one. Returns true once the new server replies to PING.
+ * If it fails to start or already contains data, appends the reason to `error` and returns false. */
 bool real_server_renew(struct real_server *server, struct buffer *error);
 
-/* Starts it after subprocess_fini, with what it has left in its folder. */
+/* Starts the server with the data saved in its directory. Stop the previous process with subprocess_fini. */
 bool real_server_start(struct real_server *server, struct buffer *error);
 
-/* Tells it to save its data in its folder. Appends the reason to `error` if it refuses. */
+/* Sends SAVE to the server. On failure, appends the reason to `error`. */
 void real_server_save(struct real_server *server, struct buffer *error);
 
-/* Makes it a replica, which can only read, and starts another server in its place, with the same data and at
- * another address. Does nothing if the server refuses to become a replica. */
+/* Demotes the server to a read-only replica and starts a new primary with the same data on a different port.
+ * Does nothing if the server rejects REPLICAOF. */
 void real_server_fail_over(struct real_server *server, struct buffer *error);
 
-/* Reads what it prints: else it would stop at a full pipe. */
+/* Reads the server's output, so that the server does not block on a full pipe. */
 void real_server_drain(struct real_server *server);
 
-/* Sends a command, whose words have one blank between them, on a connection of its own, and waits for the
- * reply. It is valid until the next one. `last` is one more argument, or NULL. */
+/* Sends a space-separated command on a new connection and waits for the reply, which remains valid until the
+ * next query. If `last` is not NULL, it is appended as the final argument. */
 struct value real_server_query(struct real_server *server, const char *command, const struct bytes *last);
 
-/* Kills it and removes its folder. */
+/* Kills the server and removes its data directory. */
 void real_server_fini(struct real_server *server);
 
-/* Leaves the server no memory, so that it refuses what needs some, and deletes nothing; and gives it as much
- * as it wants. */
+/* Sets or removes a memory limit that makes the server reject writes with -OOM. No keys are evicted. */
 void real_server_fill(struct real_server *server, struct buffer *error);
-void real_server_give_memory(struct real_server *server, struct buffer *error);
+void real_server_restore_memory(struct real_server *server, struct buffer *error);
 
-/* True if its data have changed since it has saved them. */
+/* Returns true if the server's data has changed since the last save. */
 bool real_server_has_changed(struct real_server *server);
 
-/* True if the client at the other end of this socket waits, as in BLPOP; or if the server does not tell. */
+/* Returns true if the client on `socket` is blocked (e.g. in BLPOP) or is missing from CLIENT LIST. */
 bool real_server_blocks(struct real_server *server, int socket);
 
-/* True if it has an append-only file, from which it restores its data. */
+/* Returns true if the server's append-only file is enabled. */
 bool real_server_has_log(struct real_server *server);
 
-/* True if this command can change data. */
+/* Returns true if COMMAND INFO reports that `command` can modify data. */
 bool real_server_can_write(struct real_server *server, struct bytes command);
 
 #endif

@@ -5,10 +5,10 @@
 
 enum {
     LINE_MAX_BYTES = 65536,
-    ARGS_MAX = 1048576, /* Redis allows more to clients with a password; the rest is then passed on unread */
+    ARGS_MAX = 1048576, /* Redis allows more after AUTH; larger requests are forwarded unparsed */
 };
 
-static void add_word(struct redis_request *request, struct bytes word)
+static void add_argument(struct redis_request *request, struct bytes word)
 {
     if (request->argc == request->capacity) {
         request->capacity = request->capacity > 0 ? 2 * request->capacity : 8;
@@ -17,8 +17,8 @@ static void add_word(struct redis_request *request, struct bytes word)
     request->argv[request->argc++] = word;
 }
 
-/* Takes the number behind `type` and the end of its line. Returns 1; 0 if it is not complete; or -1. */
-static int take_number(struct bytes *rest, char type, int64_t *number)
+/* Parses a length line that starts with `type`. Returns 1 on success, 0 if incomplete or -1 if invalid. */
+static int parse_length(struct bytes *rest, char type, int64_t *number)
 {
     const char *end = memmem(rest->data, rest->size, "\r\n", 2);
     struct bytes digits;
@@ -32,28 +32,28 @@ static int take_number(struct bytes *rest, char type, int64_t *number)
     return digits.size > 0 && bytes_to_integer(digits, number) ? 1 : -1;
 }
 
-static ssize_t read_array(struct redis_request *request, struct bytes bytes)
+static ssize_t parse_multibulk(struct redis_request *request, struct bytes bytes)
 {
     struct bytes rest = bytes;
     int64_t count, size;
-    int rc = take_number(&rest, '*', &count);
+    int rc = parse_length(&rest, '*', &count);
 
     if (rc <= 0 || count > ARGS_MAX)
         return rc <= 0 ? rc : -1;
     for (; count > 0; count--) {
-        rc = take_number(&rest, '$', &size);
+        rc = parse_length(&rest, '$', &size);
         if (rc <= 0 || size < 0)
             return rc <= 0 ? rc : -1;
         if (rest.size < 2 || rest.size - 2 < (size_t)size)
             return 0;
-        add_word(request, (struct bytes){rest.data, (size_t)size});
+        add_argument(request, (struct bytes){rest.data, (size_t)size});
         rest = bytes_after(rest, (size_t)size + 2);
     }
     return (ssize_t)(bytes.size - rest.size);
 }
 
-/* A line as people type it. */
-static ssize_t read_line(struct redis_request *request, struct bytes bytes)
+/* Parses an inline request, which is a single line of space-separated arguments. */
+static ssize_t parse_inline(struct redis_request *request, struct bytes bytes)
 {
     const char *end = memchr(bytes.data, '\n', bytes.size);
     struct line_words words;
@@ -68,7 +68,7 @@ static ssize_t read_line(struct redis_request *request, struct bytes bytes)
         return -1;
     words = (struct line_words){request->line.data, request->line.data + request->line.size};
     while ((result = line_next_word(&words, &word)) == LINE_WORD)
-        add_word(request, word);
+        add_argument(request, word);
     return result == LINE_END ? end + 1 - bytes.data : -1;
 }
 
@@ -77,7 +77,7 @@ ssize_t redis_request_read(struct redis_request *request, struct bytes bytes)
     request->argc = 0;
     if (bytes.size == 0)
         return 0;
-    return bytes.data[0] == '*' ? read_array(request, bytes) : read_line(request, bytes);
+    return bytes.data[0] == '*' ? parse_multibulk(request, bytes) : parse_inline(request, bytes);
 }
 
 void redis_request_fini(struct redis_request *request)

@@ -2,22 +2,22 @@
 #ifndef SCN_PROXY_REDIS_REQUEST_H
 #define SCN_PROXY_REDIS_REQUEST_H
 
-/* Finds the requests in what a client sends to Redis, without changing a byte of it. */
+/* Splits a Redis client's byte stream into requests without modifying the input. */
 
 #include "mockd/base/bytes.h"
 
 #include <sys/types.h>
 
-/* The words of a request. All zero at first; they are valid until the next call, and while the bytes are. */
+/* A parsed request; must be zero-initialized. Arguments are valid until the next parse or input change. */
 struct redis_request {
     struct bytes *argv;
-    size_t argc; /* 0: an empty request, which gets no reply */
+    size_t argc; /* argument count; 0 for an empty request, which Redis ignores */
     size_t capacity;
-    struct buffer line; /* an inline request, whose quotes are removed */
+    struct buffer line; /* storage for the unquoted arguments of an inline request */
 };
 
-/* Reads the first request in the bytes. Returns its size; 0 if it is not complete; or -1 if Redis will refuse
- * it, and close the connection. */
+/* Parses the first request in `bytes` and returns its size. Returns 0 if the request is incomplete, or -1 on
+ * a protocol error, which causes Redis to close the connection. */
 ssize_t redis_request_read(struct redis_request *request, struct bytes bytes);
 
 void redis_request_fini(struct redis_request *request);

@@ -5,24 +5,24 @@
 
 #include <inttypes.h>
 
-/* An element of a reply: a string, or the begin of an array. */
+/* A single element of a reply: either a scalar value or an aggregate header. */
 struct element {
-    char type;         /* as version 3 writes it */
-    char version2;     /* the type that says the same there; null and true have none */
-    struct bytes text; /* the string, or the line behind the type */
-    int64_t count;     /* of elements that follow */
+    char type;         /* RESP3 type byte */
+    char resp2;        /* equivalent RESP2 type byte; '_' for null and '#' for a boolean */
+    struct bytes text; /* string contents, or the rest of the line after the type byte */
+    int64_t count;     /* number of child elements that follow */
 };
 
-static char version2_type(char type)
+static char resp2_type(char type)
 {
-    static const char types[] = "~>%|=!,(", instead[] = "****$$++";
+    static const char types[] = "~>%|=!,(", resp2_types[] = "****$$++";
     const char *at = type != '\0' ? strchr(types, type) : NULL;
 
-    return at != NULL ? instead[at - types] : type;
+    return at != NULL ? resp2_types[at - types] : type;
 }
 
-/* Takes the first element. Returns false if it is not complete. */
-static bool take_element(struct bytes *bytes, struct element *element)
+/* Parses and consumes the first element in `bytes`. Returns false if the element is incomplete. */
+static bool parse_element(struct bytes *bytes, struct element *element)
 {
     const char *end = bytes->size > 0 ? memmem(bytes->data + 1, bytes->size - 1, "\r\n", 2) : NULL;
     struct bytes rest;
@@ -31,22 +31,22 @@ static bool take_element(struct bytes *bytes, struct element *element)
     if (end == NULL)
         return false;
     *element = (struct element){.type = bytes->data[0],
-                                .version2 = version2_type(bytes->data[0]),
+                                .resp2 = resp2_type(bytes->data[0]),
                                 .text = {bytes->data + 1, (size_t)(end - bytes->data) - 1}};
     rest = bytes_after(*bytes, element->text.size + 3);
-    if (element->version2 == '*' || element->version2 == '$')
+    if (element->resp2 == '*' || element->resp2 == '$')
         bytes_to_integer(element->text, &size);
-    if (element->version2 == '$' && size >= 0) {
+    if (element->resp2 == '$' && size >= 0) {
         if (rest.size < (size_t)size + 2)
             return false;
         element->text = (struct bytes){rest.data, (size_t)size};
         rest = bytes_after(rest, (size_t)size + 2);
-    } else if (element->version2 == '$') {
-        element->version2 = '_';
-    } else if (element->version2 == '*') {
-        size = size > INT32_MAX ? INT32_MAX : size; /* no server sends more */
+    } else if (element->resp2 == '$') {
+        element->resp2 = '_';
+    } else if (element->resp2 == '*') {
+        size = size > INT32_MAX ? INT32_MAX : size; /* avoid overflow below */
         size *= element->type == '%' || element->type == '|' ? 2 : 1;
-        element->count = size + (element->type == '|'); /* attributes, then the reply that has them */
+        element->count = size + (element->type == '|'); /* attributes precede the actual reply */
     }
     *bytes = rest;
     return true;
@@ -60,7 +60,7 @@ size_t resp3_read(struct resp3_reader *reader, struct bytes bytes)
 
     if (reader->at == 0)
         reader->missing = 1;
-    for (; reader->missing > 0 && take_element(&rest, &element); reader->missing--)
+    for (; reader->missing > 0 && parse_element(&rest, &element); reader->missing--)
         reader->missing += element.count > 0 ? element.count : 0;
     reader->at = size = bytes.size - rest.size;
     if (reader->missing > 0)
@@ -69,22 +69,22 @@ size_t resp3_read(struct resp3_reader *reader, struct bytes bytes)
     return size;
 }
 
-void resp3_convert(struct bytes reply, size_t max, struct buffer *version2)
+void resp3_convert(struct bytes reply, size_t max, struct buffer *resp2)
 {
     struct element element;
 
-    version2->size = 0;
-    while (take_element(&reply, &element)) {
-        if (element.version2 == '$')
-            reply_bulk(version2,
+    resp2->size = 0;
+    while (parse_element(&reply, &element)) {
+        if (element.resp2 == '$')
+            reply_bulk(resp2,
                        (struct bytes){element.text.data, element.text.size < max ? element.text.size : max});
-        else if (element.version2 == '*')
-            buffer_printf(version2, "*%" PRId64 "\r\n", element.count);
-        else if (element.version2 == '_')
-            reply_nil(version2);
-        else if (element.version2 == '#')
-            reply_integer(version2, element.text.data[0] == 't');
+        else if (element.resp2 == '*')
+            buffer_printf(resp2, "*%" PRId64 "\r\n", element.count);
+        else if (element.resp2 == '_')
+            reply_nil(resp2);
+        else if (element.resp2 == '#')
+            reply_integer(resp2, element.text.data[0] == 't');
         else
-            buffer_printf(version2, "%c%.*s\r\n", element.version2, BYTES_ARG(element.text));
+            buffer_printf(resp2, "%c%.*s\r\n", element.resp2, BYTES_ARG(element.text));
     }
 }

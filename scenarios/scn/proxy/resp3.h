@@ -4,19 +4,19 @@
 
 #include "mockd/base/bytes.h"
 
-/* Replies of Redis, in version 2 or 3 of its protocol. */
+/* Framing and conversion of Redis replies in RESP2 or RESP3. */
 
-/* How much of a reply was read. All zero: nothing. */
+/* Scan position within a partially received reply. Must be zero-initialized. */
 struct resp3_reader {
     size_t at;
-    int64_t missing; /* how many elements are missing, once the first was read */
+    int64_t missing; /* number of elements still needed to complete the reply */
 };
 
-/* Returns the size of the first reply in the bytes; 0 if it is not complete. Then call it again with the same
- * bytes and more: it goes on where it stopped. */
+/* Returns the size of the first reply in `bytes`, or 0 if the reply is incomplete. In that case, call again
+ * with more data appended, and the scan resumes where it stopped. */
 size_t resp3_read(struct resp3_reader *reader, struct bytes bytes);
 
-/* Writes a whole reply to `version2`, as version 2 says it. Cuts strings that are longer than `max` bytes. */
-void resp3_convert(struct bytes reply, size_t max, struct buffer *version2);
+/* Converts a complete reply to RESP2, overwriting `resp2`. Truncates bulk strings to `max` bytes. */
+void resp3_convert(struct bytes reply, size_t max, struct buffer *resp2);
 
 #endif

@@ -6,8 +6,8 @@
 
 enum { SHA1_TEXT_SIZE = 41 };
 
-/* Writes the SHA-1 (RFC 3174) of the bytes as 40 hexadecimal digits and a NUL: by this name Redis runs a
- * script. */
+/* Writes the SHA-1 digest (RFC 3174) of `bytes` to `text` as 40 hex digits and a terminating NUL. Redis
+ * identifies scripts by this digest. */
 void sha1_write(struct bytes bytes, char text[SHA1_TEXT_SIZE]);
 
 #endif
