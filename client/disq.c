@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The public functions of the handle. */
+/* Creation, destruction and accessors for the client handle. */
 #include "client/base/counter.h"
 #include "client/dispatch/conn_manager.h"
 #include "client/state/call.h"
@@ -17,13 +17,13 @@ static int set_name(struct disq *client, const char *name)
     return disq_writer_end(&client->setname);
 }
 
-static int init(struct disq *client, const struct disq_options *given)
+static int init(struct disq *client, const struct disq_options *user_options)
 {
     const struct disq_options *options = &client->settings.options;
     char address[DISQ_ADDRESS_SIZE];
     int rc;
 
-    if ((rc = disq_settings_init(&client->settings, given, client->connect_error)) != 0 ||
+    if ((rc = disq_settings_init(&client->settings, user_options, client->connect_error)) != 0 ||
         (options->password != NULL && (rc = disq_set_password(client, options->password)) != 0) ||
         (options->name != NULL && (rc = set_name(client, options->name)) != 0))
         return rc;
@@ -50,7 +50,7 @@ struct disq *disq_new(const struct disq_options *options)
     if (rc != 0) {
         client->is_invalid = true;
         disq_call_refuse(client);
-        disq_env_default(&client->settings.env); /* for the clock */
+        disq_env_default(&client->settings.env); /* disq_now_us must work even on an invalid client */
     }
     return client;
 }
@@ -69,7 +69,7 @@ void disq_free(struct disq *client)
     }
     client->conn_count = 0;
     client->home = client->reading_node = NULL;
-    disq_calls_fini(client); /* its functions may still use the client */
+    disq_calls_fini(client); /* must run first, because completion callbacks may use the client */
     disq_list_free(client->spare_jobs);
     disq_counter_free(client->origins.counter);
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
@@ -87,7 +87,7 @@ void disq_free(struct disq *client)
 const char *disq_error_text(const struct disq *client)
 {
     if (client == NULL)
-        return "there is no client";
+        return "the client is NULL";
     if (client->refusal[0] != '\0')
         return client->refusal;
     return client->finished != NULL ? client->finished->error_text : "";

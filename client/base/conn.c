@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Why we do not use hiredis' connections: their timeout is for each read and not for the whole reply, writing
- * to a closed one raises SIGPIPE, and before hiredis 1.0 they only work on real sockets. */
+/* This file replaces hiredis connections, which apply timeouts per read instead of per reply, raise SIGPIPE
+ * when writing to a closed socket, and require real sockets before hiredis 1.0. */
 #include "client/base/conn.h"
 #include "client/base/options.h"
 
@@ -10,30 +10,30 @@
 
 enum {
     RECEIVE_SIZE = 16384,
-    KEPT_MAX = 65536, /* larger output buffers are freed once they are empty */
+    RETAINED_BUFFER_MAX = 65536, /* larger output buffers are freed once drained */
 };
 
 int disq_conn_open(const struct disq_env *env, const char *address, const char *host,
                    const struct disq_options *options, struct disq_conn **conn)
 {
-    struct disq_conn *made = calloc(1, sizeof(*made));
-    int handle = made != NULL ? env->connect(env->ctx, host) : DISQ_NO_MEMORY;
+    struct disq_conn *new_conn = calloc(1, sizeof(*new_conn));
+    int handle = new_conn != NULL ? env->connect(env->ctx, host) : DISQ_NO_MEMORY;
 
     if (handle < 0) {
-        free(made);
+        free(new_conn);
         return handle;
     }
-    made->handle = handle;
-    made->reader.reply_max = (uint64_t)options->reply_max_bytes;
-    made->reader.elements_max = (uint64_t)options->elements_max;
-    strcpy(made->address, address);
-    *conn = made;
+    new_conn->handle = handle;
+    new_conn->reader.reply_max = (uint64_t)options->reply_max_bytes;
+    new_conn->reader.elements_max = (uint64_t)options->elements_max;
+    strcpy(new_conn->address, address);
+    *conn = new_conn;
     return 0;
 }
 
-/* Moves unsent bytes to the front of the buffer only if at least as many bytes were sent before them:
- * otherwise moving could cost more than a larger buffer. */
-static bool make_output_room(struct disq_conn *conn, size_t size)
+/* Reserves `size` bytes in the output buffer. To amortize the cost of copying, the buffer is compacted only
+ * if at least half of its contents have already been sent. */
+static bool reserve_output(struct disq_conn *conn, size_t size)
 {
     size_t pending = conn->out_end - conn->out_begin;
     char *out;
@@ -56,7 +56,7 @@ static bool make_output_room(struct disq_conn *conn, size_t size)
 int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size)
 {
     assert(size > 0);
-    if (!make_output_room(conn, size))
+    if (!reserve_output(conn, size))
         return DISQ_NO_MEMORY;
     expected->next = NULL;
     expected->begins_at = conn->sent + (conn->out_end - conn->out_begin);
@@ -74,8 +74,8 @@ int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const
     return 0;
 }
 
-/* The result of a failed send or recv. */
-static int loss(ssize_t rc)
+/* Maps a send or recv failure to a connection error. */
+static int map_io_error(ssize_t rc)
 {
     return rc == DISQ_REFUSED ? DISQ_REFUSED : DISQ_CLOSED;
 }
@@ -89,12 +89,12 @@ int disq_conn_write(struct disq_conn *conn, const struct disq_env *env)
         if (n == DISQ_AGAIN)
             return 0;
         if (n <= 0)
-            return loss(n);
+            return map_io_error(n);
         assert((size_t)n <= conn->out_end - conn->out_begin);
         conn->out_begin += (size_t)n;
         conn->sent += (uint64_t)n;
     }
-    if (conn->out_capacity > KEPT_MAX) {
+    if (conn->out_capacity > RETAINED_BUFFER_MAX) {
         free(conn->out);
         conn->out = NULL;
         conn->out_begin = conn->out_end = conn->out_capacity = 0;
@@ -102,11 +102,11 @@ int disq_conn_write(struct disq_conn *conn, const struct disq_env *env)
     return 0;
 }
 
-/* Handles the result of recv. 0: there may be more to receive; DISQ_AGAIN: there is not. */
+/* Processes the result of recv. Returns the same values as disq_conn_read. */
 static int on_received(struct disq_conn *conn, const char *bytes, ssize_t n)
 {
     if (n <= 0)
-        return n == DISQ_AGAIN ? DISQ_AGAIN : loss(n);
+        return n == DISQ_AGAIN ? DISQ_AGAIN : map_io_error(n);
     assert(n <= RECEIVE_SIZE);
     if (disq_reader_feed(&conn->reader, bytes, (size_t)n) != 0)
         return DISQ_NO_MEMORY;

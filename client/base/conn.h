@@ -2,59 +2,59 @@
 #ifndef DISQ_BASE_CONN_H
 #define DISQ_BASE_CONN_H
 
-/* One connection: an output buffer, a reply reader, and a list of the replies that are still expected. It
- * knows neither nodes nor calls. */
+/* A single connection, consisting of an output buffer, a reply reader and a queue of expected replies. This
+ * module treats nodes and requests as opaque. */
 
 #include "client/base/reply.h"
 
 struct disq_node;
 struct disq_request;
 
-/* A reply that is expected on a connection. Replies come in the order of the requests. */
+/* An outstanding reply on a connection. Replies arrive in request order. */
 struct disq_expected {
     struct disq_expected *next;
-    struct disq_request *request; /* NULL for the connection's own AUTH, CLIENT SETNAME and HELLO */
-    int64_t deadline_us;          /* DISQ_NEVER: it waits as long as the next one does */
-    uint64_t begins_at;           /* position of its request in all bytes ever sent on the connection */
+    struct disq_request *request; /* NULL for setup commands (AUTH, CLIENT SETNAME and HELLO) */
+    int64_t deadline_us;          /* reply deadline, or DISQ_NEVER to use the next reply's deadline */
+    uint64_t begins_at;           /* byte offset of the request in the connection's output stream */
 };
 
 struct disq_conn {
     struct disq_conn *next;
-    struct disq_node *node; /* the node at the other end; borrowed */
-    bool is_ready;          /* the reply to HELLO has come */
+    struct disq_node *node; /* remote node (not owned) */
+    bool is_ready;          /* true once the node has replied to HELLO */
     int handle;
     char address[DISQ_ADDRESS_SIZE];
 
     struct disq_reader reader;
-    int receive_result; /* what disq_conn_wait has found out, for disq_conn_read. 0: nothing */
+    int receive_result; /* result saved by disq_conn_wait for disq_conn_read, or 0 if none */
 
     char *out;
-    size_t out_begin; /* out[out_begin] to out[out_end] must still be sent */
+    size_t out_begin; /* offset of the first unsent byte in `out` */
     size_t out_end;
     size_t out_capacity;
-    uint64_t sent; /* how many bytes were sent since the connection was opened */
+    uint64_t sent; /* total bytes sent on this connection */
 
-    struct disq_expected *expected; /* in the order of the requests. Owned by the callers of disq_conn_push */
+    struct disq_expected *expected; /* outstanding replies, oldest first (not owned) */
     struct disq_expected *expected_last;
-    /* The first expected reply with a deadline, or NULL. The node executes requests in order, so no other
-     * reply can time out. */
+    /* The oldest outstanding reply that has a deadline, or NULL. Only this reply can time out, because the
+     * node executes requests in order. */
     struct disq_expected *due;
-    unsigned setup_replies; /* how many of the next three replies are expected */
+    unsigned setup_replies; /* number of outstanding replies to AUTH, CLIENT SETNAME and HELLO */
     struct disq_expected auth;
     struct disq_expected setname;
     struct disq_expected hello;
 
-    int64_t hello_at_us; /* when HELLO was last sent or its reply received */
-    bool needs_auth;     /* send AUTH before the next request */
-    int64_t used_at_us;  /* when it was opened, or a reply last received */
+    int64_t hello_at_us; /* time of the last HELLO request or reply */
+    bool needs_auth;     /* true if AUTH must be sent before the next request */
+    int64_t used_at_us;  /* time of the last activity, for detecting idle connections */
 };
 
-/* Starts to connect to `host`, which is `address` after resolving its name. The options limit replies.
- * Returns 0 and a connection that the caller owns, an error of env->connect, or DISQ_NO_MEMORY. */
+/* Starts connecting to `host`, the resolved form of `address`, with the reply size limits in `options`. On
+ * success, returns 0 and the caller owns *conn. Otherwise returns DISQ_NO_MEMORY or env->connect's error. */
 int disq_conn_open(const struct disq_env *env, const char *address, const char *host,
                    const struct disq_options *options, struct disq_conn **conn);
 
-/* Adds a request to the output buffer and its reply to the expected ones. 0 or DISQ_NO_MEMORY. */
+/* Buffers a request and appends `expected` to the outstanding replies. Returns 0 or DISQ_NO_MEMORY. */
 int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size);
 
 static inline bool disq_conn_has_output(const struct disq_conn *conn)
@@ -62,22 +62,22 @@ static inline bool disq_conn_has_output(const struct disq_conn *conn)
     return conn->out_begin < conn->out_end;
 }
 
-/* Sends as much as it can without blocking. 0, DISQ_CLOSED or DISQ_REFUSED. */
+/* Sends as much output as possible without blocking. Returns 0, DISQ_CLOSED or DISQ_REFUSED. */
 int disq_conn_write(struct disq_conn *conn, const struct disq_env *env);
 
-/* Receives at most 16 KiB without blocking. Returns 0 if there may be more to receive, DISQ_AGAIN if there is
- * not, DISQ_CLOSED, DISQ_REFUSED or DISQ_NO_MEMORY. */
+/* Receives up to 16 KiB without blocking. Returns 0 if more data may be available, DISQ_AGAIN if the socket
+ * is drained, or DISQ_CLOSED, DISQ_REFUSED or DISQ_NO_MEMORY on failure. */
 int disq_conn_read(struct disq_conn *conn, const struct disq_env *env);
 
-/* Blocks in env->recv_until until bytes arrive. Call disq_conn_read afterwards, which returns what happened
- * to the connection. 0, or an error of the environment itself. */
+/* Blocks until data arrives or the deadline expires. Returns 0 unless the environment itself fails. The
+ * caller must then call disq_conn_read, which reports any connection error. */
 int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t deadline_us);
 
-/* Returns the next reply, valid until the next call, and removes it from the expected ones. DISQ_AGAIN: it
- * has not arrived. DISQ_PROTOCOL: it is malformed; it is removed as well. Or DISQ_NO_MEMORY. */
+/* Parses the next reply and dequeues its entry into *expected. *reply is valid until the next call. Returns
+ * 0, DISQ_AGAIN if incomplete, DISQ_NO_MEMORY, or DISQ_PROTOCOL, which also dequeues the entry. */
 int disq_conn_reply(struct disq_conn *conn, struct disq_expected **expected, const struct disq_reply **reply);
 
-/* Closes and frees the connection. It does not notify those who expect replies. */
+/* Closes and frees the connection. The caller is responsible for failing any outstanding requests. */
 void disq_conn_close(struct disq_conn *conn, const struct disq_env *env);
 
 #endif

@@ -2,40 +2,39 @@
 #ifndef DISQ_BASE_COUNTER_H
 #define DISQ_BASE_COUNTER_H
 
-/* Counts the jobs that each node created, within a window of time that ends now.
+/* Counts jobs by origin (the node that created them) over a sliding time window.
  *
- * The window is divided into slots, and the jobs of one slot leave the window together. So a job counts while
- * its age is at most 31/32 of the window, and does not count once its age is the whole window. In between it
- * depends on where in its slot the job came.
+ * The window is divided into 32 slots, and all jobs in a slot expire together. A job is therefore counted for
+ * at least 31/32 of the window, but never for longer than the full window.
  *
- * A node is named by its prefix: the first DISQ_PREFIX_SIZE characters of its ID. The counter forgets a node
- * when none of its jobs are in the window.
+ * Nodes are identified by the first DISQ_PREFIX_SIZE characters of their ID. A node is removed once all of
+ * its jobs have expired.
  *
- * Times come from the caller's clock and are below 2^57. If that clock goes back, time stands still. */
+ * Timestamps must be less than 2^57. If the caller's clock goes backward, the window does not move. */
 
 #include "client/disq.h"
 
 enum { DISQ_COUNTER_SLOTS = 32 };
 
-/* NULL if out of memory. The window is at least 1. The caller owns the counter. */
+/* Creates a counter that the caller owns. `window_us` must be positive. Returns NULL if out of memory. */
 struct disq_counter *disq_counter_new(int64_t window_us);
 void disq_counter_free(struct disq_counter *counter);
 
-/* Counts a job. 0, or DISQ_NO_MEMORY: the job is not counted. */
+/* Counts one job for the node with this prefix. Returns 0, or DISQ_NO_MEMORY if the job was not counted. */
 int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t now_us);
 
-/* The jobs of one node. */
+/* Returns the number of jobs in the window for the node with this prefix. */
 int64_t disq_counter_count(struct disq_counter *counter, const char *prefix, int64_t now_us);
 
-/* The node with the most jobs; among equals, the one that has been known longest. False, and nothing is
- * written, if there are no jobs. */
+/* Stores the node with the most jobs in *max. Ties go to the node that was added first. Returns false and
+ * leaves *max unchanged if the window is empty. */
 bool disq_counter_max(struct disq_counter *counter, int64_t now_us, struct disq_origin *max);
 
-/* Writes the first `size` nodes, known longest first, and returns how many there are. */
+/* Stores up to `size` nodes in `origins`, in insertion order. Returns the total number of nodes. */
 size_t disq_counter_keys(struct disq_counter *counter, int64_t now_us, struct disq_origin *origins,
                          size_t size);
 
-/* The memory that the counter holds. */
+/* Returns the counter's memory usage in bytes. */
 size_t disq_counter_size_bytes(const struct disq_counter *counter);
 
 #endif

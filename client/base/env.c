@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The default environment: sockets, the monotonic clock and the kernel's random numbers. */
+/* The default environment, built on POSIX sockets, the monotonic clock and getentropy. */
 #include "client/base/env.h"
 
 #include <errno.h>
@@ -20,13 +20,13 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { FEW_HANDLES = 16 }; /* polled without allocating */
+enum { STACK_POLL_MAX = 16 }; /* number of handles that can be polled without a heap allocation */
 
-/* All sockets block for this long in recv. Most replies come sooner, and then one system call both waits for
- * and reads them; with poll it would take two. */
+/* Receive timeout for all sockets. Most replies arrive within this time, so a single blocking recv replaces
+ * the two system calls needed for poll and recv. */
 #define RECEIVE_TIMEOUT_US INT64_C(100000)
 
-/* How long an event loop may wait for a name at a time. Those in /etc/hosts take less. */
+/* Maximum time for which a pending DNS lookup may block an event loop. Long enough for /etc/hosts lookups. */
 enum { LOOKUP_WAIT_US = 4000 };
 
 static int64_t now_us(void *ctx)
@@ -37,8 +37,8 @@ static int64_t now_us(void *ctx)
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-/* getentropy fails only where the kernel is too old. The client does not need secure numbers, only different
- * ones. */
+/* Returns 64 random bits. On old kernels that lack getentropy, falls back to the time and process ID, which
+ * is sufficient because the client does not need cryptographic randomness. */
 static uint64_t random_bits(void *ctx)
 {
     uint64_t bits;
@@ -48,18 +48,18 @@ static uint64_t random_bits(void *ctx)
     return bits;
 }
 
-/* Makes recv block for RECEIVE_TIMEOUT_US. Calls that must not block pass MSG_DONTWAIT. If this fails, recv
- * returns at once and the client polls. */
+/* Makes recv block for up to RECEIVE_TIMEOUT_US unless MSG_DONTWAIT is passed. On failure, the socket stays
+ * non-blocking and the client falls back to poll. */
 static void make_blocking(int fd)
 {
     const struct timeval timeout = {.tv_usec = RECEIVE_TIMEOUT_US};
 
     if (setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) == 0)
-        fcntl(fd, F_SETFL, 0); /* O_NONBLOCK is the only flag of the socket */
+        fcntl(fd, F_SETFL, 0); /* clear O_NONBLOCK, the only flag that is set */
 }
 
-/* Returns a socket or an error. */
-static int start_connecting(const struct sockaddr *address, socklen_t size)
+/* Starts a non-blocking connect. Returns the socket or a negative error code. */
+static int connect_socket(const struct sockaddr *address, socklen_t size)
 {
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
@@ -80,11 +80,12 @@ static int connect_unix(const char *path)
     if (path[0] == '\0' || strlen(path) >= sizeof(address.sun_path))
         return DISQ_INVALID;
     strcpy(address.sun_path, path);
-    return start_connecting((const struct sockaddr *)&address, sizeof(address));
+    return connect_socket((const struct sockaddr *)&address, sizeof(address));
 }
 
-/* Copies "host:port" or "[ipv6]:port" to `text` and splits it there. Without a port it is Disque's. */
-static bool split(const char *address, char text[DISQ_ADDRESS_SIZE], const char **host, const char **port)
+/* Splits "host:port" or "[ipv6]:port" into strings stored in `text`. The port defaults to 7711. */
+static bool split_host_port(const char *address, char text[DISQ_ADDRESS_SIZE], const char **host,
+                            const char **port)
 {
     char *colon, *bracket;
 
@@ -94,7 +95,7 @@ static bool split(const char *address, char text[DISQ_ADDRESS_SIZE], const char 
     *host = text;
     *port = "7711";
     colon = strrchr(text, ':');
-    if (colon != NULL && strchr(colon, ']') == NULL) { /* else it is a part of the IPv6 address */
+    if (colon != NULL && strchr(colon, ']') == NULL) { /* ignore colons in a bracketed IPv6 address */
         *colon = '\0';
         *port = colon + 1;
     }
@@ -106,36 +107,36 @@ static bool split(const char *address, char text[DISQ_ADDRESS_SIZE], const char 
     return **host != '\0' && **port != '\0';
 }
 
-/* The path in "unix:/path", or NULL. */
-static const char *path_in(const char *address)
+/* Returns the path of a "unix:/path" address, or NULL for any other kind of address. */
+static const char *unix_socket_path(const char *address)
 {
     return strncmp(address, "unix:", 5) == 0 ? address + 5 : NULL;
 }
 
 bool disq_env_is_address(const char *address)
 {
-    const char *path = path_in(address);
+    const char *path = unix_socket_path(address);
     char text[DISQ_ADDRESS_SIZE];
     const char *host, *port;
     long number;
 
     if (path != NULL)
         return path[0] != '\0' && strlen(address) < sizeof(text);
-    if (!split(address, text, &host, &port) || port[strspn(port, "0123456789")] != '\0')
+    if (!split_host_port(address, text, &host, &port) || port[strspn(port, "0123456789")] != '\0')
         return false;
     number = strtol(port, NULL, 10);
     return number >= 1 && number <= UINT16_MAX && host[strcspn(host, "[]; \t\r\n")] == '\0';
 }
 
-/* `flags` may be AI_NUMERICHOST, which accepts no names. */
-static int look_up(const char *address, int flags, struct addrinfo **found)
+/* Resolves `address` with getaddrinfo. Pass AI_NUMERICHOST in `flags` to reject host names. */
+static int get_addrinfo(const char *address, int flags, struct addrinfo **found)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | flags};
     char text[DISQ_ADDRESS_SIZE];
     const char *host, *port;
     int rc;
 
-    if (!split(address, text, &host, &port))
+    if (!split_host_port(address, text, &host, &port))
         return DISQ_INVALID;
     rc = getaddrinfo(host, port, &hints, found);
     if (rc != 0)
@@ -143,8 +144,8 @@ static int look_up(const char *address, int flags, struct addrinfo **found)
     return 0;
 }
 
-/* Keepalive detects within two minutes that a node has vanished while a GETJOB waits for a job. */
-static int start_connect(void *ctx, const char *address)
+/* Implements env->connect. TCP keepalive detects a dead node within two minutes, even during a GETJOB. */
+static int connect_address(void *ctx, const char *address)
 {
     static const struct {
         int level;
@@ -157,32 +158,32 @@ static int start_connect(void *ctx, const char *address)
     struct addrinfo *found;
     int fd = DISQ_REFUSED, rc;
 
-    if (path_in(address) != NULL)
-        return connect_unix(path_in(address));
-    if ((rc = look_up(address, 0, &found)) != 0)
+    if (unix_socket_path(address) != NULL)
+        return connect_unix(unix_socket_path(address));
+    if ((rc = get_addrinfo(address, 0, &found)) != 0)
         return rc;
-    for (const struct addrinfo *one = found; one != NULL && fd < 0; one = one->ai_next)
-        fd = start_connecting(one->ai_addr, one->ai_addrlen);
+    for (const struct addrinfo *info = found; info != NULL && fd < 0; info = info->ai_next)
+        fd = connect_socket(info->ai_addr, info->ai_addrlen);
     freeaddrinfo(found);
     for (size_t i = 0; fd >= 0 && i < sizeof(options) / sizeof(options[0]); i++)
         setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof(options[i].value));
     return fd;
 }
 
-static int resolve_as(const char *address, int flags, char (*found)[DISQ_ADDRESS_SIZE], int size)
+static int resolve_with_flags(const char *address, int flags, char (*found)[DISQ_ADDRESS_SIZE], int size)
 {
-    char host[64], port[8]; /* an IPv6 address may contain the name of an interface */
+    char host[64], port[8]; /* `host` has room for an IPv6 address with a zone ID */
     struct addrinfo *list;
     int count = 0, rc;
 
-    if (path_in(address) != NULL) {
+    if (unix_socket_path(address) != NULL) {
         snprintf(found[0], DISQ_ADDRESS_SIZE, "%s", address);
         return 1;
     }
-    if ((rc = look_up(address, flags, &list)) != 0)
+    if ((rc = get_addrinfo(address, flags, &list)) != 0)
         return rc;
-    for (const struct addrinfo *one = list; one != NULL && count < size; one = one->ai_next)
-        if (getnameinfo(one->ai_addr, one->ai_addrlen, host, sizeof(host), port, sizeof(port),
+    for (const struct addrinfo *info = list; info != NULL && count < size; info = info->ai_next)
+        if (getnameinfo(info->ai_addr, info->ai_addrlen, host, sizeof(host), port, sizeof(port),
                         NI_NUMERICHOST | NI_NUMERICSERV) == 0)
             snprintf(found[count++], DISQ_ADDRESS_SIZE, strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host,
                      port);
@@ -192,12 +193,12 @@ static int resolve_as(const char *address, int flags, char (*found)[DISQ_ADDRESS
 
 static int resolve(void *ctx, const char *address, char (*found)[DISQ_ADDRESS_SIZE], int size)
 {
-    return resolve_as(address, 0, found, size);
+    return resolve_with_flags(address, 0, found, size);
 }
 
-/* ---- Resolving on a thread ---- */
+/* ---- Background name resolution ---- */
 
-/* The thread resolves the address, and sends all this to the client, which may have closed the other end. */
+/* A background DNS lookup. The thread sends this struct back over `socket`, unless the client closed it. */
 struct lookup {
     int socket;
     int rc;
@@ -216,43 +217,44 @@ static void *run_lookup(void *ctx)
     return NULL;
 }
 
-/* Returns a socket that receives the result, or an error. The program's signals are left to its threads. */
+/* Starts a resolver thread with all signals blocked, so that signals still go to the application's threads.
+ * Returns a socket that receives the result, or DISQ_NO_MEMORY. */
 static int start_lookup(const char *address)
 {
     const struct timeval timeout = {.tv_usec = LOOKUP_WAIT_US};
     struct lookup *lookup = calloc(1, sizeof(*lookup));
-    sigset_t all, before;
+    sigset_t all, old_mask;
     pthread_t thread;
-    int ends[2], rc;
+    int fds[2], rc;
 
-    if (lookup == NULL || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
+    if (lookup == NULL || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) != 0) {
         free(lookup);
         return DISQ_NO_MEMORY;
     }
-    setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+    setsockopt(fds[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     strcpy(lookup->address, address);
-    lookup->socket = ends[1];
+    lookup->socket = fds[1];
     sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
+    pthread_sigmask(SIG_SETMASK, &all, &old_mask);
     rc = pthread_create(&thread, NULL, run_lookup, lookup);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_sigmask(SIG_SETMASK, &old_mask, NULL);
     if (rc == 0) {
         pthread_detach(thread);
-        return ends[0];
+        return fds[0];
     }
-    close(ends[0]);
-    close(ends[1]);
+    close(fds[0]);
+    close(fds[1]);
     free(lookup);
     return DISQ_NO_MEMORY;
 }
 
 int disq_env_resolve_later(int *pending, const char *address, char (*found)[DISQ_ADDRESS_SIZE])
 {
-    int rc = resolve_as(address, AI_NUMERICHOST, found, DISQ_HOSTS_MAX);
+    int rc = resolve_with_flags(address, AI_NUMERICHOST, found, DISQ_HOSTS_MAX);
     struct lookup lookup;
     ssize_t n;
 
-    if (rc != DISQ_REFUSED) /* it is no name */
+    if (rc != DISQ_REFUSED) /* only host names need a resolver thread */
         return rc;
     if (*pending < 0 && (*pending = start_lookup(address)) < 0)
         return *pending;
@@ -273,25 +275,25 @@ void disq_env_end_lookup(int pending)
         close(pending);
 }
 
-static int code_of(int error)
+static int map_errno(int error)
 {
     if (error == EAGAIN || error == EINTR)
         return DISQ_AGAIN;
     return error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH ? DISQ_REFUSED : DISQ_RESET;
 }
 
-static ssize_t send_some(void *ctx, int handle, const void *bytes, size_t size)
+static ssize_t send_nonblocking(void *ctx, int handle, const void *bytes, size_t size)
 {
     ssize_t n = send(handle, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
 
-    return n >= 0 ? n : code_of(errno);
+    return n >= 0 ? n : map_errno(errno);
 }
 
-static ssize_t receive_some(void *ctx, int handle, void *bytes, size_t size)
+static ssize_t receive_nonblocking(void *ctx, int handle, void *bytes, size_t size)
 {
     ssize_t n = recv(handle, bytes, size, MSG_DONTWAIT);
 
-    return n >= 0 ? n : code_of(errno);
+    return n >= 0 ? n : map_errno(errno);
 }
 
 static void close_handle(void *ctx, int handle)
@@ -299,9 +301,9 @@ static void close_handle(void *ctx, int handle)
     close(handle);
 }
 
-/* Rounds up. Otherwise poll would return shortly before the deadline, and be called again with a timeout of
- * 0. */
-static int timeout_ms(int64_t deadline_us)
+/* Converts a deadline to a poll timeout. Rounds up, because otherwise poll would return just before the
+ * deadline and the caller would busy-wait. */
+static int poll_timeout_ms(int64_t deadline_us)
 {
     int64_t left_us = deadline_us - now_us(NULL);
     int64_t left_ms = left_us > 0 ? (left_us - 1) / 1000 + 1 : 0;
@@ -313,33 +315,33 @@ static int timeout_ms(int64_t deadline_us)
 
 static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
-    struct pollfd few[FEW_HANDLES];
-    struct pollfd *polled = count > FEW_HANDLES ? calloc(count, sizeof(*polled)) : few;
+    struct pollfd stack_fds[STACK_POLL_MAX];
+    struct pollfd *fds = count > STACK_POLL_MAX ? calloc(count, sizeof(*fds)) : stack_fds;
     int n;
 
-    if (polled == NULL)
+    if (fds == NULL)
         return DISQ_NO_MEMORY;
     for (size_t i = 0; i < count; i++)
-        polled[i] = (struct pollfd){
+        fds[i] = (struct pollfd){
             .fd = ready[i].handle,
             .events = (short)((ready[i].events & DISQ_READABLE ? POLLIN : 0) |
                               (ready[i].events & DISQ_WRITABLE ? POLLOUT : 0)),
         };
-    n = poll(polled, count, timeout_ms(deadline_us));
+    n = poll(fds, count, poll_timeout_ms(deadline_us));
     if (n < 0)
         n = errno == EINTR ? 0 : errno == ENOMEM ? DISQ_NO_MEMORY : DISQ_INVALID;
     for (size_t i = 0; i < count; i++) {
-        short events = n > 0 ? polled[i].revents : 0;
+        short events = n > 0 ? fds[i].revents : 0;
 
         ready[i].revents = (events & (POLLIN | POLLHUP | POLLERR | POLLNVAL) ? DISQ_READABLE : 0) |
                            (events & (POLLOUT | POLLHUP | POLLERR | POLLNVAL) ? DISQ_WRITABLE : 0);
     }
-    if (polled != few)
-        free(polled);
+    if (fds != stack_fds)
+        free(fds);
     return n;
 }
 
-/* A signal interrupts recv, so that a worker notices a disq_worker_stop in a signal handler at once. */
+/* Implements env->recv_until. Signals interrupt the wait so that a worker can stop promptly. */
 static ssize_t receive_until(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us)
 {
     struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
@@ -351,11 +353,11 @@ static ssize_t receive_until(void *ctx, int handle, void *bytes, size_t size, in
         if (n >= 0)
             return n;
         if (errno != EAGAIN)
-            return code_of(errno);
+            return map_errno(errno);
     }
     rc = wait_ready(ctx, &ready, 1, deadline_us);
     if (rc > 0)
-        return receive_some(ctx, handle, bytes, size);
+        return receive_nonblocking(ctx, handle, bytes, size);
     return rc == 0 ? DISQ_AGAIN : rc;
 }
 
@@ -364,9 +366,9 @@ void disq_env_default(struct disq_env *env)
     *env = (struct disq_env){
         .now_us = now_us,
         .random = random_bits,
-        .connect = start_connect,
-        .send = send_some,
-        .recv = receive_some,
+        .connect = connect_address,
+        .send = send_nonblocking,
+        .recv = receive_nonblocking,
         .close = close_handle,
         .wait = wait_ready,
         .resolve = resolve,

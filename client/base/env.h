@@ -2,18 +2,17 @@
 #ifndef DISQ_BASE_ENV_H
 #define DISQ_BASE_ENV_H
 
-/* The default environment: the only file of the library that does I/O and reads a clock. */
+/* The default environment. No other module in the library performs I/O or reads the system clock. */
 
 #include "client/disq.h"
 
-/* True for "host:port", "[ipv6]:port" and "unix:/path", which disq_env_default accepts. Does not resolve the
- * host. */
+/* Returns true if `address` has the form "host", "host:port", "[ipv6]:port" or "unix:/path". */
 bool disq_env_is_address(const char *address);
 
-enum { DISQ_HOSTS_MAX = 8 }; /* addresses tried for one host name */
+enum { DISQ_HOSTS_MAX = 8 }; /* maximum number of addresses to try per host name */
 
-/* Like `resolve` of the default environment, but for an event loop: a thread resolves names. DISQ_AGAIN: call
- * it again later, with the same *pending, which is -1 at first; or disq_env_end_lookup. */
+/* Resolves `address` on a background thread. Initialize *pending to -1. If the result is DISQ_AGAIN, either
+ * call again later with the same *pending or abandon the lookup with disq_env_cancel_lookup. */
 int disq_env_resolve_later(int *pending, const char *address, char (*found)[DISQ_ADDRESS_SIZE]);
 void disq_env_end_lookup(int pending);
 

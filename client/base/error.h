@@ -2,20 +2,20 @@
 #ifndef DISQ_BASE_ERROR_H
 #define DISQ_BASE_ERROR_H
 
-/* What errors mean: those that stand for an error reply of Disque, and texts about arguments. */
+/* Helpers for formatting error messages and mapping Disque's error replies to error codes. */
 
 #include "client/disq.h"
 
 enum { DISQ_ERROR_TEXT_SIZE = 256 };
 
-/* Writes why there is an error to `text`, which has room for DISQ_ERROR_TEXT_SIZE bytes or is NULL. Returns
- * the error. */
+/* Formats an error message into `text`, which must be NULL or hold DISQ_ERROR_TEXT_SIZE bytes. Returns
+ * `error` so that the caller can set the message and return in one statement. */
 int disq_explain(char *text, int error, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-/* The code for the text of an error reply, such as "NOJOB unknown job". DISQ_ERR if it has no code. */
+/* Returns the error code for a reply such as "NOJOB unknown job", or DISQ_ERR if it is not recognized. */
 int disq_error_of_reply(const char *line, size_t size);
 
-/* True for the codes that disq_error_of_reply returns. */
+/* Returns true if `error` represents an error reply from Disque rather than a client-side error. */
 bool disq_error_is_reply(int error);
 
 #endif

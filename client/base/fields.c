@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Finds values by name: in the replies to SHOW and QSTAT, which are [name, value, name, value, ...], and in
- * the text of INFO. Unknown names are ignored, and missing ones leave their field 0, so that other versions
- * of Disque work too. */
+/* Parses named fields in SHOW, QSTAT and INFO replies. For compatibility with other Disque versions, unknown
+ * fields are ignored and missing fields keep their default values. */
 #include "client/base/reply.h"
 
 #include <string.h>
@@ -29,12 +28,12 @@ struct disq_bytes disq_info_field(const struct disq_reply *text, const char *nam
 
 /* ---- SHOW and QSTAT ---- */
 
-/* The type of a field in struct disq_show or disq_qstat. */
+/* The C type of a member of struct disq_show or struct disq_qstat. */
 enum field_type {
-    NUMBER, /* int64_t */
-    BYTES,  /* struct disq_bytes */
-    WORD,   /* const char * */
-    ARRAY,  /* const struct disq_reply * */
+    NUMBER, /* stored as int64_t */
+    BYTES,  /* stored as struct disq_bytes */
+    WORD,   /* stored as const char * */
+    ARRAY,  /* stored as const struct disq_reply * */
 };
 
 struct field {
@@ -79,7 +78,7 @@ static const struct field qstat_fields[] = {
 };
 /* clang-format on */
 
-/* A nil leaves numbers and bytes unchanged. */
+/* Stores `value` in the struct member at `to`. A nil value leaves a NUMBER or BYTES member unchanged. */
 static int parse_value(enum field_type type, const struct disq_reply *value, void *to)
 {
     switch (type) {

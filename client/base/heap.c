@@ -3,19 +3,19 @@
 
 #include <stdbool.h>
 
-static bool precedes(const struct disq_heap *one, const struct disq_heap *other)
+static bool precedes(const struct disq_heap *a, const struct disq_heap *b)
 {
-    return one->key != other->key ? one->key < other->key : (uintptr_t)one < (uintptr_t)other;
+    return a->key != b->key ? a->key < b->key : (uintptr_t)a < (uintptr_t)b;
 }
 
 /* Merges the right spines, swapping the children of every node on the way to keep those spines short. */
-void disq_heap_merge(struct disq_heap **link, struct disq_heap *one, struct disq_heap *other)
+void disq_heap_merge(struct disq_heap **link, struct disq_heap *a, struct disq_heap *b)
 {
-    while (one != NULL && other != NULL) {
-        struct disq_heap *min = precedes(one, other) ? one : other;
+    while (a != NULL && b != NULL) {
+        struct disq_heap *min = precedes(a, b) ? a : b;
 
-        other = min == one ? other : one;
-        one = min->right;
+        b = min == a ? b : a;
+        a = min->right;
         min->right = min->left;
         if (min->right != NULL)
             min->right->link = &min->right;
@@ -23,7 +23,7 @@ void disq_heap_merge(struct disq_heap **link, struct disq_heap *one, struct disq
         *link = min;
         link = &min->left;
     }
-    *link = one != NULL ? one : other;
+    *link = a != NULL ? a : b;
     if (*link != NULL)
         (*link)->link = link;
 }

@@ -11,12 +11,12 @@
 /* A zero-initialized node is not in any heap. */
 struct disq_heap {
     struct disq_heap *left, *right;
-    struct disq_heap **link; /* the pointer to this node; NULL if the node is not in a heap */
+    struct disq_heap **link; /* parent or root pointer that refers to this node, or NULL if not in a heap */
     int64_t key;
 };
 
 /* Merges two heaps and stores the result in *link. */
-void disq_heap_merge(struct disq_heap **link, struct disq_heap *one, struct disq_heap *other);
+void disq_heap_merge(struct disq_heap **link, struct disq_heap *a, struct disq_heap *b);
 
 /* Removes the node from its heap, if any. */
 static inline void disq_heap_remove(struct disq_heap *node)
@@ -47,7 +47,7 @@ static inline void disq_heap_move(struct disq_heap **heap, struct disq_heap *nod
     disq_heap_insert(heap, node, key);
 }
 
-/* The struct of this type that contains `node` as its `field`. */
+/* Returns a pointer to the `type` struct that embeds `node` as `field`, like container_of. */
 #define DISQ_HEAP_ENTRY(node, type, field) ((type *)(void *)((char *)(node)-offsetof(type, field)))
 
 #endif

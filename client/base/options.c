@@ -9,14 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The type of an option's field. NO_YES is a bool that is true if the option is "no". From NUMBER on, they
- * are int64_t. */
+/* Option value types. NO_YES is an inverted boolean, which is true if the option is set to "no". NUMBER and
+ * all later types are stored as int64_t. */
 enum kind { TEXT, YES_NO, NO_YES, NUMBER, DURATION };
 
 struct option {
     const char *name;
     enum kind kind;
-    struct disq_number field; /* only the offset for a TEXT or a bool */
+    struct disq_number field; /* the range and default apply only to numeric options */
 };
 
 #define AT(field) #field, offsetof(struct disq_options, field)
@@ -46,11 +46,11 @@ static const struct option table[] = {
 
 #define OPTION_COUNT (sizeof(table) / sizeof(table[0]))
 
-bool disq_number_complete(const struct disq_number *number, void *options, char *why)
+bool disq_number_complete(const struct disq_number *number, void *options, char *error)
 {
     int64_t *value = (int64_t *)(void *)((char *)options + number->offset);
 
-    if (!disq_check_number(why, number->name, *value, number->min, number->max))
+    if (!disq_check_number(error, number->name, *value, number->min, number->max))
         return false;
     if (*value == 0)
         *value = number->default_value;
@@ -59,7 +59,7 @@ bool disq_number_complete(const struct disq_number *number, void *options, char 
     return true;
 }
 
-/* The unit in milliseconds, or 0 if it is unknown. */
+/* Returns the number of milliseconds in a duration unit, or 0 if the unit is not recognized. */
 static int64_t unit_ms(const char *unit)
 {
     static const struct {
@@ -79,7 +79,7 @@ static int parse_number(const struct option *option, const char *value, int64_t 
     int64_t parsed, unit;
     char *end;
 
-    if (!isdigit((unsigned char)digits[0])) /* strtoll also accepts blanks and a plus */
+    if (!isdigit((unsigned char)digits[0])) /* reject leading spaces and "+", which strtoll accepts */
         return DISQ_INVALID;
     errno = 0;
     parsed = strtoll(value, &end, 10);
@@ -116,16 +116,16 @@ int disq_options_set(struct disq_options *options, const char *name, const char 
     return DISQ_UNKNOWN;
 }
 
-/* Replaces 0 with the default. False if a number is out of range. */
-static bool complete_numbers(struct disq_options *options, char *why)
+/* Applies the defaults to all numeric options. Returns false if any value is out of range. */
+static bool normalize_numbers(struct disq_options *options, char *error)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++)
-        if (table[i].kind >= NUMBER && !disq_number_complete(&table[i].field, options, why))
+        if (table[i].kind >= NUMBER && !disq_number_complete(&table[i].field, options, error))
             return false;
     return true;
 }
 
-/* ---- URLs and lists of addresses ---- */
+/* ---- URLs and address lists ---- */
 
 static const char url_scheme[] = "disque://";
 
@@ -143,23 +143,23 @@ const char *disq_address_next(const char *list, char *address)
     return list + size + (list[size] == ',');
 }
 
-/* Another environment may accept other addresses, so they are only checked for the default one. */
-static int check_addresses(const char *list, bool is_default_env, char *why)
+/* Validates an address list. The address syntax is checked only for the default environment. */
+static int check_addresses(const char *list, bool is_default_env, char *error)
 {
     char address[DISQ_ADDRESS_SIZE];
     const char *next;
 
     if (list[0] == '\0' || list[strlen(list) - 1] == ',')
-        return disq_explain(why, DISQ_INVALID, "nodes: an address is missing at the end of \"%s\"", list);
+        return disq_explain(error, DISQ_INVALID, "nodes: missing address at the end of \"%s\"", list);
     for (; (next = disq_address_next(list, address)) != NULL; list = next)
         if (address[0] == '\0' || (is_default_env && !disq_env_is_address(address)))
-            return disq_explain(why, DISQ_INVALID,
+            return disq_explain(error, DISQ_INVALID,
                                 "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"%.*s\"",
                                 (int)strcspn(list, ","), list);
     return 0;
 }
 
-/* Decodes %XX in place. */
+/* Decodes percent-encoded characters in place. Returns DISQ_INVALID for a malformed escape or %00. */
 static int decode_percent(char *text)
 {
     char *to = text;
@@ -181,9 +181,9 @@ static int decode_percent(char *text)
     return 0;
 }
 
-/* Parses option=value&option=value, in place. Nodes and password are not accepted here: they come before the
- * "?" of the URL. */
-static int parse_query(struct disq_options *options, char *query, char *why)
+/* Parses a query string (option=value&option=value) in place. Rejects `nodes` and `password`, which belong in
+ * the authority part of the URL. */
+static int parse_query(struct disq_options *options, char *query, char *error)
 {
     while (query != NULL && *query != '\0') {
         char *name = strsep(&query, "&");
@@ -193,14 +193,14 @@ static int parse_query(struct disq_options *options, char *query, char *why)
             return DISQ_INVALID;
         *value++ = '\0';
         if (decode_percent(value) != 0 || disq_options_set(options, name, value) != 0)
-            return disq_explain(why, DISQ_INVALID,
-                                "nodes: the URL has an unknown option or a wrong value: %s=%s", name, value);
+            return disq_explain(error, DISQ_INVALID, "nodes: unknown option or invalid value in URL: %s=%s",
+                                name, value);
     }
     return 0;
 }
 
-/* Parses :password@host:port,host:port/?option=value, in place. */
-static int parse_url(struct disq_options *options, char *url, char *why)
+/* Parses the part of a URL after the scheme (:password@host:port,host:port/?option=value) in place. */
+static int parse_url(struct disq_options *options, char *url, char *error)
 {
     char *query = url;
     char *addresses = strsep(&query, "?");
@@ -221,67 +221,71 @@ static int parse_url(struct disq_options *options, char *url, char *why)
         addresses = at + 1;
     }
     options->nodes = addresses;
-    return parse_query(options, query, why);
+    return parse_query(options, query, error);
 }
 
-/* Only resolve and recv_until may be missing. */
-static bool is_complete(const struct disq_env *env)
+/* Returns true if all required callbacks are set. Only `resolve` and `recv_until` are optional. */
+static bool has_required_callbacks(const struct disq_env *env)
 {
     return env->now_us != NULL && env->random != NULL && env->connect != NULL && env->send != NULL &&
            env->recv != NULL && env->close != NULL && env->wait != NULL;
 }
 
-static int parse_options(struct disq_settings *settings, char *why)
+static int parse_options(struct disq_settings *settings, char *error)
 {
     struct disq_options *options = &settings->options;
 
     if (strncmp(settings->text, url_scheme, sizeof(url_scheme) - 1) == 0) {
-        disq_explain(why, DISQ_INVALID,
-                     "nodes: a URL must be like disque://:password@host:port,host:port/?option=value");
-        if (parse_url(options, settings->text + sizeof(url_scheme) - 1, why) != 0)
+        disq_explain(error, DISQ_INVALID,
+                     "nodes: expected a URL like disque://:password@host:port,host:port/?option=value");
+        if (parse_url(options, settings->text + sizeof(url_scheme) - 1, error) != 0)
             return DISQ_INVALID;
     }
-    if (!DISQ_CHECK_RESERVED(why, options) || !DISQ_CHECK_RESERVED(why, &settings->env) ||
-        !complete_numbers(options, why) || check_addresses(options->nodes, options->env == NULL, why) != 0)
+    if (!DISQ_CHECK_RESERVED(error, options) || !DISQ_CHECK_RESERVED(error, &settings->env) ||
+        !normalize_numbers(options, error) ||
+        check_addresses(options->nodes, options->env == NULL, error) != 0)
         return DISQ_INVALID;
     for (const char *c = options->name; c != NULL && *c != '\0'; c++)
         if (*c < '!' || *c > '~')
-            return disq_explain(why, DISQ_INVALID,
+            return disq_explain(error, DISQ_INVALID,
                                 "name: expected printable ASCII without spaces, got \"%.60s\"",
                                 options->name);
-    if (!is_complete(&settings->env))
-        return disq_explain(why, DISQ_INVALID, "env: only resolve and recv_until may be NULL");
+    if (!has_required_callbacks(&settings->env))
+        return disq_explain(error, DISQ_INVALID,
+                            "env: missing callback; only resolve and recv_until may be NULL");
     return 0;
 }
 
-int disq_settings_init(struct disq_settings *settings, const struct disq_options *given, char *why)
+int disq_settings_init(struct disq_settings *settings, const struct disq_options *user_options, char *error)
 {
     struct disq_options *options = &settings->options;
     struct disq_env *env = &settings->env;
-    struct disq_env standard;
-    const char *nodes = given != NULL && given->nodes != NULL ? given->nodes : "127.0.0.1:7711";
+    struct disq_env default_env;
+    const char *nodes =
+        user_options != NULL && user_options->nodes != NULL ? user_options->nodes : "127.0.0.1:7711";
     size_t size = strlen(nodes) + 1;
 
     *settings = (struct disq_settings){.text = malloc(size)};
     if (settings->text == NULL)
-        return disq_explain(why, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
-    if (given != NULL)
-        *options = *given;
-    disq_env_default(&standard);
-    *env = options->env != NULL ? *options->env : standard;
+        return disq_explain(error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+    if (user_options != NULL)
+        *options = *user_options;
+    disq_env_default(&default_env);
+    *env = options->env != NULL ? *options->env : default_env;
     options->nodes = memcpy(settings->text, nodes, size);
-    if (parse_options(settings, why) != 0) {
+    if (parse_options(settings, error) != 0) {
         disq_settings_fini(settings);
         return DISQ_INVALID;
     }
     options->env = NULL;
-    /* The default recv_until would bypass a user's own recv or wait. */
-    if (env->recv_until == standard.recv_until && (env->recv != standard.recv || env->wait != standard.wait))
+    /* Disable the default recv_until if it would bypass a custom recv or wait callback. */
+    if (env->recv_until == default_env.recv_until &&
+        (env->recv != default_env.recv || env->wait != default_env.wait))
         env->recv_until = NULL;
     return 0;
 }
 
-int disq_options_check(const struct disq_options *options, char *why, size_t size)
+int disq_options_check(const struct disq_options *options, char *error, size_t size)
 {
     struct disq_settings settings;
     char text[DISQ_ERROR_TEXT_SIZE] = "";
@@ -289,7 +293,7 @@ int disq_options_check(const struct disq_options *options, char *why, size_t siz
 
     disq_settings_fini(&settings);
     if (size > 0)
-        snprintf(why, size, "%s", rc != 0 ? text : "");
+        snprintf(error, size, "%s", rc != 0 ? text : "");
     return rc;
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* hiredis parses; our callbacks build the reply in an arena. The elements of an array form a list, so that
- * memory is only used for elements that have arrived. A server can announce an array of a billion elements in
- * one line. */
+/* Replies are parsed by hiredis, using custom callbacks that allocate from an arena. Array elements are
+ * stored in a linked list and allocated as they arrive, so a bogus array length cannot exhaust memory. */
 #include "client/base/reply.h"
 
 #include <assert.h>
@@ -15,8 +14,8 @@
 enum {
     FIRST_BUFFER_SIZE = 256,
     FIRST_CHUNK_SIZE = 4096,
-    BIG_REPLY = 1 << 20,
-    LINE_MAX_SIZE = 1 << 20, /* error replies can be long: they quote unknown commands */
+    LARGE_REPLY_SIZE = 1 << 20,
+    LINE_MAX_SIZE = 1 << 20, /* generous because error replies may echo an unknown command */
 };
 
 void *disq_grow(void *buffer, size_t *capacity, size_t size)
@@ -52,7 +51,7 @@ struct disq_chunk {
     alignas(max_align_t) char bytes[];
 };
 
-/* Each chunk is at least twice as large as the one before. */
+/* Adds a chunk of at least `size` bytes. Chunk sizes at least double each time. Returns false on failure. */
 static bool add_chunk(struct disq_arena *arena, size_t size)
 {
     size_t doubled = arena->size > 0 ? 2 * arena->size : FIRST_CHUNK_SIZE;
@@ -66,7 +65,7 @@ static bool add_chunk(struct disq_arena *arena, size_t size)
     return true;
 }
 
-/* Inline for the callbacks below, which take memory for each element of a reply. */
+/* Declared inline because the hiredis callbacks below allocate memory for every element of a reply. */
 inline void *disq_arena_take(struct disq_arena *arena, size_t size)
 {
     size_t rounded = (size + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);
@@ -83,22 +82,22 @@ void disq_arena_fini(struct disq_arena *arena)
     *arena = (struct disq_arena){0};
 }
 
-/* ---- Callbacks of hiredis ---- */
+/* ---- hiredis callbacks ---- */
 
-/* The type of array lengths in hiredis' callbacks. */
+/* The type of the array length passed to createArray, which changed in hiredis 1.0. */
 #if HIREDIS_MAJOR >= 1
 typedef size_t element_count;
 #else
 typedef int element_count;
 #endif
 
-/* A reply that is being parsed. */
-struct partial {
-    struct disq_reply reply; /* must be first: pointers to it are cast */
-    struct partial *last;    /* element of an array */
+/* A reply under construction. */
+struct partial_reply {
+    struct disq_reply reply;    /* must be the first member, so that pointers can be cast */
+    struct partial_reply *last; /* last element appended, if this reply is an array */
 };
 
-/* False for types of protocol version 3 and for deeply nested arrays. Since 1.0, hiredis accepts both. */
+/* Returns false for RESP3 types and deeply nested arrays, which hiredis accepts since version 1.0. */
 static inline bool is_supported(const redisReadTask *task)
 {
 #if HIREDIS_MAJOR >= 1
@@ -108,34 +107,35 @@ static inline bool is_supported(const redisReadTask *task)
     if (task->type == REDIS_REPLY_ARRAY)
         return reader->reader->ridx < DEPTH_MAX;
     return task->type <= REDIS_REPLY_ERROR &&
-           task->type != REDIS_REPLY_NIL; /* a nil has type string or array */
+           task->type != REDIS_REPLY_NIL; /* RESP2 nils are reported as strings or arrays */
 #else
     return true;
 #endif
 }
 
-/* hiredis then fails with "out of memory". */
-static void *refuse_reply(const redisReadTask *task)
+/* Aborts parsing. Sets a flag because hiredis reports any callback failure as "out of memory". */
+static void *reject_reply(const redisReadTask *task)
 {
     struct disq_reader *reader = task->privdata;
 
-    reader->has_refused = true;
+    reader->has_rejected = true;
     return NULL;
 }
 
-/* Adds a reply to the array that contains it. `extra` bytes follow it, for its text. NULL: the reply is
- * refused, or there is no memory. */
-static inline struct partial *add_reply(const redisReadTask *task, enum disq_reply_type type, size_t extra)
+/* Allocates a reply with `extra` trailing bytes for its text and appends it to its parent array, if any.
+ * Returns NULL if the reply is unsupported or memory runs out. */
+static inline struct partial_reply *add_reply(const redisReadTask *task, enum disq_reply_type type,
+                                              size_t extra)
 {
     struct disq_reader *reader = task->privdata;
-    struct partial *added, *parent;
+    struct partial_reply *added, *parent;
 
     if (!is_supported(task))
-        return refuse_reply(task);
+        return reject_reply(task);
     added = disq_arena_take(&reader->arena, sizeof(*added) + extra);
     if (added == NULL)
         return NULL;
-    *added = (struct partial){.reply.type = type};
+    *added = (struct partial_reply){.reply.type = type};
     if (task->parent == NULL) {
         reader->root = &added->reply;
         return added;
@@ -157,7 +157,7 @@ static void *create_string(const redisReadTask *task, char *text, size_t size)
         [REDIS_REPLY_STATUS] = DISQ_REPLY_STATUS,
         [REDIS_REPLY_ERROR] = DISQ_REPLY_ERROR,
     };
-    struct partial *added = add_reply(task, DISQ_REPLY_STRING, size + 1);
+    struct partial_reply *added = add_reply(task, DISQ_REPLY_STRING, size + 1);
     char *copy;
 
     if (added == NULL)
@@ -177,13 +177,13 @@ static void *create_array(const redisReadTask *task, element_count count)
 
     reader->elements += (size_t)count;
     if (reader->elements > reader->elements_max)
-        return refuse_reply(task);
+        return reject_reply(task);
     return add_reply(task, DISQ_REPLY_ARRAY, 0);
 }
 
 static void *create_integer(const redisReadTask *task, long long integer)
 {
-    struct partial *added = add_reply(task, DISQ_REPLY_INTEGER, 0);
+    struct partial_reply *added = add_reply(task, DISQ_REPLY_INTEGER, 0);
 
     if (added != NULL)
         added->reply.integer = integer;
@@ -195,32 +195,32 @@ static void *create_nil(const redisReadTask *task)
     return add_reply(task, task->type == REDIS_REPLY_ARRAY ? DISQ_REPLY_NIL_ARRAY : DISQ_REPLY_NIL, 0);
 }
 
-/* Replies are freed with the arena. */
-static void free_nothing(void *object)
+/* Does nothing, because replies are freed along with their arena. */
+static void free_object_noop(void *object)
 {
 }
 
 #if HIREDIS_MAJOR >= 1
 static void *create_double(const redisReadTask *task, double value, char *text, size_t size)
 {
-    return refuse_reply(task);
+    return reject_reply(task);
 }
 
 static void *create_bool(const redisReadTask *task, int value)
 {
-    return refuse_reply(task);
+    return reject_reply(task);
 }
 #endif
 
-/* hiredis takes a pointer without const but does not write to the table. */
-static redisReplyObjectFunctions *functions(void)
+/* Returns the callback table. Casting away const is safe because hiredis never modifies the table. */
+static redisReplyObjectFunctions *reader_callbacks(void)
 {
     static const redisReplyObjectFunctions table = {
         .createString = create_string,
         .createArray = create_array,
         .createInteger = create_integer,
         .createNil = create_nil,
-        .freeObject = free_nothing,
+        .freeObject = free_object_noop,
 #if HIREDIS_MAJOR >= 1
         .createDouble = create_double,
         .createBool = create_bool,
@@ -232,12 +232,12 @@ static redisReplyObjectFunctions *functions(void)
 
 /* ---- Reader ---- */
 
-/* With maxbuf 0 hiredis never shrinks its buffer: hiredis 0.14 aborts if there is no memory for that. */
+/* Sets maxbuf to 0 to disable buffer shrinking, during which hiredis 0.14 aborts if it runs out of memory. */
 int disq_reader_feed(struct disq_reader *reader, const char *bytes, size_t size)
 {
     assert(size > 0);
     if (reader->reader == NULL) {
-        reader->reader = redisReaderCreateWithFunctions(functions());
+        reader->reader = redisReaderCreateWithFunctions(reader_callbacks());
         if (reader->reader == NULL)
             return DISQ_NO_MEMORY;
         reader->reader->privdata = reader;
@@ -247,31 +247,32 @@ int disq_reader_feed(struct disq_reader *reader, const char *bytes, size_t size)
     return redisReaderFeed(reader->reader, bytes, size) == REDIS_OK ? 0 : DISQ_NO_MEMORY;
 }
 
-/* Prepares for the next reply. After a big one, frees the parser with its buffer. */
+/* Enforces the size limit and resets the reader. After a large reply, frees the parser to reclaim memory. */
 static int finish_reply(struct disq_reader *reader)
 {
-    redisReader *old = reader->reader;
-    size_t rest = old->len - old->pos;
+    redisReader *parser = reader->reader;
+    size_t rest = parser->len - parser->pos;
 
-    assert(old->pos <= old->len && rest <= reader->reply_size);
+    assert(parser->pos <= parser->len && rest <= reader->reply_size);
     if (reader->reply_size - rest > reader->reply_max)
         return DISQ_PROTOCOL;
     reader->elements = 0;
-    if (reader->reply_size >= BIG_REPLY && rest == 0) {
-        redisReaderFree(old);
+    if (reader->reply_size >= LARGE_REPLY_SIZE && rest == 0) {
+        redisReaderFree(parser);
         reader->reader = NULL;
     }
     reader->reply_size = rest;
     return 0;
 }
 
-/* Also limits lines, since hiredis scans an incomplete line from its start each time bytes arrive. */
+/* Returns true if the partial reply or line is too long. Long lines would take quadratic time in hiredis. */
 static bool is_too_long(const struct disq_reader *reader)
 {
-    const redisReader *at = reader->reader;
+    const redisReader *parser = reader->reader;
 
     return reader->reply_size > reader->reply_max ||
-           (at->len - at->pos > LINE_MAX_SIZE && memchr(at->buf + at->pos, '\n', LINE_MAX_SIZE) == NULL);
+           (parser->len - parser->pos > LINE_MAX_SIZE &&
+            memchr(parser->buf + parser->pos, '\n', LINE_MAX_SIZE) == NULL);
 }
 
 int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply)
@@ -283,7 +284,7 @@ int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply
     if (reader->root == NULL)
         disq_arena_reset(&reader->arena);
     if (redisReaderGetReply(reader->reader, &complete) != REDIS_OK)
-        return reader->reader->err == REDIS_ERR_OOM && !reader->has_refused ? DISQ_NO_MEMORY : DISQ_PROTOCOL;
+        return reader->reader->err == REDIS_ERR_OOM && !reader->has_rejected ? DISQ_NO_MEMORY : DISQ_PROTOCOL;
     if (complete == NULL)
         return is_too_long(reader) ? DISQ_PROTOCOL : DISQ_AGAIN;
     *reply = reader->root;
@@ -295,7 +296,7 @@ void disq_reader_keep(struct disq_reader *reader, struct disq_arena *arena)
 {
     struct disq_arena kept = reader->arena;
 
-    assert(reader->root == NULL); /* the last reply is complete */
+    assert(reader->root == NULL); /* no reply may be partially parsed */
     reader->arena = *arena;
     *arena = kept;
 }
@@ -313,7 +314,7 @@ void disq_reader_fini(struct disq_reader *reader)
     *reader = (struct disq_reader){0};
 }
 
-/* ---- Replies ---- */
+/* ---- Reply accessors ---- */
 
 bool disq_reply_is_word(const struct disq_reply *reply, const char *word)
 {

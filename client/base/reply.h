@@ -2,86 +2,86 @@
 #ifndef DISQ_BASE_REPLY_H
 #define DISQ_BASE_REPLY_H
 
-/* Parses replies. Only reply.c uses hiredis, and of hiredis only the parser. */
+/* RESP reply parsing, built on the hiredis reader. No other module depends on hiredis. */
 
 #include "client/disq.h"
 
 #define DISQ_ARRAY_LEN(array) (sizeof(array) / sizeof((array)[0]))
 
-/* Returns the buffer with room for at least `size` bytes, and sets its new capacity. NULL: out of memory, and
- * nothing has changed. */
+/* Grows `buffer` to at least `size` bytes, updates *capacity and returns the new buffer. If out of memory,
+ * returns NULL and leaves the old buffer intact. */
 void *disq_grow(void *buffer, size_t *capacity, size_t size);
 
-/* Frees the elements of a list, each of which begins with the pointer to the next one. NULL: it is empty. */
+/* Frees a singly linked list whose nodes have `next` as their first member. `first` may be NULL. */
 void disq_list_free(void *first);
 
-/* ---- Arena: the memory of one reply, freed all at once ---- */
+/* ---- Arena allocator for replies ---- */
 
 struct disq_chunk;
 
-/* Keeps its memory for the next reply. An empty arena is all zeros. */
+/* A bump allocator whose memory is reused from one reply to the next. A zero-initialized arena is empty. */
 struct disq_arena {
-    struct disq_chunk *chunks; /* the newest, which is in use, first */
-    size_t size;               /* how many bytes this chunk has */
-    size_t used;               /* how many of them are used */
+    struct disq_chunk *chunks; /* list of chunks, starting with the current one */
+    size_t size;               /* capacity of the current chunk in bytes */
+    size_t used;               /* bytes allocated from the current chunk */
 };
 
-enum { DISQ_ARENA_KEPT_MAX = 1 << 19 }; /* an arena with a larger chunk is freed and not kept */
+enum { DISQ_ARENA_RETAINED_MAX = 1 << 19 }; /* largest chunk size that disq_arena_reset retains */
 
-/* Returns uninitialised memory, aligned for any type. NULL: out of memory. */
+/* Allocates uninitialized memory that is aligned for any type. Returns NULL if out of memory. */
 void *disq_arena_take(struct disq_arena *arena, size_t size);
 
 void disq_arena_fini(struct disq_arena *arena);
 
-/* Invalidates everything that was taken. */
+/* Invalidates all allocations. The arena keeps its memory for reuse unless it has grown too large. */
 static inline void disq_arena_reset(struct disq_arena *arena)
 {
     arena->used = 0;
-    if (arena->size > DISQ_ARENA_KEPT_MAX)
+    if (arena->size > DISQ_ARENA_RETAINED_MAX)
         disq_arena_fini(arena);
 }
 
-/* ---- Reader: bytes in, replies out ---- */
+/* ---- Incremental reply reader ---- */
 
 struct redisReader;
 
-/* All zeros before the first use, except for the limits. */
+/* Parser state. Before first use, zero-initialize the struct and set `reply_max` and `elements_max`. */
 struct disq_reader {
-    struct redisReader *reader; /* NULL: nothing was received since the start or a big reply */
+    struct redisReader *reader; /* hiredis parser, created lazily and freed after a large reply */
     struct disq_arena arena;
-    struct disq_reply *root; /* the reply that is being parsed. NULL: the arena can be used again */
-    size_t reply_size;       /* bytes received since the last reply */
+    struct disq_reply *root; /* reply currently being parsed, or NULL between replies */
+    size_t reply_size;       /* bytes received since the end of the last complete reply */
     uint64_t reply_max;
-    size_t elements; /* sum of the array lengths in the reply that is being parsed */
+    size_t elements; /* total number of array elements declared in the current reply */
     uint64_t elements_max;
-    bool has_refused; /* we refused the reply, for which hiredis reports "out of memory" */
+    bool has_rejected; /* true if a callback rejected the reply, as opposed to running out of memory */
 };
 
-/* Adds received bytes. 0 or DISQ_NO_MEMORY. */
+/* Appends received bytes to the reader's input. Returns 0 or DISQ_NO_MEMORY. */
 int disq_reader_feed(struct disq_reader *reader, const char *bytes, size_t size);
 
-/* Returns 0 and the next complete reply, which is valid until the next call; or DISQ_AGAIN if more bytes are
- * needed. After DISQ_PROTOCOL (also for a reply that exceeds the limits) and DISQ_NO_MEMORY the reader cannot
- * be used any more. */
+/* Parses the next reply into *reply, which is valid until the next call. Returns 0, DISQ_AGAIN if more input
+ * is needed, DISQ_PROTOCOL if the reply is malformed or too large, or DISQ_NO_MEMORY. The reader is unusable
+ * after either of the last two errors. */
 int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply);
 
-/* Keeps the last reply valid for longer: swaps the reader's arena, which contains it, with the caller's. */
+/* Transfers ownership of the last reply to the caller by swapping the reader's arena with `arena`. */
 void disq_reader_keep(struct disq_reader *reader, struct disq_arena *arena);
 
-/* True if there are bytes after the last reply. */
+/* Returns true if the reader has unparsed input. */
 bool disq_reader_has_bytes(const struct disq_reader *reader);
 
 void disq_reader_fini(struct disq_reader *reader);
 
-/* ---- Replies ---- */
+/* ---- Reply accessors ---- */
 
-/* True if the reply is a string or status with this text. */
+/* Returns true if `reply` is a string or status reply equal to `word`. */
 bool disq_reply_is_word(const struct disq_reply *reply, const char *word);
 
-/* Reads an integer, or a string of digits. 0 or DISQ_PROTOCOL. */
+/* Parses an integer reply or a string of digits into *number. Returns 0 or DISQ_PROTOCOL. */
 int disq_reply_number(const struct disq_reply *reply, int64_t *number);
 
-/* The same for a number from 0 to `max`. */
+/* Like disq_reply_number, but also returns DISQ_PROTOCOL if the number is negative or greater than `max`. */
 int disq_reply_count(const struct disq_reply *reply, int64_t max, int64_t *number);
 
 #endif

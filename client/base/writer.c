@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* We do not use hiredis' formatter because it allocates a new string for each command. */
+/* This file replaces the hiredis command formatter, which allocates a new string for every command. */
 #include "client/base/writer.h"
 #include "client/base/reply.h"
 
@@ -7,14 +7,14 @@
 #include <stdlib.h>
 
 enum {
-    NUMBER_ROOM = 21,
-    /* Room for "*N\r\n" at the front: the number of arguments is known at the end. */
-    COUNT_ROOM = NUMBER_ROOM + 3,
-    FRAME_ROOM = NUMBER_ROOM + 5, /* room for "$N\r\n" before an argument and "\r\n" after it */
-    KEPT_MAX = 65536,             /* disq_writer_trim frees larger buffers */
+    NUMBER_SIZE_MAX = 21,
+    /* Space reserved for the "*N\r\n" header, which is written last, once the argument count is known. */
+    HEADER_SIZE_MAX = NUMBER_SIZE_MAX + 3,
+    ARG_OVERHEAD_MAX = NUMBER_SIZE_MAX + 5, /* space for the "$N\r\n" and "\r\n" around an argument */
+    RETAINED_BUFFER_MAX = 65536,            /* disq_writer_trim frees larger buffers */
 };
 
-static bool make_room(struct disq_writer *writer, size_t size)
+static bool reserve(struct disq_writer *writer, size_t size)
 {
     char *buffer;
 
@@ -26,12 +26,12 @@ static bool make_room(struct disq_writer *writer, size_t size)
     return buffer != NULL;
 }
 
-/* Returns the end of the digits. */
+/* Writes `number` in decimal and returns a pointer just past the last digit. */
 static inline char *write_number(char *to, uint64_t number)
 {
     size_t count = 1;
 
-    if (number < 10) { /* the length of most arguments */
+    if (number < 10) { /* fast path, because most arguments are shorter than 10 bytes */
         *to = (char)('0' + number);
         return to + 1;
     }
@@ -46,18 +46,18 @@ void disq_writer_begin(struct disq_writer *writer)
 {
     writer->arg_count = 0;
     writer->end = 0;
-    writer->has_failed = !make_room(writer, COUNT_ROOM);
+    writer->has_failed = !reserve(writer, HEADER_SIZE_MAX);
     if (!writer->has_failed)
-        writer->begin = writer->end = COUNT_ROOM;
+        writer->begin = writer->end = HEADER_SIZE_MAX;
 }
 
 void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
 {
     char *to;
 
-    assert(writer->has_failed || writer->begin > 0); /* disq_writer_begin was called */
+    assert(writer->has_failed || writer->begin > 0); /* disq_writer_begin must be called first */
     assert(bytes != NULL || size == 0);
-    if (size > SIZE_MAX / 8 || !make_room(writer, size + FRAME_ROOM)) {
+    if (size > SIZE_MAX / 8 || !reserve(writer, size + ARG_OVERHEAD_MAX)) {
         writer->has_failed = true;
         return;
     }
@@ -76,7 +76,7 @@ void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
 
 void disq_writer_add_number(struct disq_writer *writer, int64_t number)
 {
-    char digits[NUMBER_ROOM];
+    char digits[NUMBER_SIZE_MAX];
 
     assert(number >= 0);
     disq_writer_add(writer, digits, (size_t)(write_number(digits, (uint64_t)number) - digits));
@@ -89,8 +89,8 @@ int disq_writer_end(struct disq_writer *writer)
 
     if (writer->has_failed)
         return DISQ_NO_MEMORY;
-    assert(writer->begin == COUNT_ROOM && count > 0);
-    head = writer->buffer + COUNT_ROOM; /* "*N\r\n" is written backwards from here */
+    assert(writer->begin == HEADER_SIZE_MAX && count > 0);
+    head = writer->buffer + HEADER_SIZE_MAX; /* write the "*N\r\n" header backward */
     *--head = '\n';
     *--head = '\r';
     for (; count > 0; count /= 10)
@@ -104,7 +104,7 @@ int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number
 {
     size_t rest_at = at, rest_size;
 
-    for (int lines = 0; lines < 2; rest_at++) /* "$N\r\n" and the digits */
+    for (int lines = 0; lines < 2; rest_at++) /* skip the old argument's length line and value line */
         lines += writer->buffer[rest_at] == '\n';
     rest_size = writer->end - rest_at;
     writer->end = at;
@@ -118,7 +118,7 @@ int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number
 
 void disq_writer_trim(struct disq_writer *writer)
 {
-    if (writer->capacity > KEPT_MAX)
+    if (writer->capacity > RETAINED_BUFFER_MAX)
         disq_writer_fini(writer);
 }
 

@@ -2,41 +2,41 @@
 #ifndef DISQ_BASE_WRITER_H
 #define DISQ_BASE_WRITER_H
 
-/* Formats a command in the Redis protocol. Reusing a writer reuses its buffer. Functions that add arguments
- * report nothing if memory runs out; disq_writer_end does. */
+/* Encodes commands in RESP, reusing one buffer from command to command. Allocation failures while adding
+ * arguments are deferred and reported by disq_writer_end. */
 
 #include "client/disq.h"
 
 #include <string.h>
 
-/* All zeros before the first use. */
+/* A command encoder. Must be zero-initialized before first use. */
 struct disq_writer {
     char *buffer;
-    size_t begin; /* the command is buffer[begin] to buffer[end] */
+    size_t begin; /* offset of the encoded command in `buffer` */
     size_t end;
     size_t capacity;
     size_t arg_count;
     bool has_failed;
 };
 
-/* Starts a new command in place of the old one. */
+/* Starts a new command, discarding the previous one. */
 void disq_writer_begin(struct disq_writer *writer);
 
 void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size);
-void disq_writer_add_number(struct disq_writer *writer, int64_t number); /* not negative */
+void disq_writer_add_number(struct disq_writer *writer, int64_t number); /* `number` must be >= 0 */
 
 static inline void disq_writer_add_word(struct disq_writer *writer, const char *word)
 {
     disq_writer_add(writer, word, strlen(word));
 }
 
-/* Adds the name of a queue; size 0 means that it is a C string. */
+/* Appends a queue name. If `size` is 0, `queue` must be NUL-terminated. */
 static inline void disq_writer_add_queue(struct disq_writer *writer, const char *queue, size_t size)
 {
     disq_writer_add(writer, queue, size > 0 ? size : strlen(queue));
 }
 
-/* Adds an option and its value, unless the value is 0. */
+/* Appends an option name followed by its value. Does nothing if the value is 0. */
 static inline void disq_writer_add_option(struct disq_writer *writer, const char *name, int64_t number)
 {
     if (number == 0)
@@ -45,21 +45,21 @@ static inline void disq_writer_add_option(struct disq_writer *writer, const char
     disq_writer_add_number(writer, number);
 }
 
-/* Adds an option without a value if it is set. */
+/* Appends the keyword `name` if `is_set` is true. */
 static inline void disq_writer_add_flag(struct disq_writer *writer, const char *name, bool is_set)
 {
     if (is_set)
         disq_writer_add_word(writer, name);
 }
 
-/* Completes the command. 0 or DISQ_NO_MEMORY. */
+/* Completes the command by writing its array header. Returns 0 or DISQ_NO_MEMORY. */
 int disq_writer_end(struct disq_writer *writer);
 
-/* Replaces the number that was added when the command ended `at` this byte with one that is not longer. 0 or
- * DISQ_NO_MEMORY. */
+/* Replaces the numeric argument at byte offset `at` in the buffer. The new number must not have more digits
+ * than the old one. Returns 0 or DISQ_NO_MEMORY. */
 int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number);
 
-/* Frees the buffer if it is large. */
+/* Frees the buffer if it has grown beyond 64 KiB. */
 void disq_writer_trim(struct disq_writer *writer);
 
 void disq_writer_fini(struct disq_writer *writer);

@@ -13,7 +13,7 @@ int disq_call_refuse(struct disq *client)
 
 int disq_call_begin(struct disq *client, const struct disq_command *command, struct disq_call **call)
 {
-    struct disq_call *begun;
+    struct disq_call *new_call;
 
     if (client == NULL)
         return DISQ_INVALID;
@@ -23,24 +23,24 @@ int disq_call_begin(struct disq *client, const struct disq_command *command, str
         return disq_explain(client->refusal, DISQ_CANCELLED, "the client is being freed");
     if (client->call_count >= (uint64_t)client->settings.options.max_pending)
         return disq_explain(client->refusal, DISQ_BACKLOG_FULL,
-                            "%zu calls are pending, which is the max_pending limit; finish some and retry",
+                            "max_pending limit of %zu calls reached; finish some calls and retry",
                             client->call_count);
-    begun = client->spare_calls;
-    if (begun != NULL)
-        client->spare_calls = begun->next;
-    else if ((begun = calloc(1, sizeof(*begun))) == NULL)
+    new_call = client->spare_calls;
+    if (new_call != NULL)
+        client->spare_calls = new_call->next;
+    else if ((new_call = calloc(1, sizeof(*new_call))) == NULL)
         return disq_explain(client->refusal, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
     disq_read_clock(client);
-    memset(begun, 0, offsetof(struct disq_call, arena));
-    begun->client = client;
-    begun->command = command;
-    begun->serial = ++client->call_serial;
-    begun->started_at_us = client->now_us;
-    begun->timeout_ms = client->settings.options.call_timeout_ms;
-    begun->error_text[0] = '\0';
+    memset(new_call, 0, offsetof(struct disq_call, arena));
+    new_call->client = client;
+    new_call->command = command;
+    new_call->serial = ++client->call_serial;
+    new_call->started_at_us = client->now_us;
+    new_call->timeout_ms = client->settings.options.call_timeout_ms;
+    new_call->error_text[0] = '\0';
     client->refusal[0] = '\0';
-    disq_arena_reset(&begun->arena);
-    *call = begun;
+    disq_arena_reset(&new_call->arena);
+    *call = new_call;
     return 0;
 }
 
@@ -61,14 +61,14 @@ struct disq_request *disq_call_add(struct disq_call *call, struct disq_node *nod
     disq_writer_begin(&request->writer);
     if (call->command->name[0] != '\0')
         disq_writer_add_word(&request->writer, call->command->name);
-    request->unsent.key = (int64_t)(call->serial << 16); /* by call, then by position within the call */
+    request->unsent.key = (int64_t)(call->serial << 16); /* order by call, then by position within the call */
     for (; *end != NULL; end = &(*end)->next)
         request->unsent.key++;
     *end = request;
     return request;
 }
 
-static void drop_requests(struct disq_call *call)
+static void recycle_requests(struct disq_call *call)
 {
     while (call->requests != NULL) {
         struct disq_request *request = call->requests;
@@ -80,9 +80,9 @@ static void drop_requests(struct disq_call *call)
     }
 }
 
-static void drop_call(struct disq_call *call)
+static void recycle_call(struct disq_call *call)
 {
-    drop_requests(call);
+    recycle_requests(call);
     disq_jobs_free(call->client, call->jobs);
     call->next = call->client->spare_calls;
     call->client->spare_calls = call;
@@ -98,7 +98,7 @@ int disq_call_send(struct disq_call *call, int rc)
     if (rc != 0) {
         if (client->refusal[0] == '\0')
             disq_explain(client->refusal, rc, "%s", disq_strerror(rc));
-        drop_call(call);
+        recycle_call(call);
         return rc;
     }
     if (client->calls == NULL)
@@ -112,7 +112,7 @@ int disq_call_send(struct disq_call *call, int rc)
         client->oldest_active = call;
     for (struct disq_request *request = call->requests; request != NULL; request = request->next)
         disq_request_schedule(request);
-    if (call->requests == NULL) /* an empty list of job IDs */
+    if (call->requests == NULL) /* the command was given no job IDs */
         disq_call_done(call, 0);
     return 0;
 }
@@ -152,13 +152,13 @@ int disq_call_finish(struct disq_call *call)
     *(call->previous != NULL ? &call->previous->next : &client->calls) = call->next;
     *(call->next != NULL ? &call->next->previous : &client->calls_last) = call->previous;
     client->call_count--;
-    drop_requests(call);
+    recycle_requests(call);
     if (client->finished != NULL)
-        drop_call(client->finished);
+        recycle_call(client->finished);
     client->finished = call;
     client->refusal[0] = '\0';
     if (call->rc == 0)
-        call->error_text[0] = '\0'; /* the text of an attempt that failed before */
+        call->error_text[0] = '\0'; /* discard any error from an earlier attempt */
     else if ((call->rc == DISQ_CANNOT_CONNECT || call->rc == DISQ_NOAUTH) && client->connect_error[0] != '\0')
         disq_call_set_text(call, client->connect_error);
     else
@@ -166,12 +166,12 @@ int disq_call_finish(struct disq_call *call)
     return call->rc;
 }
 
-/* ---- Functions of calls ---- */
+/* ---- Completion callbacks ---- */
 
 int disq_on_done(struct disq *client, int rc, disq_done *done, void *ctx)
 {
     if (rc == 0 && (client == NULL || client->calls == NULL))
-        rc = DISQ_INVALID; /* there is no call */
+        rc = DISQ_INVALID; /* no pending call to attach the callback to */
     if (rc != 0)
         return rc;
     assert(client->calls_last->serial == client->call_serial);
@@ -180,9 +180,9 @@ int disq_on_done(struct disq *client, int rc, disq_done *done, void *ctx)
     return 0;
 }
 
-/* Calls the function of the oldest call, which is done, and finishes the call if the function has not. False
- * if the function has freed the client. */
-static bool call_back(struct disq *client)
+/* Invokes the completion callback of the oldest call, then finishes the call unless the callback already did.
+ * Returns false if the callback freed the client. */
+static bool invoke_callback(struct disq *client)
 {
     struct disq_call *call = client->calls;
     disq_done *done = call->done;
@@ -207,7 +207,7 @@ static bool call_back(struct disq *client)
 bool disq_calls_dispatch(struct disq *client)
 {
     while (client->calls != NULL && client->calls->is_done && client->calls->done != NULL)
-        if (!call_back(client))
+        if (!invoke_callback(client))
             return false;
     return true;
 }
@@ -229,7 +229,7 @@ void disq_calls_fini(struct disq *client)
     while (disq_dispatch(client))
         disq_call_finish(client->calls);
     if (client->finished != NULL)
-        drop_call(client->finished);
+        recycle_call(client->finished);
     while (client->spare_calls != NULL) {
         struct disq_call *next = client->spare_calls->next;
 

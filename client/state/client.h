@@ -31,98 +31,97 @@
 #include "client/base/reply.h"
 #include "client/base/writer.h"
 
-/* How much longer than the server's own timeout we wait for a reply. Also the limit for dialling a particular
- * node when another node would do. */
+/* Extra time allowed for a reply beyond the server-side timeout. Also the connect timeout for a specific node
+ * when the request could fall back to another node. */
 #define DISQ_GRACE_US INT64_C(1500000)
 
-/* The search for a home node. All zeros if there was none yet. */
+/* State of home node discovery. Zero-initialized until the first search starts. */
 struct disq_discovery {
     bool is_on;
     int64_t deadline_us;
-    int64_t pause_until_us; /* 0: no pause */
-    uint64_t round;         /* counts the rounds of all searches; in each, every node is tried once */
-    unsigned rounds;        /* how many rounds this search had */
-    uint64_t choice;        /* a random number for each round */
-    unsigned tried;         /* how many nodes were tried in this round */
-    struct disq_node *node; /* the node that is being dialled, or NULL */
+    int64_t pause_until_us; /* end of the backoff delay between rounds, or 0 if none */
+    uint64_t round;         /* round counter across all searches; a round tries each node once */
+    unsigned rounds;        /* number of rounds completed in the current search */
+    uint64_t choice;        /* random value for breaking ties between nodes in this round */
+    unsigned tried;         /* number of nodes tried in this round */
+    struct disq_node *node; /* node currently being connected to, or NULL */
 
-    int failure;        /* the error if no node is found */
-    uint64_t failed_in; /* serial number of the newest call when a search last failed */
+    int failure;        /* error to report if no node is found */
+    uint64_t failed_in; /* serial number of the newest call at the time of the last failed search */
 
-    const struct disq_node *from; /* the previous home node, or NULL */
-    int reason;                   /* why it was left: an error */
+    const struct disq_node *from; /* previous home node, or NULL */
+    int reason;                   /* error that caused the client to leave the previous home node */
 };
 
-/* The node that may be cut off from the others: see isolation.h. */
+/* Tracks a node that may be partitioned from the rest of the cluster; see isolation.h. */
 struct disq_suspicion {
-    struct disq_node *node; /* NULL: none */
-    int64_t until_us;       /* when to stop asking other nodes about it. 0: none was asked yet */
-    int64_t job_at_us;      /* when GETJOB last returned a job, or a node was last suspected. 0: never */
+    struct disq_node *node; /* suspected node, or NULL */
+    int64_t until_us;       /* deadline for querying other nodes, or 0 if querying has not started */
+    int64_t job_at_us;      /* time of the last received job or new suspicion, or 0 if none */
 };
 
-/* Which nodes created our jobs, and which delivered them. The node that creates most of them becomes the
- * reading node. A job is acknowledged to the node that delivered it. */
+/* Number of entries in the cache that maps job IDs to their delivering nodes. */
 enum { DISQ_DELIVERIES = 1024 };
 
 struct disq_delivery {
-    uint64_t key; /* a hash of the job's ID */
+    uint64_t key; /* hash of the job ID */
     struct disq_node *by;
 };
 
 struct disq_origins {
-    struct disq_counter *counter; /* NULL: the client does not count */
-    int64_t may_move_at_us;       /* before that, the last move is too recent */
-    struct disq_node *target;     /* the next reading node, once it is connected. NULL: no change */
+    struct disq_counter *counter; /* per-origin job counts, or NULL if count_origins is off */
+    int64_t may_move_at_us;       /* earliest time at which the reading node may change again */
+    struct disq_node *target;     /* node that becomes the reading node once connected, or NULL */
 
-    /* Which node delivered which job, by a hash of the job's ID. A new job replaces an old one with the same
-     * hash. A job that is missing here is acknowledged to the reading node, which delivered most of them. */
+    /* Direct-mapped cache of delivering nodes, indexed by job ID hash. On a cache miss, the acknowledgment is
+     * sent to the reading node, which is the most likely to have delivered the job. */
     struct disq_delivery deliveries[DISQ_DELIVERIES];
 };
 
 struct disq {
-    bool is_invalid; /* its options are, so all calls fail: connect_error says why */
+    bool is_invalid; /* true if the options are invalid; all calls then fail with connect_error */
     struct disq_settings settings;
-    struct disq_writer auth;    /* the AUTH command; empty without a password */
-    struct disq_writer setname; /* the CLIENT SETNAME command; empty without a name */
-    int64_t now_us;             /* read when the user calls the library, and not again until the next time */
+    struct disq_writer auth;    /* encoded AUTH command, or empty if no password is set */
+    struct disq_writer setname; /* encoded CLIENT SETNAME command, or empty if no name is set */
+    int64_t now_us;             /* cached current time, refreshed on entry to the library */
 
-    struct disq_node *nodes; /* oldest first */
-    bool knows_nodes;        /* a reply to HELLO has come */
-    struct disq_conn *conns; /* newest first */
+    struct disq_node *nodes; /* known nodes, oldest first */
+    bool knows_nodes;        /* true once any node has replied to HELLO */
+    struct disq_conn *conns; /* open connections, newest first */
     size_t conn_count;
-    struct disq_ready *ready; /* room for all connections */
-    size_t ready_size;        /* how many bytes `ready` has */
+    struct disq_ready *ready; /* array for env->wait, with one entry per connection */
+    size_t ready_size;        /* capacity of `ready` in bytes */
 
-    struct disq_node *home;         /* NULL: none yet, or it was lost */
-    struct disq_node *reading_node; /* NULL: the home node */
+    struct disq_node *home;         /* current home node, or NULL if none is connected */
+    struct disq_node *reading_node; /* target of GETJOB, or NULL to use the home node */
     struct disq_discovery discovery;
     struct disq_suspicion suspicion;
     struct disq_origins origins;
-    struct disq_job *spare_jobs; /* jobs that were freed, to be used again */
+    struct disq_job *spare_jobs; /* free list of jobs */
 
-    struct disq_call *calls; /* the calls that are under way, oldest first */
+    struct disq_call *calls; /* pending calls, oldest first */
     struct disq_call *calls_last;
-    struct disq_call *oldest_active; /* the first of `calls` that is not done, or NULL */
-    size_t call_count;               /* length of `calls` */
-    struct disq_call *finished;      /* the call that finished last, with its results. Or NULL */
+    struct disq_call *oldest_active; /* oldest call that is still in progress, or NULL */
+    size_t call_count;               /* number of pending calls */
+    struct disq_call *finished;      /* most recently finished call, which owns its results, or NULL */
     struct disq_call *spare_calls;
     struct disq_request *spare_requests;
-    uint64_t call_serial; /* the serial number of the newest call */
-    bool is_closing;      /* in disq_free: no calls can be started */
-    bool is_in_loop;      /* of the program: names are resolved on threads */
-    bool *is_freed;       /* set by disq_free for disq_dispatch, which is running. Or NULL */
+    uint64_t call_serial; /* serial number of the newest call */
+    bool is_closing;      /* true during disq_free, when new calls are rejected */
+    bool is_in_loop;      /* true if an event loop requires background name resolution */
+    bool *is_freed;       /* flag through which disq_free notifies a running disq_dispatch, or NULL */
 
-    /* Unsent requests, in the order of their calls: see scheduler.h. */
+    /* Heaps of unsent requests, ordered by call; see scheduler.h. */
     struct disq_heap *runnable;
     struct disq_heap *blocked_on_home;
     struct disq_heap *blocked_on_reading_node;
-    bool has_blocked; /* one of these two heaps, or that of a node, may be nonempty */
+    bool has_blocked; /* true if any request may be blocked, in these heaps or in a node's heap */
 
-    char connect_error[DISQ_ERROR_TEXT_SIZE]; /* the last error while connecting */
-    char refusal[DISQ_ERROR_TEXT_SIZE];       /* why the last call could not be started; "" if it could */
+    char connect_error[DISQ_ERROR_TEXT_SIZE]; /* most recent connection error message */
+    char refusal[DISQ_ERROR_TEXT_SIZE];       /* reason the last call failed to start, or "" */
 };
 
-/* For disq_explain: why a call cannot be started. `client` may be NULL. */
+/* Returns the message buffer for calls that fail to start, or NULL if `client` is NULL. */
 static inline char *disq_refusal(struct disq *client)
 {
     return client != NULL ? client->refusal : NULL;
@@ -138,19 +137,19 @@ static inline bool disq_has_password(const struct disq *client)
     return client->auth.end > 0;
 }
 
-/* Sets client->now_us. */
+/* Refreshes the cached time in client->now_us from the environment's clock. */
 static inline void disq_read_clock(struct disq *client)
 {
     client->now_us = client->settings.env.now_us(client->settings.env.ctx);
 }
 
-/* The time `ms` from now; DISQ_NEVER if that is negative. */
+/* Returns the deadline `ms` milliseconds from now, or DISQ_NEVER if `ms` is negative. */
 static inline int64_t disq_after_ms(const struct disq *client, int64_t ms)
 {
     return ms >= 0 ? client->now_us + ms * 1000 : DISQ_NEVER;
 }
 
-/* Calls options.on_event for all kinds but DISQ_EVENT_DONE. `from` and `to` are NULL if the kind has none. */
+/* Reports a connection event to options.on_event, if set. `from` and `to` may be NULL. */
 static inline void disq_emit_event(const struct disq *client, enum disq_event_kind kind, const char *from,
                                    const char *to, int error)
 {

@@ -7,7 +7,7 @@
 
 #ifndef NDEBUG
 
-/* True if the pool has not forgotten the node. Also for NULL. */
+/* Returns true if `node` is NULL or is still in the client's node pool. */
 static bool is_known(const struct disq *client, const struct disq_node *node)
 {
     const struct disq_node *known = client->nodes;
@@ -36,7 +36,7 @@ static void check_nodes(const struct disq *client)
         assert(origins->deliveries[i].by == NULL || is_known(client, origins->deliveries[i].by));
 }
 
-/* Returns how many requests wait for a reply. */
+/* Checks every connection and returns the total number of requests that are awaiting a reply. */
 static size_t check_conns(const struct disq *client)
 {
     size_t conns = 0, requests = 0;
@@ -60,7 +60,7 @@ static size_t check_conns(const struct disq *client)
     return requests;
 }
 
-/* Returns how many requests were sent and have no reply yet. */
+/* Checks every pending call and returns the total number of requests in flight. */
 static size_t check_calls(const struct disq *client)
 {
     uint64_t serial = 0;

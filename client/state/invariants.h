@@ -2,13 +2,12 @@
 #ifndef DISQ_STATE_INVARIANTS_H
 #define DISQ_STATE_INVARIANTS_H
 
-/* Asserts all that must hold for a client between two calls of the library: in its lists of nodes,
- * connections and calls, and between them. scheduler.c calls it whenever the client has done all it can for
- * now, so that every test does. Release builds leave it out. */
+/* Consistency checks for the client's nodes, connections and calls. The scheduler runs them whenever it runs
+ * out of work, so every test exercises them. They are compiled out of release builds. */
 
 #include "client/state/client.h"
 
-/* Longer lists of calls or jobs are not checked, because that would make debug builds quadratic. */
+/* Maximum number of calls or jobs to check. Without a limit, debug builds would take quadratic time. */
 enum { DISQ_CHECKED_MAX = 256 };
 
 #ifdef NDEBUG

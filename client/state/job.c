@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-/* A job and its strings are one block of memory. Freed jobs are kept and reused, so that receiving jobs does
- * not allocate in the long run. */
+/* Each job is stored together with its strings in a single allocation. Freed jobs go on a free list, so
+ * receiving jobs requires no allocations in the steady state. */
 #include "client/state/job.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-enum { KEPT_MAX = 65536 }; /* larger blocks are freed and not kept */
+enum { RETAINED_BLOCK_MAX = 65536 }; /* larger blocks are freed instead of being reused */
 
 struct block {
-    struct disq_job job; /* must be first: pointers to it are cast */
-    size_t capacity;     /* how many bytes the whole block has */
+    struct disq_job job; /* must be the first member, so that pointers can be cast */
+    size_t capacity;     /* allocated size in bytes, including this header */
     char texts[];
 };
 
@@ -31,8 +31,8 @@ uint64_t disq_job_id_hash(const char *id)
     return (words[0] ^ words[1] << 1 ^ words[2] << 2) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
-/* Takes the newest spare block, and enlarges it if it is too small. NULL: out of memory. */
-static struct block *take_block(struct disq *client, size_t size)
+/* Allocates a block with `size` bytes for strings, preferably from the free list. Returns NULL on failure. */
+static struct block *alloc_block(struct disq *client, size_t size)
 {
     struct block *spare = (struct block *)client->spare_jobs;
     size_t capacity = spare != NULL ? spare->capacity : 0;
@@ -55,8 +55,8 @@ static const char *copy_text(char **to, const struct disq_reply *text)
     return copy;
 }
 
-/* Finds a counter among the names and values after the body. Nodes count with 32 bits. A larger number could
- * overflow when a worker adds up the deliveries. */
+/* Parses the counter `name` from the name-value pairs that follow the job body. Rejects values that exceed
+ * Disque's 32-bit counters, because they could overflow the worker's delivery total. */
 static int parse_counter(const struct disq_reply *body, const char *name, int64_t *number)
 {
     const struct disq_reply *value = disq_reply_field(&(struct disq_reply){.first = body->next}, name);
@@ -88,7 +88,7 @@ static int parse_job(struct disq *client, const struct disq_reply *row, struct d
         return DISQ_PROTOCOL;
     id = queue->next;
     body = id->next;
-    block = take_block(client, queue->size + id->size + body->size + 3);
+    block = alloc_block(client, queue->size + id->size + body->size + 3);
     if (block == NULL)
         return DISQ_NO_MEMORY;
     texts = block->texts;
@@ -117,11 +117,11 @@ int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct 
 
 void disq_job_free(struct disq *client, struct disq_job *job)
 {
-    if (job == NULL || client == NULL || ((struct block *)job)->capacity > KEPT_MAX) {
+    if (job == NULL || client == NULL || ((struct block *)job)->capacity > RETAINED_BLOCK_MAX) {
         free(job);
         return;
     }
-    assert(job != client->spare_jobs); /* freed twice */
+    assert(job != client->spare_jobs); /* detect a double free */
     job->next = client->spare_jobs;
     client->spare_jobs = job;
 }

@@ -2,21 +2,21 @@
 #ifndef DISQ_STATE_JOB_H
 #define DISQ_STATE_JOB_H
 
-/* Received jobs: parses them, and keeps freed ones for reuse. */
+/* Parsing and memory management for received jobs. */
 
 #include "client/state/client.h"
 
-/* Offsets in a job ID: D-PREFIX-RANDOM-TTL. */
+/* Field offsets within a job ID, which has the form D-PREFIX-RANDOM-TTL. */
 enum { DISQ_ID_PREFIX_AT = 2, DISQ_ID_RANDOM_AT = 11, DISQ_ID_TTL_AT = 36 };
 
-/* Parses the reply to GETJOB or QPEEK into a list that is empty before. The caller owns it. 0; or
- * DISQ_PROTOCOL or DISQ_NO_MEMORY, and only the first jobs are in the list. */
+/* Parses a GETJOB or QPEEK reply into *list, which must initially be NULL. Returns 0, DISQ_PROTOCOL or
+ * DISQ_NO_MEMORY. The caller must free the list, which may be partially filled on failure. */
 int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct disq_job **list);
 
-/* True if the text looks like a job ID. Disque checks no more than this either. */
+/* Returns true if `text` has the format of a job ID. Like Disque, performs only a superficial check. */
 bool disq_is_job_id(const char *text, size_t size);
 
-/* A hash of a job ID. Its upper half is the better one. */
+/* Returns a hash of a job ID. The upper 32 bits are better distributed than the lower 32. */
 uint64_t disq_job_id_hash(const char *id);
 
 #endif

@@ -15,7 +15,7 @@ size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t siz
     return disq_counter_keys(client->origins.counter, client->now_us, origins, size);
 }
 
-/* ---- Who delivered which job ---- */
+/* ---- Delivery tracking ---- */
 
 static size_t delivery_index(uint64_t key)
 {
@@ -38,7 +38,7 @@ void disq_origins_received(struct disq *client, struct disq_node *by, const stru
         uint64_t key = disq_job_id_hash(job->id);
 
         client->origins.deliveries[delivery_index(key)] = (struct disq_delivery){.key = key, .by = by};
-        if (counter != NULL) /* if memory runs out, the job is not counted: the client may move later */
+        if (counter != NULL) /* ignore allocation failures, which can only delay a node switch */
             disq_counter_add(counter, job->id + DISQ_ID_PREFIX_AT, client->now_us);
     }
 }
@@ -52,21 +52,21 @@ struct disq_node *disq_origins_reading_node(const struct disq *client)
     return client->reading_node != NULL ? client->reading_node : client->home;
 }
 
-/* True if the node is healthy, as far as we know, and connected or worth dialling. */
+/* Returns true if the node is believed to be healthy and is either connected or past its retry backoff. */
 static bool is_usable(const struct disq *client, const struct disq_node *node)
 {
     return node != NULL && node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY &&
            (node->conn != NULL || node->retry_at_us <= client->now_us);
 }
 
-/* True if the best node created enough jobs, and enough more than the reading node. */
-static bool is_worth_a_move(const struct disq_options *options, int64_t best, int64_t current)
+/* Returns true if the top origin's job count meets the minimum and leads by the required margin. */
+static bool should_switch(const struct disq_options *options, int64_t best, int64_t current)
 {
     return best >= options->move_min_jobs && best > current &&
            best * 100 >= current * (100 + options->move_margin_percent);
 }
 
-/* Not inline, so that clients that do not count do not save registers for it. */
+/* Inlining is disabled so that callers do not pay for saving registers when count_origins is off. */
 __attribute__((noinline)) void disq_origins_choose(struct disq *client)
 {
     const struct disq_node *current = disq_origins_reading_node(client);
@@ -77,8 +77,8 @@ __attribute__((noinline)) void disq_origins_choose(struct disq *client)
     if (current == NULL || client->now_us < client->origins.may_move_at_us ||
         !disq_counter_max(counter, client->now_us, &best) ||
         memcmp(best.prefix, current->id, DISQ_PREFIX_SIZE) == 0 ||
-        !is_worth_a_move(&client->settings.options, best.jobs,
-                         disq_counter_count(counter, current->id, client->now_us)))
+        !should_switch(&client->settings.options, best.jobs,
+                       disq_counter_count(counter, current->id, client->now_us)))
         return;
     node = disq_pool_find(client, best.prefix, DISQ_PREFIX_SIZE);
     if (is_usable(client, node))

@@ -2,24 +2,24 @@
 #ifndef DISQ_STATE_ORIGINS_H
 #define DISQ_STATE_ORIGINS_H
 
-/* Which nodes created our jobs, and which delivered them. The node that creates most of them becomes the
- * reading node, to which GETJOB goes. A job is acknowledged to the node that delivered it. */
+/* Tracks which node created and which node delivered each received job. The most frequent origin becomes the
+ * reading node (the target of GETJOB). Acknowledgments are routed to the delivering node. */
 
 #include "client/state/client.h"
 
-/* Remembers that `by` delivered these jobs, and counts the nodes that created them. */
+/* Records that the node `by` delivered `jobs`, and updates the per-origin job counts. */
 void disq_origins_received(struct disq *client, struct disq_node *by, const struct disq_job *jobs);
 
-/* Before a GETJOB, if the client counts: decides whether the reading node should change. */
+/* Decides whether to switch the reading node. Called before each GETJOB if options.count_origins is set. */
 void disq_origins_choose(struct disq *client);
 
-/* The node that the next GETJOB goes to. NULL: there is none yet. */
+/* Returns the node that will receive the next GETJOB, or NULL if no node has been selected yet. */
 struct disq_node *disq_origins_reading_node(const struct disq *client);
 
-/* The target is connected: makes it the reading node. */
+/* Makes client->origins.target the reading node. The target's connection must be ready. */
 void disq_origins_move(struct disq *client);
 
-/* The node that delivered the job with this ID, or NULL if that is not remembered. */
+/* Returns the node that delivered the job with this ID, or NULL if the node is unknown. */
 struct disq_node *disq_origins_deliverer(const struct disq *client, const char *id);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Nodes are identified by their ID, since one node can have several addresses: the one in the options may be
- * a host name, a forwarded port or a Unix socket, which HELLO does not report. */
+/* Nodes are identified by ID because a node can have multiple addresses. For example, the configured address
+ * may be a host name, a forwarded port or a Unix socket, none of which HELLO reports. */
 #include "client/state/pool.h"
 #include "client/state/call.h"
 
@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { NODES_MAX = 4096 }; /* a server could report new nodes for ever */
+enum { NODES_MAX = 4096 }; /* guards against a server that reports an unbounded number of nodes */
 
-/* ---- The reply to HELLO: [version, own ID, [ID, IP, port, priority], ...] ---- */
+/* ---- Parsing HELLO replies: [version, node ID, [ID, IP, port, priority], ...] ---- */
 
 static int parse_id(const struct disq_reply *reply, char *id)
 {
@@ -20,9 +20,9 @@ static int parse_id(const struct disq_reply *reply, char *id)
     return 0;
 }
 
-/* A node learns its own IP when another node contacts it. Until then it is empty in the row, and for the node
- * that replied we use the address that we dialled. */
-static int parse_node(const struct disq_reply *row, const char *own_id, const char *dialled,
+/* Parses one node entry. A node reports an empty IP for itself until a peer has contacted it, in which case
+ * the address that the client connected to is used instead. */
+static int parse_node(const struct disq_reply *row, const char *own_id, const char *conn_address,
                       const struct disq_options *options, struct disq_hello_node *node)
 {
     char mapped[DISQ_ADDRESS_SIZE] = "";
@@ -38,7 +38,7 @@ static int parse_node(const struct disq_reply *row, const char *own_id, const ch
         return DISQ_PROTOCOL;
     node->priority = (int)priority;
     if (ip->size == 0) {
-        strcpy(node->address, strcmp(node->id, own_id) == 0 ? dialled : "");
+        strcpy(node->address, strcmp(node->id, own_id) == 0 ? conn_address : "");
         return 0;
     }
     if (snprintf(node->address, sizeof(node->address), strchr(ip->text, ':') != NULL ? "[%s]:%d" : "%s:%d",
@@ -51,8 +51,8 @@ static int parse_node(const struct disq_reply *row, const char *own_id, const ch
     return 0;
 }
 
-int disq_hello_parse(const struct disq_reply *reply, const char *dialled, const struct disq_options *options,
-                     struct disq_arena *arena, struct disq_hello *hello)
+int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
+                     const struct disq_options *options, struct disq_arena *arena, struct disq_hello *hello)
 {
     struct disq_hello_node *node;
     int rc = 0;
@@ -66,7 +66,7 @@ int disq_hello_parse(const struct disq_reply *reply, const char *dialled, const 
     if (node == NULL)
         return DISQ_NO_MEMORY;
     for (const struct disq_reply *row = reply->first->next->next; row != NULL && rc == 0; row = row->next)
-        rc = parse_node(row, hello->id, dialled, options, node++);
+        rc = parse_node(row, hello->id, conn_address, options, node++);
     return rc;
 }
 
@@ -108,9 +108,9 @@ struct disq_node *disq_pool_find(const struct disq *client, const char *id, size
     return NULL;
 }
 
-/* Finds the node with this ID or, if its ID is not known yet, with this address in the options. Adds it if it
- * is new. NULL: out of memory. */
-static struct disq_node *know_node(struct disq *client, const char *id, const char *address)
+/* Returns the node with this ID, or else an unidentified node configured with this address. Adds a new node
+ * if neither exists. Returns NULL if out of memory. */
+static struct disq_node *find_or_add_node(struct disq *client, const char *id, const char *address)
 {
     struct disq_node *node = disq_pool_find(client, id, DISQ_ID_SIZE);
 
@@ -129,17 +129,16 @@ static struct disq_node *know_node(struct disq *client, const char *id, const ch
 struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node, const char *id,
                                      const char *address)
 {
-    struct disq_node *known = know_node(client, id, address);
+    struct disq_node *known = find_or_add_node(client, id, address);
 
     if (known == NULL)
         return NULL;
-    if (known != node && node->id[0] != '\0') { /* another node has this address now */
+    if (known != node && node->id[0] != '\0') { /* the address now belongs to a different node */
         strcpy(known->listed_address, address);
         if (strcmp(address, node->given_address) == 0)
             node->prefers_given = false;
     } else if (known != node) {
-        /* Two entries turned out to be the same node: `known` takes over the address in the options, and
-         * `node` is forgotten. */
+        /* Both entries refer to the same node. Merge them so that the duplicate can be pruned. */
         if (known->given_address[0] == '\0')
             strcpy(known->given_address, node->given_address);
         node->given_address[0] = '\0';
@@ -148,7 +147,7 @@ struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node
     return known;
 }
 
-/* True if the node is in the options, listed or connected, or if the client still has a pointer to it. */
+/* Returns true if the node is configured, listed by HELLO, connected or otherwise still referenced. */
 static bool is_used(const struct disq *client, const struct disq_node *node)
 {
     if (node->given_address[0] != '\0' || node->is_listed || node->conn != NULL || node->lookup >= 0 ||
@@ -161,17 +160,17 @@ static bool is_used(const struct disq *client, const struct disq_node *node)
     return client->calls != NULL && client->calls->serial <= node->last_call;
 }
 
-static void forget_nodes(struct disq *client)
+static void prune_nodes(struct disq *client)
 {
-    struct disq_node **at = &client->nodes;
+    struct disq_node **link = &client->nodes;
 
-    while (*at != NULL) {
-        struct disq_node *node = *at;
+    while (*link != NULL) {
+        struct disq_node *node = *link;
 
         if (is_used(client, node)) {
-            at = &node->next;
+            link = &node->next;
         } else {
-            *at = node->next;
+            *link = node->next;
             free(node);
         }
     }
@@ -183,7 +182,7 @@ void disq_pool_suspect(struct disq *client, struct disq_node *node)
         client->suspicion = (struct disq_suspicion){.node = node, .job_at_us = client->now_us};
 }
 
-/* Another node than the suspected one has replied to HELLO. */
+/* Clears the suspicion after a peer replies to HELLO. Abandons the node if the peer reports it as failed. */
 static void clear_suspicion(struct disq *client)
 {
     const struct disq_node *node = client->suspicion.node;
@@ -202,7 +201,7 @@ int disq_pool_update(struct disq *client, const struct disq_hello *hello)
         node->is_listed = false;
     for (size_t i = 0; i < hello->node_count && i < NODES_MAX; i++) {
         const struct disq_hello_node *row = &hello->nodes[i];
-        struct disq_node *node = know_node(client, row->id, row->address);
+        struct disq_node *node = find_or_add_node(client, row->id, row->address);
 
         if (node == NULL) {
             rc = DISQ_NO_MEMORY;
@@ -215,34 +214,34 @@ int disq_pool_update(struct disq *client, const struct disq_hello *hello)
     }
     if (suspect != NULL && strcmp(suspect->id, hello->id) != 0)
         clear_suspicion(client);
-    forget_nodes(client);
+    prune_nodes(client);
     client->knows_nodes = true;
     return rc;
 }
 
-const char *disq_node_address(const struct disq_node *node, bool is_other)
+const char *disq_node_address(const struct disq_node *node, bool alternate)
 {
     bool prefers_given = node->prefers_given || node->listed_address[0] == '\0';
-    const char *address = prefers_given != is_other ? node->given_address : node->listed_address;
+    const char *address = prefers_given != alternate ? node->given_address : node->listed_address;
 
-    if (is_other && strcmp(node->given_address, node->listed_address) == 0)
+    if (alternate && strcmp(node->given_address, node->listed_address) == 0)
         return NULL;
     return address[0] != '\0' ? address : NULL;
 }
 
-void disq_pool_leave(struct disq *client, const struct disq_node *node, int why)
+void disq_pool_leave(struct disq *client, const struct disq_node *node, int reason)
 {
-    assert(why != 0);
+    assert(reason != 0);
     if (client->home == node) {
         client->home = NULL;
         client->discovery.from = node;
-        client->discovery.reason = why;
+        client->discovery.reason = reason;
     }
     if (client->reading_node == node) {
         client->reading_node = NULL;
         if (client->home != NULL)
             disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(node, false),
-                            disq_node_address(client->home, false), why);
+                            disq_node_address(client->home, false), reason);
     }
     if (client->origins.target == node)
         client->origins.target = NULL;

@@ -2,75 +2,75 @@
 #ifndef DISQ_STATE_POOL_H
 #define DISQ_STATE_POOL_H
 
-/* The nodes that a client knows: those in its options, whose IDs are unknown until they reply to HELLO, and
- * those that HELLO lists. Pointers to a node are valid until disq_pool_update forgets it. */
+/* The pool of known nodes, which come from the client's options and from HELLO replies. A pointer to a node
+ * remains valid until disq_pool_update removes the node. */
 
 #include "client/base/env.h"
 #include "client/state/client.h"
 
-/* Priorities in HELLO's reply. */
+/* Node priorities reported by HELLO. Lower values are better. */
 enum {
-    DISQ_PRIORITY_UNHEALTHY = 10, /* and above */
+    DISQ_PRIORITY_UNHEALTHY = 10, /* nodes at or above this priority are avoided */
     DISQ_PRIORITY_LEAVING = 100,
 };
 
 struct disq_node {
     struct disq_node *next;
-    char id[DISQ_ID_SIZE + 1];              /* "" until the node has replied to HELLO */
-    char listed_address[DISQ_ADDRESS_SIZE]; /* its address in the reply to HELLO, or "" */
-    char given_address[DISQ_ADDRESS_SIZE];  /* from the options: the node is never forgotten. Or "" */
-    bool prefers_given;                     /* the last connection was to its given address */
-    bool is_listed;                         /* the last reply to HELLO had it */
+    char id[DISQ_ID_SIZE + 1];              /* node ID, or "" until learned from HELLO */
+    char listed_address[DISQ_ADDRESS_SIZE]; /* address reported by HELLO, or "" */
+    char given_address[DISQ_ADDRESS_SIZE]; /* configured address, or ""; configured nodes are never removed */
+    bool prefers_given;                    /* true if the last connection used the configured address */
+    bool is_listed;                        /* true if the latest HELLO reply included this node */
     int priority;
 
-    struct disq_conn *conn; /* the connection to it; or NULL */
-    bool tries_other;       /* the preferred address failed, now the other one is tried */
-    char hosts[DISQ_HOSTS_MAX][DISQ_ADDRESS_SIZE]; /* what the name in the address resolved to */
-    int host_count;                                /* 0: not resolved yet */
-    int lookup;                                    /* for disq_env_resolve_later */
+    struct disq_conn *conn; /* connection to this node, or NULL */
+    bool tries_other;       /* true while trying the alternate address after the preferred one failed */
+    char hosts[DISQ_HOSTS_MAX][DISQ_ADDRESS_SIZE]; /* resolved addresses for the node's host name */
+    int host_count;                                /* number of entries in `hosts`, or 0 if unresolved */
+    int lookup;                                    /* socket for a pending DNS lookup, or -1 */
     int hosts_tried;
-    int64_t dial_until_us; /* the deadline for all its addresses together */
-    unsigned failures;     /* how many attempts to connect have failed since the last success */
-    int64_t retry_at_us;   /* do not dial it before, except to search for a home node */
-    uint64_t tried_round;  /* the last round of a search that tried this node */
-    /* The serial number of the last call that the node refused because it is leaving. */
+    int64_t dial_until_us; /* overall deadline for connecting to any of the node's addresses */
+    unsigned failures;     /* number of consecutive failed connection attempts */
+    int64_t retry_at_us;   /* earliest time to reconnect, except during home node discovery */
+    uint64_t tried_round;  /* last discovery round in which this node was tried */
+    /* Serial number of the last call that this node rejected with -LEAVING. */
     uint64_t leaving_since;
 
-    uint64_t last_call;        /* serial number of the newest call that was routed to this node */
-    struct disq_heap *blocked; /* requests waiting for `conn` to become ready: see scheduler.h */
+    uint64_t last_call;        /* serial number of the newest call routed to this node */
+    struct disq_heap *blocked; /* requests waiting for `conn` to become ready; see scheduler.h */
 };
 
-/* Parses a reply to HELLO, and takes memory for its nodes from the arena. If the node that replied does not
- * know its own address, uses `dialled`. Other addresses are translated by options->map_address. 0,
- * DISQ_PROTOCOL or DISQ_NO_MEMORY. */
-int disq_hello_parse(const struct disq_reply *reply, const char *dialled, const struct disq_options *options,
-                     struct disq_arena *arena, struct disq_hello *hello);
+/* Parses a HELLO reply, allocating the node list from `arena` and translating addresses with
+ * options->map_address. If the replying node does not report its own address, `conn_address` is used. Returns
+ * 0, DISQ_PROTOCOL or DISQ_NO_MEMORY. */
+int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
+                     const struct disq_options *options, struct disq_arena *arena, struct disq_hello *hello);
 
-/* Adds a node from the options. 0 or DISQ_NO_MEMORY. */
+/* Adds a node with a configured address, ignoring duplicates. Returns 0 or DISQ_NO_MEMORY. */
 int disq_pool_add(struct disq *client, const char *address);
 
-/* Finds a node by the first `size` characters of its ID. NULL: not found. */
+/* Returns the node whose ID matches the first `size` characters of `id`, or NULL if not found. */
 struct disq_node *disq_pool_find(const struct disq *client, const char *id, size_t size);
 
-/* We dialled `node` at `address`, and a node with this ID replied. Returns the pool's node with that ID,
- * which may be another one than `node`, and gives it the address. NULL: out of memory. */
+/* Records that the connection to `node` at `address` reached the node with ID `id`. Returns the pool entry
+ * for that ID, which may differ from `node`, or NULL if out of memory. */
 struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node, const char *id,
                                      const char *address);
 
-/* Updates the pool from a reply to HELLO, and forgets nodes that are neither in the options nor listed nor
- * used. If the reply says that the suspected node has failed, leaves that node. 0; or DISQ_NO_MEMORY, and
- * some new nodes are missing. */
+/* Updates the pool from a HELLO reply and removes nodes that are no longer in use. If the reply reports the
+ * suspected node as failed, the client abandons that node. Returns 0, or DISQ_NO_MEMORY after a partial
+ * update. */
 int disq_pool_update(struct disq *client, const struct disq_hello *hello);
 
-/* The node may be cut off from the others. Only they know that, so the next request to it waits until one of
- * them was asked: see isolation.h. */
+/* Marks a node as possibly partitioned from the cluster. The next request to this node is delayed until a
+ * peer has been queried about the node's health; see isolation.h. */
 void disq_pool_suspect(struct disq *client, struct disq_node *node);
 
-/* Stops using a node as home node and reading node. Its connection stays open. */
-void disq_pool_leave(struct disq *client, const struct disq_node *node, int why);
+/* Stops using `node` as the home node or reading node, but keeps its connection open. */
+void disq_pool_leave(struct disq *client, const struct disq_node *node, int reason);
 
-/* The address to dial first: the one of the last connection, else the listed one, else the given one. Or the
- * other one of the two. NULL: there is none. */
-const char *disq_node_address(const struct disq_node *node, bool is_other);
+/* Returns the node's preferred address, or its other address if `alternate` is true, or NULL if there is
+ * none. The order of preference is the last address used, the HELLO address, then the configured address. */
+const char *disq_node_address(const struct disq_node *node, bool alternate);
 
 #endif

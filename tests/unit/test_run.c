@@ -123,7 +123,7 @@ TEST(an_invalid_argument_fails_the_call)
     assert_passes(
         *state, "cluster 1\nclient w nodes=A\nw: getjob q nohang=no\n  blocked\nA> ADDJOB q b 0\nw<\n  _\n");
     assert_error(*state, "cluster 1\nA> PING soon\n  $x\nclient w nodes=A call_timeout=$x\n", 4, "soon");
-    assert_error(*state, "cluster 1\nclient w nodes=A,\n", 2, "an address is missing");
+    assert_error(*state, "cluster 1\nclient w nodes=A,\n", 2, "missing address");
     assert_error(*state, "cluster 1\nclient w nodes=A\nw: getjob q\n  blocked\nw: getjob q\n", 5, "line 3");
 #undef BIND
 }
