@@ -9,29 +9,29 @@
 #include <stdlib.h>
 
 enum {
-    STEP_US = 1000,     /* before it jumps, the clock moves by this much at a time */
-    QUIET_US = 50000,   /* it jumps after this much real time without any traffic */
-    DRAIN_US = 1000000, /* the step `drain` looks more often */
+    STEP_US = 1000,     /* clock increment used before the first jump */
+    QUIET_US = 50000,   /* real time without traffic after which the clock jumps */
+    DRAIN_US = 1000000, /* upper bound on the polling interval of the `drain` step */
 };
 
-#define JUMP_US                                                                                              \
-    (3600 * INT64_C(1000000)) /* of cluster time, after which it checks again whether a reply can come */
+/* Maximum cluster time to skip before rechecking whether any client can still receive a reply. */
+#define JUMP_US (3600 * INT64_C(1000000))
 
 struct auto_clock {
     struct task task;
     struct mockd *cluster;
-    uint64_t wakes; /* loop->wakes when clients became quiet */
+    uint64_t wakes; /* value of loop->wakes when client traffic stopped */
     int64_t quiet_since_us;
     int64_t quiet_since_real_us;
     int64_t look_again_at_us;
     bool is_reply_coming;
-    int64_t retry_at_us; /* when the first of the jobs that connected clients have got is queued again */
-    const struct client *worker; /* the client that has got that job */
-    int64_t held_retry_at_us;    /* the last retry_at_us for which the clock had to stop */
-    int64_t held_until_real_us;  /* when a real cluster would queue that job again */
+    int64_t retry_at_us;         /* earliest requeue time of any job held by a connected client */
+    const struct client *worker; /* client that holds the job due at retry_at_us */
+    int64_t held_retry_at_us;    /* last retry_at_us value that paused the clock */
+    int64_t held_until_real_us;  /* real time at which a real cluster would requeue the job */
 };
 
-/* True if a node has a job that will be queued again, or that other nodes may fetch from its queue. */
+/* Returns true if a job for one of the waiter's queues is queued on any node or will be queued later. */
 static bool is_job_coming(const struct mockd *cluster, const struct waiter *waiter)
 {
     FOR_EACH_NODE_UP (node, cluster)
@@ -43,8 +43,8 @@ static bool is_job_coming(const struct mockd *cluster, const struct waiter *wait
     return false;
 }
 
-/* True if time can jump to a reply for which a client waits. It does not jump while a fault delays a reply:
- * that client may have a shorter timeout. */
+/* Returns true if advancing the clock would produce a reply for a blocked client. Returns false while a fault
+ * is delaying a reply, because the affected client may time out first. */
 static bool is_reply_coming(const struct mockd *cluster)
 {
     LIST_FOR_EACH (const struct session, session, &cluster->loop->sessions, in_loop)
@@ -59,7 +59,7 @@ static bool is_reply_coming(const struct mockd *cluster)
     return false;
 }
 
-/* The client that has got this job here, or NULL if it has disconnected. */
+/* Returns the client that fetched the job from this node, or NULL if that client has disconnected. */
 static const struct client *find_worker(const struct node *node, const struct job *job)
 {
     if (job->client == 0 || job->state != JOB_ACTIVE || job->retry_s == 0)
@@ -70,7 +70,7 @@ static const struct client *find_worker(const struct node *node, const struct jo
     return NULL;
 }
 
-/* Any node that has a copy may queue the job again. */
+/* Returns the earliest time at which any holder will requeue the job, or CLOCK_NEVER. */
 static int64_t first_retry_at_us(const struct mockd *cluster, const struct job_id *id)
 {
     int64_t first_us = CLOCK_NEVER;
@@ -111,11 +111,12 @@ static void begin_quiet(struct auto_clock *auto_clock, uint64_t wakes)
     auto_clock->worker = NULL;
 }
 
-/* Jobs are looked at only once clients are quiet: there may be a million. */
+/* Determines how far the clock may advance. Scanning all jobs is slow, so this runs only when clients are
+ * idle. */
 static void look(struct auto_clock *auto_clock, int64_t now_us, bool is_silent)
 {
     const struct mockd *cluster = auto_clock->cluster;
-    /* The step `drain` waits for a job that is delayed or at work. */
+    /* Check whether a `drain` step is waiting for a job that is delayed or being processed. */
     bool is_for_drain = cluster->drained_at_real_us != 0 && cluster->drain_next_us != CLOCK_NEVER &&
                         cluster->loop->real_us - cluster->drained_at_real_us < DRAIN_US;
 
@@ -134,7 +135,7 @@ static void look(struct auto_clock *auto_clock, int64_t now_us, bool is_silent)
     auto_clock->held_until_real_us = auto_clock->cluster->loop->real_us + auto_clock->retry_at_us - now_us;
 }
 
-/* Returns the time at which the clock must stop for clients that may be at work. */
+/* Returns the time at which the clock must pause so that workers can finish their jobs, or CLOCK_NEVER. */
 static int64_t wait_for_worker(struct auto_clock *auto_clock, int64_t now_us, bool is_silent)
 {
     struct mockd *cluster = auto_clock->cluster;

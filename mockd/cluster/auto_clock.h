@@ -2,27 +2,26 @@
 #ifndef MOCKD_CLUSTER_AUTO_CLOCK_H
 #define MOCKD_CLUSTER_AUTO_CLOCK_H
 
-/* Lets virtual time pass by itself while clients wait (`mockd --clock auto`).
+/* Advances virtual time automatically while clients are blocked (`mockd --clock auto`).
  *
- * Time stands still unless a client waits for a reply that time can bring: a timeout, a delayed reply, or a
- * job that will be queued again. Then the clock first runs like a wall clock. Once no client has sent or
- * received anything for 50 ms of real time, the clock jumps from timer to timer until a client gets a reply.
+ * The clock is paused unless a client is waiting for a timeout, a delayed reply or a requeued job. In that
+ * case, the clock first runs at real-time speed. After 50 ms of real time without client traffic, it jumps
+ * from timer to timer until a client receives a reply.
  *
- * Clients measure some times themselves. While a fault that ends by itself is on, such as `crash A for 1s`,
- * time passes at least as fast as real time: a client that tries to connect again waits for no reply. While a
- * fault delays a reply, time does not jump: a client with a shorter timeout gives up.
+ * Clients also have their own timers. During a timed fault such as `crash A for 1s`, the clock runs at least
+ * at real-time speed, because a reconnecting client is not waiting for a reply. While a fault delays a reply,
+ * the clock does not jump, so that a client with a shorter timeout can time out.
  *
- * A client that has got a job may be at work on it. As long as it is connected, the clock stops before that
- * job is queued again: until all clients have been silent for a longer time (mockd_options.idle_timeout_us),
- * or until a real cluster would have queued it again.
- */
+ * A connected client that fetched a job may still be processing it, so the clock pauses just before the job
+ * would be requeued. The clock resumes when all clients have been idle for mockd_options.idle_timeout_us, or
+ * when a real cluster would have requeued the job. */
 
 struct mockd;
 
-/* Starts the clock of `mockd --clock auto` for a cluster whose loop runs host_serve. */
+/* Starts the automatic clock (`mockd --clock auto`) for a cluster whose loop is run by host_serve. */
 struct auto_clock *auto_clock_new(struct mockd *cluster);
 
-/* Call it before the loop and the cluster are freed. NULL is fine. */
+/* Frees the clock. Must be called before the loop and cluster are freed. Does nothing if passed NULL. */
 void auto_clock_free(struct auto_clock *auto_clock);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The functions of mockd.h that create, run, inspect and free a cluster. Those that run steps are in
- * steps/step.c. */
+/* Implements the functions in mockd.h that create, run, inspect and free a cluster. The functions that run
+ * steps are in steps/step.c. */
 #include "mockd/cluster/cluster.h"
 
 #include "mockd/cluster/auto_clock.h"
@@ -19,7 +19,7 @@
 
 enum {
     LINK_DELAY_US = 1000,
-    SERVED_LINK_DELAY_US = 20, /* like a message from process to process */
+    SERVED_LINK_DELAY_US = 20, /* typical latency between two local processes */
     SILENCE_US = 5000000,
     BASE_PORT = 7711,
 };
@@ -34,7 +34,8 @@ static struct mockd_options with_defaults(const struct mockd_options *given, boo
         options.nodes = 1;
     if (options.seed == 0)
         options.seed = 1;
-    /* If a message took time, nodes could not copy a job while the clock stands still. */
+    /* Served clusters on virtual time default to no link delay, so that replication works while time is
+     * paused. */
     if (options.link_delay_us == 0)
         options.link_delay_us = !is_served                    ? LINK_DELAY_US
                                 : options.clock == MOCKD_WALL ? SERVED_LINK_DELAY_US
@@ -48,18 +49,18 @@ static struct mockd_options with_defaults(const struct mockd_options *given, boo
     return options;
 }
 
-static_assert(CLUSTER_NODES_MAX == 1000, "the message below has this number");
+static_assert(CLUSTER_NODES_MAX == 1000, "update the limit in the error message below");
 
 const char *mockd_options_check(const struct mockd_options *given)
 {
     struct mockd_options options = with_defaults(given, false);
 
     if (options.nodes < 1 || options.nodes > CLUSTER_NODES_MAX)
-        return "a cluster has 1 to 1000 nodes";
+        return "a cluster must have 1 to 1000 nodes";
     if (options.base_port < 1 || options.base_port > UINT16_MAX - options.nodes + 1)
-        return "the ports of all nodes must be from 1 to 65535";
+        return "all node ports must be between 1 and 65535";
     if (options.config != NULL && !config_accepts(bytes_of(options.config)))
-        return "each line of the configuration must be NAME VALUE, as CONFIG SET accepts it";
+        return "each configuration line must be a NAME VALUE pair that CONFIG SET accepts";
     return NULL;
 }
 
@@ -101,7 +102,7 @@ static void start_nodes(struct mockd *cluster, struct disk *disks)
     for (; cluster->process_count < cluster->options.nodes; cluster->process_count++)
         process_init(&cluster->processes[cluster->process_count], cluster, cluster->process_count,
                      disks != NULL ? &disks[cluster->process_count] : NULL);
-    cluster->options.config = NULL; /* the caller may free it now */
+    cluster->options.config = NULL; /* the string is borrowed, and the nodes have copied it */
     if (cluster->options.no_join)
         return;
     FOR_EACH_NODE_UP (node, cluster) {
@@ -119,7 +120,7 @@ static void init_bus(struct mockd *cluster, const struct cluster_options *given)
     cluster->bus->is_alias = given->is_here;
     cluster->bus->alias_ctx = given->here_ctx;
     cluster->bus->log = &cluster->log;
-    /* All addresses are set before the first node starts, as its nodes.conf may name any node. */
+    /* Assign all addresses before starting any node, because a nodes.conf file may refer to any of them. */
     for (int i = 0; i < cluster->options.nodes; i++) {
         cluster->bus->nodes[i].host = cluster->host;
         cluster->bus->nodes[i].port = given->ports != NULL ? given->ports[i] : cluster->options.base_port + i;
@@ -127,7 +128,7 @@ static void init_bus(struct mockd *cluster, const struct cluster_options *given)
 }
 
 #ifndef NDEBUG
-/* A node with thousands of jobs is checked less often: at each instant that would take minutes. */
+/* Checks the invariants of all nodes. Nodes with many jobs are checked less often to keep tests fast. */
 static void check_nodes(void *ctx)
 {
     struct mockd *cluster = ctx;
@@ -155,8 +156,9 @@ static void init_loop(struct mockd *cluster, const struct cluster_options *given
     cluster->loop->real_us = given->time.real_us;
 }
 
-/* Time starts at a whole second, as in a replay of what will happen: some of Disque's times have no
- * fractions. Real time then catches up. Jobs from a file, which a replay lacks, would come back too early. */
+/* Creates a clock that starts on a whole second, as in a replay, because Disque truncates some timestamps to
+ * seconds. If there are jobs to load from disk, starts at the exact time so that they are not requeued
+ * early. */
 static struct clock *new_clock(const struct real_time *time, const struct disk *disks, int count)
 {
     int64_t now_us = time->speed > 0 ? time->since_1970_us : MOCKD_EPOCH_US;
@@ -187,7 +189,8 @@ void cluster_begin(struct mockd *cluster, const struct cluster_options *given)
     struct mockd_options *options = &cluster->options;
     char nodes[16];
 
-    /* disque-server gives the text of its configuration file, which has more than CONFIG SET accepts. */
+    /* Skip validation for disque-server, whose configuration file may contain options that CONFIG SET
+     * rejects. */
     assert(given->config_words != NULL || mockd_options_check(&given->options) == NULL);
     *cluster = (struct mockd){.options = with_defaults(&given->options, given->loop != NULL),
                               .config_words = given->config_words,
@@ -239,7 +242,7 @@ struct mockd *mockd_new(const struct mockd_options *options)
         &(struct cluster_options){.options = options != NULL ? *options : (struct mockd_options){0}});
 }
 
-/* Clients are freed before the nodes whose jobs they wait for. */
+/* Clients must be freed before nodes, because blocked clients refer to the nodes' jobs. */
 void cluster_end(struct mockd *cluster)
 {
     auto_clock_free(cluster->auto_clock);
@@ -273,7 +276,7 @@ const char *cluster_unfinished(const struct mockd *cluster, const char **reason)
         *reason = entry->unfinished;
         return entry->text;
     }
-    *reason = "it was scheduled with `after` and has not run yet";
+    *reason = "the step was scheduled with `after` and has not run yet";
     LIST_FOR_EACH (const struct deferred_step, later, &cluster->deferred_steps, in_list)
         if (later->text != NULL)
             return later->text;
@@ -328,7 +331,7 @@ bool mockd_node_is_up(const struct mockd *cluster, int index)
 
 int mockd_node_index(const struct mockd *cluster, const char *name)
 {
-    struct bytes node = {name, strcspn(name, ".")}; /* without the connection's name */
+    struct bytes node = {name, strcspn(name, ".")}; /* strip the connection name */
     char address[HOST_SIZE + 8];
 
     for (int i = 0; i < cluster->process_count; i++) {
@@ -383,7 +386,7 @@ void mockd_record_refused(struct mockd *cluster, const char *name, const void *d
         recording_add_refused(cluster->recording, node, cluster_conn_name(name), request);
 }
 
-/* ---- The state of nodes ---- */
+/* ---- Inspection ---- */
 
 static struct node *node_at(const struct mockd *cluster, int index)
 {

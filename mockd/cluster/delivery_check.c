@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-enum { REVIEW_MIN = 4096 }; /* new jobs between two reviews */
+enum { REVIEW_MIN = 4096 }; /* minimum number of new jobs between pruning passes */
 
 static struct bytes key_of(const void *entry)
 {
@@ -66,8 +66,8 @@ static struct tracked_job *track(struct delivery_check *check, const struct job_
     return tracked;
 }
 
-/* True if no copy can be delivered any more. If the cluster had a fault, a copy may still be in a file or in
- * a message, until the job expires. */
+/* Returns true if the job can no longer be delivered. After a fault, a replica may survive in a file or an
+ * in-flight message, so the job is not considered finished until it expires. */
 static bool is_finished(const struct delivery_check *check, const struct tracked_job *tracked)
 {
     bool is_done = tracked->done && check->had_no_fault(check->ctx, tracked->added_at_us);
@@ -75,8 +75,8 @@ static bool is_finished(const struct delivery_check *check, const struct tracked
     return (is_done || tracked->ends_at_us <= check->now_us) && !check->is_held(check->ctx, &tracked->id);
 }
 
-/* Drops the jobs that are finished, and were finished at the last review too: messages that were on their way
- * then have arrived. Keeps one of each queue, as `drain` refuses queues that never had a job. */
+/* Drops jobs that were finished in two consecutive passes, which gives in-flight messages time to arrive. One
+ * job per queue is retained, because `drain` rejects queues that never had a job. */
 static void review(struct delivery_check *check)
 {
     size_t alive = 0;
@@ -101,24 +101,24 @@ static void review(struct delivery_check *check)
     check->review_at = check->count + (alive > REVIEW_MIN ? alive : REVIEW_MIN);
 }
 
-/* Counts the job for the first finding that is true of it. */
+/* Counts the job under the first finding that applies to it, if any. */
 static void judge(const struct delivery_check *check, const struct tracked_job *tracked,
                   struct delivery_report *report)
 {
     bool is_again = tracked->deliveries > 1;
-    /* Delivered after all nodes should know of its ACKJOB, without a fault. */
+    /* Detect a redelivery in a fault-free cluster after the ACKJOB should have reached every node. */
     bool is_after_ack = is_again && tracked->acked_at_us != 0 &&
                         check->now_us - tracked->acked_at_us > check->link_delay_us &&
                         !tracked->was_forgotten && check->had_no_fault(check->ctx, tracked->added_at_us);
     const bool findings[] = {
-        /* A job is not lost while any node has it. Whether that node will deliver it is not checked. It may
-         * be lost if all nodes that had it lost it. */
+        /* A job is not lost while any node holds it, even if that node never delivers it. Losing a job is
+         * allowed if every holder lost its replica. */
         [DELIVERY_LOST] = tracked->deliveries == 0 && tracked->has_reply && !tracked->is_at_most_once &&
                           !tracked->done && tracked->ends_at_us > check->now_us &&
                           tracked->forgotten < tracked->repl && !check->is_held(check->ctx, &tracked->id),
         [DELIVERY_UNEXPECTED] = tracked->deliveries == 1 && !tracked->is_added,
         [DELIVERY_TWICE] = is_again && tracked->is_at_most_once,
-        /* After YOURJOBS has moved a job, Disque delivers it so too (S-05, S-31). */
+        /* Imported jobs are exempt, because Disque itself can redeliver them after an ACK (S-05, S-31). */
         [DELIVERY_RESURRECTED] = is_after_ack && !tracked->is_imported,
         [DELIVERY_IMPORTED_ACK_LOST] = is_after_ack,
         [DELIVERY_DUPLICATE] = is_again,
@@ -151,9 +151,8 @@ static void add(struct delivery_check *check, const struct job *job)
     check->so_far.maybe++;
 }
 
-/* A node has no use for its copy any more, or has forgotten it. Clients can also acknowledge IDs of unknown
- * jobs.
- */
+/* Records that a job was acknowledged, deleted, evicted or lost on a node. `tracked` may be NULL, because
+ * clients can acknowledge unknown job IDs. */
 static void end(struct delivery_check *check, struct tracked_job *tracked, enum node_event event)
 {
     if (tracked == NULL)
@@ -202,7 +201,7 @@ void delivery_check_take(struct delivery_check *check, int64_t now_us, int node,
         break;
     case ADDED_FROM_FILE:
         tracked = track(check, id);
-        tracked->is_added = true; /* perhaps before this run */
+        tracked->is_added = true; /* the job may have been added in an earlier run */
         tracked->forgotten -= tracked->forgotten > 0;
         break;
     case ADDED_IMPORT:

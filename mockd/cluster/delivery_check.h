@@ -7,15 +7,15 @@
 #include "mockd/node/event.h"
 #include "mockd/node/job_id.h"
 
-/* The step `check delivery`: finds jobs that were lost, and jobs that were delivered too often. All nodes of
- * the cluster report what happens to each job. A job is tracked as long as a copy of it could be delivered.
+/* Implements the `check delivery` step, which detects lost jobs and excess deliveries. Every node reports its
+ * job events here, and each job is tracked for as long as a replica could still be delivered.
  *
- * This is not read from the event log, as history.h is: a cluster without a log is checked too, and the log
- * drops its oldest events, while a job can be lost that was added long ago. */
+ * Unlike history.h, this module does not use the event log. Logging may be disabled, and the log discards old
+ * events that would be needed to detect the loss of an old job. */
 
-/* What it can find: the word of the step, and how often it is accepted by default. The first four break a
- * promise of Disque. Each delivery, and each job that is not delivered, is counted for the first finding that
- * is true of it. */
+/* The possible findings, each with its step keyword and the default number of occurrences allowed. The first
+ * four violate Disque's guarantees. Each delivery and each undelivered job is counted under the first finding
+ * that applies. */
 /* clang-format off */
 #define DELIVERY_FINDINGS(X) \
     X(LOST,              "lost",              0) \
@@ -33,77 +33,77 @@ enum delivery_finding {
         DELIVERY_FINDING_COUNT
 };
 
-/* All words, with a space before each. */
+/* DELIVERY_WORDS expands to a string of all finding keywords, each preceded by a space. */
 #define DELIVERY_WORD(finding, word, max) " " word
 #define DELIVERY_WORDS                    DELIVERY_FINDINGS(DELIVERY_WORD)
 
 struct delivery_report {
-    uint64_t added; /* how many jobs had an ADDJOB that replied with an ID */
-    uint64_t maybe; /* how many jobs had an ADDJOB that did not reply with an ID, although copies may exist */
-    uint64_t delivered; /* how many jobs were delivered at least once */
+    uint64_t added;     /* number of jobs whose ADDJOB returned an ID */
+    uint64_t maybe;     /* number of jobs whose ADDJOB returned no ID but may have created replicas */
+    uint64_t delivered; /* number of jobs delivered at least once */
     uint64_t found[DELIVERY_FINDING_COUNT];
-    struct job_id first[DELIVERY_FINDING_COUNT]; /* valid if found[…] is not 0 */
+    struct job_id first[DELIVERY_FINDING_COUNT]; /* first job with each finding; valid if found[i] > 0 */
 };
 
-/* Returns true if the cluster has had no fault since this time. */
+/* Returns true if the cluster has been fault-free since `since_us`. */
 typedef bool delivery_no_fault_fn(void *ctx, int64_t since_us);
 
-/* Returns true if any node has this job. */
+/* Returns true if any node holds a replica of the job. */
 typedef bool delivery_held_fn(void *ctx, const struct job_id *id);
 
-/* What has happened to one job. */
+/* The delivery history of one job. */
 struct tracked_job {
     struct job_id id;
-    struct buffer queue; /* its name, and the body of the job, if a client has added it */
+    struct buffer queue; /* queue name; like `body`, set only if a client added the job */
     struct buffer body;
-    bool is_added; /* an ADDJOB has added it, or it was loaded from a file */
+    bool is_added; /* true if the job was added by ADDJOB or loaded from a file */
     bool has_reply;
     bool is_at_most_once;
     bool is_imported;
-    bool done;          /* acknowledged, deleted or expired */
-    bool is_deleted;    /* it was over by a DELJOB, not by an acknowledgement */
-    bool is_expired;    /* its time to live was over before a client had got it */
-    bool was_forgotten; /* a node has forgotten it; a restart does not undo that */
-    bool is_finished;   /* no copy could be delivered any more at the last review */
-    unsigned repl;      /* if this many nodes have forgotten the job, its loss is no defect */
-    unsigned forgotten; /* how many nodes have forgotten the job */
+    bool done;          /* true if the job was acknowledged, deleted or expired */
+    bool is_deleted;    /* true if DELJOB or expiry removed the job before it was acknowledged */
+    bool is_expired;    /* true if the job expired before it was delivered */
+    bool was_forgotten; /* true if any node lost its replica, even if a restart restored it */
+    bool is_finished;   /* true if the last pruning pass found the job no longer deliverable */
+    unsigned repl;      /* replication factor; losing this many replicas may lose the job */
+    unsigned forgotten; /* number of nodes that lost their replica */
     uint64_t deliveries;
     uint64_t nacks;
-    int node;            /* the node that queued or delivered the job last */
-    int64_t added_at_us; /* 0: not added in this run */
-    int64_t acked_at_us; /* when the first ACKJOB came; 0: there was none */
-    int64_t ends_at_us;  /* when its time to live is over */
+    int node;            /* index of the node that last queued or delivered the job */
+    int64_t added_at_us; /* time of the ADDJOB, or 0 if the job was not added in this run */
+    int64_t acked_at_us; /* time of the first ACKJOB, or 0 if there was none */
+    int64_t ends_at_us;  /* time when the job's TTL expires */
     struct map_link by_id;
     struct list_node in_list;
 };
 
 struct delivery_check {
     struct map by_id;
-    struct list_node jobs; /* oldest first */
+    struct list_node jobs; /* tracked jobs, oldest first */
     size_t count;
-    struct map dropped_by_queue; /* for each queue, one finished job that was dropped */
-    struct list_node dropped;    /* the same jobs */
-    size_t review_at;            /* the next review is due when `count` reaches this */
+    struct map dropped_by_queue; /* one pruned job per queue, keyed by queue name */
+    struct list_node dropped;    /* list of the jobs in dropped_by_queue */
+    size_t review_at;            /* value of `count` that triggers the next pruning pass */
     int64_t now_us;
     int64_t link_delay_us;
     delivery_no_fault_fn *had_no_fault;
     delivery_held_fn *is_held;
     void *ctx;
-    struct delivery_report so_far; /* what was found so far, but for jobs that no client has got yet */
+    struct delivery_report so_far; /* running totals, excluding findings for undelivered jobs */
 };
 
-/* link_delay_us is how long a message takes from node to node: another node can still deliver a job for so
- * long after its ACKJOB. */
+/* Creates a delivery checker. `link_delay_us` is the latency between nodes, which is how long after an ACKJOB
+ * another node may still legitimately deliver the job. */
 struct delivery_check *delivery_check_new(int64_t link_delay_us, delivery_no_fault_fn *had_no_fault,
                                           delivery_held_fn *is_held, void *ctx);
 
-/* Accepts NULL. */
+/* Frees the checker. Does nothing if `check` is NULL. */
 void delivery_check_free(struct delivery_check *check);
 
-/* The findings so far. */
+/* Fills `report` with the findings as of `now_us`. */
 void delivery_check_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report);
 
-/* Takes an event of a node; see node_event_fn. The check ignores those that it does not need. */
+/* Processes a node event (see node_event_fn). Events unrelated to delivery are ignored. */
 void delivery_check_take(struct delivery_check *check, int64_t now_us, int node, enum node_event event,
                          const struct job_id *id);
 

@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-/* Why no copy on this node can be confirmed, or NULL. */
+/* Returns the reason why `peer` cannot confirm a replica of the job, or NULL if no cause is found. */
 static const char *find_trouble(const struct mockd *cluster, const struct job *job, const struct peer *peer)
 {
     int from = job_node(job)->self->address.bus_index, to = peer->address.bus_index;
@@ -20,7 +20,7 @@ static const char *find_trouble(const struct mockd *cluster, const struct job *j
     if (node->is_frozen)
         return "is frozen";
     if (link_is_cut(cluster->link_faults, from, to) || link_is_cut(cluster->link_faults, to, from))
-        return "cannot be reached";
+        return "is unreachable";
     if (!node_keeps_new_jobs(node))
         return node->self->is_leaving ? "is leaving" : "is out of memory";
     return (queue_get_pause((struct node *)node, job_queue_name(job)) & PAUSED_IN) != 0
@@ -36,7 +36,7 @@ bool missing_replicas_explain(const struct mockd *cluster, const struct job *job
     int named = 0;
 
     assert(job->state == JOB_WAIT_REPL);
-    buffer_printf(out, "ADDJOB needs %d copies", job->repl);
+    buffer_printf(out, "ADDJOB needs %d replicas", job->repl);
     for (size_t i = 0; i < node->peer_count; i++) {
         if (node_set_has(&job->nodes_confirmed, i) ||
             (trouble = find_trouble(cluster, job, node->peers[i])) == NULL)
@@ -49,7 +49,7 @@ bool missing_replicas_explain(const struct mockd *cluster, const struct job *job
         return false;
     }
     if (copies > 0)
-        buffer_printf(out, ": ask for fewer by REPLICATE %zu", copies);
+        buffer_printf(out, ": lower REPLICATE to %zu", copies);
     return true;
 }
 

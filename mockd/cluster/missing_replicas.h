@@ -6,16 +6,16 @@
 
 struct job;
 
-/* Why an ADDJOB gets fewer copies than it asks for by REPLICATE. Only the cluster knows: to the node that
- * asks, a node that is down, frozen or cut off looks the same. */
+/* Explains why an ADDJOB cannot reach its replication factor. This requires a cluster-wide view, because a
+ * node cannot tell whether a peer is down, frozen or partitioned. */
 
-#define COPIES_FAILED "failed: " /* begins the event of missing_replicas_log */
+#define COPIES_FAILED "failed: " /* prefix of the events logged by missing_replicas_log */
 
-/* Says which nodes keep no copy of a job in state JOB_WAIT_REPL, and why. Returns false if no other node is
- * the cause. */
+/* Appends a diagnosis that lists the nodes unable to replicate a JOB_WAIT_REPL job, with the reason for each.
+ * Returns false if there are no such nodes. */
 bool missing_replicas_explain(const struct mockd *cluster, const struct job *job, struct buffer *out);
 
-/* Logs that for each client that waits for the copies. Call it when the node gives up. */
+/* Logs the diagnosis for each client blocked on the job. Call this when the node abandons replication. */
 void missing_replicas_log(struct mockd *cluster, const struct node *node, const struct job_id *id);
 
 #endif

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The node still runs a command, so it is freed by a timer. */
+/* Defers freeing the node to a timer, because the node is still executing a command. */
 static void on_exit_of_node(void *ctx, const char *problem)
 {
     struct process *process = ctx;
@@ -111,7 +111,7 @@ void process_set_frozen(struct process *process, bool is_frozen)
         return;
     node->is_frozen = is_frozen;
     note_trouble(process);
-    process->cluster->loop->wakes++; /* --clock auto looks again who can get a reply */
+    process->cluster->loop->wakes++; /* make the automatic clock recheck blocked clients */
     log_event(&process->cluster->log, EVENT_NODE, .node = node->name,
               .word = is_frozen ? "frozen" : "thawed");
     if (is_frozen)
@@ -144,8 +144,8 @@ void process_skew(struct process *process, int64_t skew_us)
     node_skew(process->node, skew_us);
 }
 
-/* The node is cut off first: freeing its clients and jobs must not send messages. nodes.conf on a real disk
- * is written at each change; one in memory is written only here. */
+/* The node is disconnected first, so that freeing its clients and jobs sends no messages. An in-memory
+ * nodes.conf is written only here, whereas a real file is written on every change. */
 void process_end(struct process *process, bool is_crash)
 {
     struct node *node = process->node;
@@ -179,8 +179,9 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
     *process = (struct process){.cluster = cluster, .index = index};
     process->disk = disk != NULL ? disk : &process->own_disk;
     process->ends = (struct timer){.fire = on_end};
-    /* The random numbers of a node depend on the number of its run, so that no job gets the ID of an older
-     * one. If only the jobs are left of earlier runs, any other number than 0 is likely to be new. */
+    /* The run number seeds the node's random generators, so that job IDs are not reused after a restart. If
+     * nodes.conf is missing, use the size of the append-only file, which is unlikely to match an earlier
+     * run. */
     process->runs = disk_has(process->disk, DISK_NODES_CONF)
                         ? nodes_conf_run(disk_bytes(process->disk, DISK_NODES_CONF)) + 1
                         : disk_bytes(process->disk, DISK_JOBS).size;

@@ -2,8 +2,8 @@
 #ifndef MOCKD_CLUSTER_PROCESS_H
 #define MOCKD_CLUSTER_PROCESS_H
 
-/* Starts, ends and restarts a node. A struct process remains when its node crashes or stops, and keeps what a
- * restart needs: the disk, and how far its clock is off. */
+/* Starts, stops and restarts a node. A struct process outlives its node and keeps the state that is needed
+ * for a restart: the disk and the clock skew. */
 
 #include "mockd/mockd.h"
 #include "mockd/node/disk.h"
@@ -13,45 +13,45 @@ struct process {
     struct mockd *cluster;
     int index;
     struct node *node; /* NULL while the node is down */
-    const char *error; /* why the node could not start or go on, else NULL */
-    struct disk *disk; /* own_disk, or one that the creator of the cluster owns */
+    const char *error; /* reason the node failed to start or exited, or NULL */
+    struct disk *disk; /* points to own_disk or to a disk owned by the cluster's creator */
     struct disk own_disk;
-    struct node_id id;        /* the ID of the node; see process_id */
-    int64_t skew_us;          /* how far the node's clock is ahead; kept while the node is down */
-    uint64_t runs;            /* how often the node was started */
-    uint64_t *received;       /* how often each command was received, for the step `expect` */
-    int64_t last_fault_at_us; /* when the node was last down, frozen or skewed; 0: never */
-    bool has_ended;           /* the node has ended by SHUTDOWN or the like, and will not be restarted */
-    struct timer ends;        /* ends the node after a command such as SHUTDOWN */
+    struct node_id id;        /* cached node ID; use process_id to read it */
+    int64_t skew_us;          /* the node's clock skew, preserved across restarts */
+    uint64_t runs;            /* number of times the node has been started */
+    uint64_t *received;       /* per-command request counts, used by the `expect` step */
+    int64_t last_fault_at_us; /* last time the node was down, frozen or skewed; 0 if never */
+    bool has_ended;           /* true if the node exited (as on SHUTDOWN) and will not be restarted */
+    struct timer ends;        /* stops the node after a command such as SHUTDOWN returns */
 };
 
-/* Creates the process and starts its node. The disk is borrowed; NULL: files are in memory. */
+/* Initializes the process and starts its node. `disk` is borrowed; pass NULL to keep files in memory. */
 void process_init(struct process *process, struct mockd *cluster, int index, struct disk *disk);
 
-/* Frees the node and the files in memory. The node's clients must be gone. */
+/* Frees the node and its in-memory files. All of the node's clients must already be closed. */
 void process_fini(struct process *process);
 
-/* Starts the node, which must be down, with what its disk holds. Returns NULL, or why the node cannot start:
- * then it stays down. */
+/* Starts a stopped node from the state on its disk. Returns NULL on success. On failure, returns an error
+ * message and leaves the node down. */
 const char *process_start(struct process *process);
 
-/* Ends the node, which must be up: by a crash, or by an orderly shutdown. Loses the jobs that are not in its
- * append-only file. */
+/* Stops a running node, simulating either a crash or a clean shutdown. Jobs that are not in the append-only
+ * file are lost. */
 void process_end(struct process *process, bool is_crash);
 
-/* Freezes the node, which must be up, as SIGSTOP does; or lets it continue. */
+/* Freezes or thaws a running node, simulating SIGSTOP or SIGCONT. */
 void process_set_frozen(struct process *process, bool is_frozen);
 
-/* Makes the node, which must be up, refuse new connections; or accept them again. */
+/* Sets whether a running node refuses new connections. */
 void process_set_refusing(struct process *process, bool is_refusing);
 
-/* Sets the wall clock of the node, which must be up, ahead of the cluster's. */
+/* Sets the offset of a running node's wall clock from the cluster clock. */
 void process_skew(struct process *process, int64_t skew_us);
 
-/* Connects a client in memory. NULL if the node is down or refuses. */
+/* Opens an in-memory client connection. Returns NULL if the node is down or is refusing connections. */
 struct mockd_conn *process_connect(struct process *process, const char *name);
 
-/* The ID of the node, up or down. The pointer is valid as long as the process. */
+/* Returns the node's ID, even if the node is down. The pointer is valid for the lifetime of the process. */
 const struct node_id *process_id(struct process *process);
 
 #endif

@@ -36,7 +36,7 @@ void recording_drop(struct recording *recording, struct recorded_event *event)
     free_if_unused(conn);
 }
 
-/* Steps that still run stay, and places, as something refers to them. */
+/* Evicts the oldest events to enforce the size limit, except running steps and placeholders still in use. */
 static void drop_oldest(struct recording *recording)
 {
     LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
@@ -76,7 +76,7 @@ void recording_find_words(struct recording *recording)
             find_words(event);
 }
 
-/* The newest event stays even if it is too long. */
+/* Appends an event. Eviction happens first, so the new event is kept even if it exceeds the size limit. */
 static struct recorded_event *add_event(struct recording *recording, struct recorded_conn *conn,
                                         enum recorded_kind kind, struct bytes data)
 {
@@ -98,7 +98,7 @@ static struct recorded_event *add_event(struct recording *recording, struct reco
 
 /* ---- Clients ---- */
 
-/* Keeps the name of the connection, or else the one that CLIENT SETNAME gave it. */
+/* Records the connection's name, falling back to the name set with CLIENT SETNAME. */
 static void note_name(struct recorded_conn *conn, const struct session *session)
 {
     struct bytes name = bytes_of(session->name);
@@ -132,8 +132,8 @@ static struct recorded_conn *conn_of(struct recording *recording, struct session
     return conn;
 }
 
-/* Adds what the client has done. If its node stood still then, that was earlier, and the order in which the
- * node reads its connections depends on it. */
+/* Records client input. Input sent while the node was suspended is inserted at the connection's placeholder,
+ * because the arrival order determines the order in which the node reads its connections. */
 static void add_input(struct recording *recording, struct recorded_conn *conn, enum recorded_kind kind,
                       struct bytes data)
 {
@@ -168,7 +168,7 @@ static void take_place(struct recording *recording, struct recorded_conn *conn)
     conn->place->is_running = conn->is_early = true;
 }
 
-/* Frees the connection if that is not used any more. */
+/* Removes the connection's placeholder, if any, and frees the connection if it is no longer referenced. */
 static void leave_place(struct recording *recording, struct recorded_conn *conn)
 {
     struct recorded_event *place = conn->place;
@@ -180,13 +180,13 @@ static void leave_place(struct recording *recording, struct recorded_conn *conn)
         free_if_unused(conn);
 }
 
-/* True if the client gets its output later: because of a fault or DEBUG SLEEP. */
+/* Returns true if the client's output is being delayed by a fault or by DEBUG SLEEP. */
 static bool is_delayed(const struct session *session)
 {
     return session->throttle != NULL || client_is_frozen(&session->client);
 }
 
-/* Records each whole reply in conn->held. */
+/* Records each complete reply buffered in conn->pending_output. */
 static void record_replies(struct recording *recording, struct recorded_conn *conn)
 {
     struct bytes rest = {conn->held.data, conn->held.size};
@@ -223,7 +223,7 @@ static void record_end(struct recording *recording, struct recorded_conn *conn, 
     conn->ended_at = recording->count;
 }
 
-/* Notes the fault at the last request of the client, unless that was dropped. */
+/* Attaches the fault to the client's most recent request, unless that request was evicted. */
 static void note_fault(const struct recording *recording, const struct recorded_conn *conn, const char *fault)
 {
     struct recorded_event *event;
@@ -232,7 +232,7 @@ static void note_fault(const struct recording *recording, const struct recorded_
         event = container_of(at, struct recorded_event, in_list);
         if (event->conn != conn || event->kind != RECORDED_REQUEST)
             continue;
-        free(event->failure); /* the text of an earlier fault */
+        free(event->failure); /* replace any earlier fault on this request */
         event->failure = xmemdup(fault, strlen(fault) + 1);
         return;
     }
@@ -286,9 +286,9 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
     return step;
 }
 
-/* ---- The whole recording ---- */
+/* ---- Lifecycle ---- */
 
-/* Appends the parameters whose value is not the default, as lines that CONFIG SET accepts. */
+/* Appends a NAME VALUE line for each non-default parameter that CONFIG SET accepts. */
 static void add_changed(const struct config *config, struct buffer *lines)
 {
     struct buffer line = {0};
@@ -312,7 +312,8 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
     recording->start_us = clock_now_us(cluster->clock);
     list_init(&recording->events);
     list_init(&recording->conns);
-    /* The configuration can also come from files of the nodes, and from the command line of disque-server. */
+    /* Without usable configuration text, read the settings that the first node loaded from files or
+     * arguments. */
     if (config != NULL && config_accepts(bytes_of(config)))
         buffer_add_text(&recording->config, config);
     else if (cluster->processes[0].node != NULL)

@@ -5,97 +5,96 @@
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/session.h"
 
-/* What has happened in a cluster: the requests and replies of its clients, and the steps that were run.
- * steps/save.c writes it as a scenario. When it gets too long, the oldest events are dropped. */
+/* A record of a cluster's client requests, replies and steps, which steps/save.c can save as a scenario. The
+ * oldest events are evicted when the recording exceeds its size limit. */
 struct recording {
-    struct observer observer; /* what loop->observer points to */
+    struct observer observer; /* installed as loop->observer */
     const struct clock *clock;
-    int64_t start_us;             /* when the cluster began */
-    struct mockd_options options; /* the options of the cluster */
-    struct buffer config;         /* options.config */
-    struct node_id *node_ids;     /* the IDs with which the nodes began */
-    struct list_node events;      /* the oldest first */
-    struct list_node conns;       /* the connections, the oldest first */
-    uint64_t count;               /* how many events there were so far */
-    size_t size;                  /* how many bytes the events take */
+    int64_t start_us;             /* time when the cluster started */
+    struct mockd_options options; /* copy of the cluster's options */
+    struct buffer config;         /* storage for options.config */
+    struct node_id *node_ids;     /* initial ID of each node */
+    struct list_node events;      /* recorded events, oldest first */
+    struct list_node conns;       /* recorded connections, oldest first */
+    uint64_t count;               /* total number of events, including evicted ones */
+    size_t size;                  /* memory used by the events, in bytes */
     uint64_t dropped_requests;
-    int64_t dropped_until_us; /* when the newest event that was dropped happened */
+    int64_t dropped_until_us; /* time of the most recently evicted event */
 };
 
 enum recorded_kind {
     RECORDED_STEP,
-    RECORDED_PLACE,   /* where to insert what a client does while its node stands still; never written */
-    RECORDED_OPEN,    /* a client connects, and sends nothing yet */
-    RECORDED_REQUEST, /* its words as an array of the Redis protocol */
-    RECORDED_INPUT,   /* bytes that are no request */
-    RECORDED_CLOSE,   /* the client closes the connection */
-    RECORDED_REFUSED, /* a request that the client could not send: the node refused the connection */
+    RECORDED_PLACE,   /* insertion point for input sent to a suspended node; never saved */
+    RECORDED_OPEN,    /* a client connected but has not sent anything yet */
+    RECORDED_REQUEST, /* a request, encoded as a RESP array */
+    RECORDED_INPUT,   /* input that is not a valid request */
+    RECORDED_CLOSE,   /* the client closed the connection */
+    RECORDED_REFUSED, /* a request that was not sent because the connection was refused */
 
-    /* What clients receive: */
-    RECORDED_REPLY, /* one whole reply */
-    RECORDED_END,   /* the connection ended: "closed" or "reset" */
+    /* The remaining kinds are events that a client receives. */
+    RECORDED_REPLY, /* one complete reply */
+    RECORDED_END,   /* the server ended the connection; the data is "closed" or "reset" */
 };
 
-/* A client connection of which there are events. */
+/* A client connection that appears in the recording. */
 struct recorded_conn {
     struct list_node in_list;
     int node;
-    uint64_t number;              /* its number in CLIENT LIST */
-    uint64_t connection;          /* see struct session */
-    uint64_t opened_after;        /* see struct session */
-    char *name;                   /* the last one that the client had; NULL: none */
-    uint64_t opened_at;           /* the numbers of its first and its last event */
-    uint64_t ended_at;            /* UINT64_MAX: the connection is open */
-    size_t event_count;           /* how many of its events are kept */
-    struct buffer held;           /* output that comes later, or is no whole reply yet */
-    struct recorded_event *place; /* RECORDED_PLACE; or NULL */
-    bool is_early;                /* its node stood still or refused others: a replay opens it at its time */
+    uint64_t number;              /* client ID, as shown by CLIENT LIST */
+    uint64_t connection;          /* copy of session->connection */
+    uint64_t opened_after;        /* copy of session->opened_after */
+    char *name;                   /* most recent client name, or NULL */
+    uint64_t opened_at;           /* sequence number of the connection's first event */
+    uint64_t ended_at;            /* event count at close, or UINT64_MAX while open */
+    size_t event_count;           /* number of retained events for this connection */
+    struct buffer held;           /* delayed output or an incomplete reply */
+    struct recorded_event *place; /* the connection's RECORDED_PLACEHOLDER event, or NULL */
+    bool is_early;                /* true if a replay must connect at the recorded time */
 
-    /* Only steps/save.c uses these. Between its calls, all that follow by_label are 0. */
-    char label[SESSION_NAME_SIZE + 16]; /* "A.worker" */
-    struct recorded_event *oldest;      /* the first request without a reply, or NULL */
+    /* Scratch fields for steps/save.c. The fields after by_label are zero between saves. */
+    char label[SESSION_NAME_SIZE + 16]; /* client name in the scenario, such as "A.worker" */
+    struct recorded_event *oldest;      /* oldest unanswered request, or NULL */
     struct map_link by_label;
-    struct recorded_event *request; /* its last request */
-    unsigned unheard;               /* how many requests have replies that are left out */
-    bool is_waiting;                /* it waits for a reply */
-    bool is_monitor;                /* it has sent MONITOR: the rest is left out */
-    bool is_open;                   /* it is open in the scenario */
+    struct recorded_event *request; /* most recent request */
+    unsigned unheard;               /* number of upcoming replies to omit */
+    bool is_waiting;                /* true if the client is waiting for a reply */
+    bool is_monitor;                /* true after MONITOR; later events are omitted */
+    bool is_open;                   /* true if the scenario has opened the connection */
 };
 
 struct recorded_event {
     struct list_node in_list;
     enum recorded_kind kind;
     int64_t at_us;
-    struct recorded_conn *conn; /* NULL: a step */
-    bool is_left_out;           /* steps/save.c does not write it */
-    bool is_expected;           /* a step `expect` has counted this request */
-    bool is_running;            /* a step: see recording_add_step; a place: the node has not read all */
-    char *failure;              /* what a step has found, or the fault that has hit a request; or NULL */
-    struct bytes *words;        /* the words of a request, in its data; NULL until recording_find_words */
+    struct recorded_conn *conn; /* the client connection, or NULL for a step */
+    bool is_left_out;           /* true if steps/save.c omits this event */
+    bool is_expected;           /* true if an `expect` step has consumed this request */
+    bool is_running;            /* true for an unfinished step or a placeholder still in use */
+    char *failure;              /* a step's failure message, the fault that hit a request, or NULL */
+    struct bytes *words;        /* arguments, pointing into `data`; see recording_parse_requests */
     size_t word_count;
     size_t size;
-    char data[]; /* a NUL follows */
+    char data[]; /* NUL-terminated payload */
 };
 
-/* Starts to record a cluster whose nodes have started, with the configuration of its options or NULL. Jobs
- * that they have loaded from files of an earlier process are not in the recording. */
+/* Starts recording a cluster whose nodes are already running. `config` is the configuration text from the
+ * cluster's options, or NULL. Jobs loaded from an earlier process's files are not recorded. */
 struct recording *recording_new(struct mockd *cluster, const char *config);
 
-/* NULL is fine. Call it after the sessions of the cluster are freed. */
+/* Frees the recording. Must be called after the cluster's sessions are freed. Does nothing if passed NULL. */
 void recording_free(struct recording *recording);
 
-/* Adds a request that a client could not send, as the node refused the connection. The name is the client's.
- */
+/* Records a request that the client `name` could not send because the node refused the connection. */
 void recording_add_refused(struct recording *recording, int node, const char *name, struct bytes request);
 
-/* Adds a step that begins now. The event is valid until you reset its is_running. */
+/* Records the start of a step. The returned event remains valid until the caller clears is_running. */
 struct recorded_event *recording_add_step(struct recording *recording, const char *text);
 
-/* Sets the words of all requests. Call it before they are read: most recordings are never read, and requests
- * take less time and memory without. */
+/* Splits all recorded requests into arguments. Call this before reading event->words. Parsing is deferred to
+ * save time and memory, because most recordings are never read. */
 void recording_find_words(struct recording *recording);
 
-/* Drops an event that had no effect. */
+/* Removes an event from the recording and frees it. */
 void recording_drop(struct recording *recording, struct recorded_event *event);
 
 #endif

@@ -64,16 +64,16 @@ const char *node_load(struct node *node)
 
     if (config_read(&node->config, disk_bytes(node->disk, DISK_CONFIG)).data != NULL ||
         config_read(&node->config, bytes_of(words)).data != NULL)
-        return "its configuration file is broken";
-    /* The port in the file is ignored: the node listens where the cluster says. */
+        return "invalid configuration file";
+    /* Ignore the port in the configuration file, because the cluster assigns each node's port. */
     node->config.numbers[CONFIG_PORT] = node->self->address.port;
     if (!is_new && !nodes_conf_load(node, disk_bytes(node->disk, DISK_NODES_CONF)))
         return "corrupted cluster config file";
     if (!is_new)
         membership_changed(node);
-    /* A new node must save its ID. A known node can start although the disk is full. */
+    /* A new node must persist its ID, but an existing node can start even if the disk is full. */
     if (disk_path(node->disk, DISK_NODES_CONF) != NULL && nodes_conf_save(node) != 0 && is_new)
-        return "its nodes.conf cannot be written";
+        return "cannot write nodes.conf";
     heartbeat_start(node);
     memory_review(node);
     return aof_start(node);
@@ -93,7 +93,8 @@ static void read_inbox(struct timer *timer)
         clock_arm(node->clock, timer, clock_now_us(node->clock));
 }
 
-/* All that was due is done. Clients that have got a reply from it go on before the node reads. */
+/* Runs after all overdue timers have fired. Reading the inbox is deferred once more, so that clients that
+ * received a reply from those timers can run first. */
 static void on_resumed(struct timer *timer)
 {
     const struct node *node = container_of(timer, struct node, reads);

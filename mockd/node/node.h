@@ -9,11 +9,11 @@
 #include "mockd/node/peer.h"
 #include "mockd/sim/log.h"
 
-/* What one Disque node knows. Signs such as §6.3 and S-31 in this code are places in docs/disque.md. */
+/* The state of a Disque node. References such as §6.3 and S-31 point to docs/disque.md. */
 
 enum { TICK_US = 100000 };
 
-/* What CONFIG RESETSTAT clears. */
+/* Statistics that are cleared by CONFIG RESETSTAT. */
 struct node_stats {
     uint64_t connections;
     uint64_t rejected;
@@ -22,63 +22,62 @@ struct node_stats {
     uint64_t output_bytes;
 };
 
-/* Called when the node ends its process. `problem` is NULL after SHUTDOWN, else the reason, a constant. The
- * callee frees the node later, as a command still uses it. */
+/* Called when the node exits. `error` is a static string, or NULL after SHUTDOWN. The callback must defer
+ * freeing the node, because the current command is still using it. */
 typedef void node_exit_fn(void *ctx, const char *problem);
 
-/* Called when something happens on the node. `id` is that of the job, or NULL. */
+/* Called for each node event. `id` is the ID of the affected job, or NULL. */
 typedef void node_event_fn(void *ctx, enum node_event event, const struct job_id *id);
 
-/* One Disque node, without sockets: conn/ brings the commands of its clients, the bus the messages of other
- * nodes. */
+/* A single Disque node. It has no sockets: client commands arrive through conn/, and messages from other
+ * nodes arrive through the bus. */
 struct node {
-    /* The caller of node_new sets these. All pointers are borrowed. */
-    int process_id; /* shown by INFO; 0 is shown as 1 */
+    /* The caller of node_new sets the following fields. All pointers are borrowed. */
+    int process_id; /* PID reported by INFO; 0 is reported as 1 */
     struct clock *clock;
     struct bus *bus;
     struct log *log;
     struct disk *disk;
-    const char *config_words; /* lines that follow its configuration file; or NULL */
-    node_exit_fn *on_exit;    /* or NULL */
+    const char *config_words; /* lines applied after the configuration file, or NULL */
+    node_exit_fn *on_exit;    /* may be NULL */
     node_event_fn *on_event;
-    enum node_event events_end; /* on_event is called for the events before this one */
-    void *ctx;                  /* the argument of on_event and on_exit */
-    uint64_t *received;         /* a counter for each command of command_table, or NULL */
-    const struct address
-        *announced;  /* the address that each node of this process names, see peer_announced */
-    int64_t skew_us; /* its wall clock minus the cluster's clock */
+    enum node_event events_end;      /* exclusive upper bound of the events passed to on_event */
+    void *ctx;                       /* user data passed to on_event and on_exit */
+    uint64_t *received;              /* one counter per command_table entry, or NULL */
+    const struct address *announced; /* client-facing address of each local node */
+    int64_t skew_us;                 /* offset of the node's wall clock from the cluster clock */
     bool no_jitter;
-    uint64_t salt; /* a random number if nodes of other processes, which may have the same seed, can join;
-                      else 0 */
+    uint64_t
+        salt; /* random value that keeps node IDs unique across processes; 0 if remote nodes cannot join */
 
-    const char *name; /* "A", "B" … */
-    uint64_t run;     /* how often this node was started before */
+    const char *name; /* display name, such as "A" or "B" */
+    uint64_t run;     /* number of times this node was started before */
     struct aof aof;
-    int64_t start_at_us;   /* ticks are counted from here */
-    struct rng identity;   /* draws node IDs */
-    struct node_id run_id; /* shown by INFO; another one after each restart */
-    struct rng ids;        /* draws job IDs */
+    int64_t start_at_us;   /* start time, from which ticks are counted */
+    struct rng identity;   /* generator for node IDs */
+    struct node_id run_id; /* run ID reported by INFO; changes on every restart */
+    struct rng ids;        /* generator for job IDs */
     struct rng jitter;
-    struct rng picks;       /* draws the order in which other nodes are asked */
-    uint64_t gossip_number; /* heartbeats with gossip so far; see peer->gossip_number */
-    struct rng gossip;      /* draws which nodes get a PING, and what it says of others */
-    struct rng names;       /* draws the IDs of nodes in a handshake */
+    struct rng picks;       /* generator for random peer selection */
+    uint64_t gossip_number; /* number of heartbeats sent with gossip */
+    struct rng gossip;      /* generator for PING targets and gossip entries */
+    struct rng names;       /* generator for temporary handshake IDs */
 
-    struct peer *self;   /* peers[0] */
-    struct peer **peers; /* all nodes that it has ever known, by peer->index */
+    struct peer *self;   /* this node's own entry, always peers[0] */
+    struct peer **peers; /* all current and forgotten peers, indexed by peer->index */
     size_t peer_count;
-    struct peer **known; /* those that were not forgotten; sorted by ID, as CLUSTER NODES lists them */
+    struct peer **known; /* current peers, sorted by ID as in CLUSTER NODES */
     size_t known_count;
-    struct peer **reachable; /* nodes that can be asked to hold copies (§7.4) */
+    struct peer **reachable; /* peers that are eligible to hold replicas (§7.4) */
     size_t reachable_count;
-    bool is_reachable_stale; /* membership_review must update it */
+    bool is_reachable_stale; /* true if `reachable` needs to be rebuilt */
     struct timer heartbeat;
     uint64_t messages_sent;
     uint64_t messages_received;
 
     struct config config;
     enum memory_level memory_level;
-    int64_t memory_bytes; /* see memory_count */
+    int64_t memory_bytes; /* simulated memory usage; see memory_count */
     int64_t memory_peak_bytes;
 
     struct map jobs;
@@ -87,46 +86,45 @@ struct node {
 
     struct map queues;
     struct age_list queues_by_age;
-    struct list_node signalled; /* the queues that have new jobs and blocked clients */
+    struct list_node signalled; /* queues that have both new jobs and blocked clients */
 
-    struct timer client_tick; /* `hz` times a second (§9.1): see command/client.c */
-    size_t connected_count;   /* how many clients it has */
-    struct age_list clients;  /* a list of struct client, see command/client.h */
-    uint64_t client_count;    /* how many clients have connected so far */
-    bool is_refusing;         /* new connections are refused */
-    bool is_ignoring;         /* while is_refusing: by no answer */
-    size_t monitor_count;     /* clients that called MONITOR */
-    struct timer_group group; /* all timers of the node; paused while its process is stopped */
-    struct inbox inbox;       /* what it has not read, as its process was stopped */
-    struct timer reads;       /* the inbox */
-    bool is_frozen;           /* stopped by SIGSTOP, not by DEBUG SLEEP */
-    struct timer sleep_ends;  /* fires at the end of DEBUG SLEEP */
+    struct timer client_tick; /* fires `hz` times per second (§9.1); see command/client.c */
+    size_t connected_count;   /* number of connected clients */
+    struct age_list clients;  /* list of struct client; see command/client.h */
+    uint64_t client_count;    /* total number of client connections since startup */
+    bool is_refusing;         /* true if the node refuses new connections */
+    bool is_ignoring;         /* true if refused connection attempts are silently dropped */
+    size_t monitor_count;     /* number of clients in MONITOR mode */
+    struct timer_group group; /* all of the node's timers; paused while the node is suspended */
+    struct inbox inbox;       /* input that arrived while the node was suspended */
+    struct timer reads;       /* drains the inbox after the node resumes */
+    bool is_frozen;           /* true if suspended by SIGSTOP rather than by DEBUG SLEEP */
+    struct timer sleep_ends;  /* fires when DEBUG SLEEP ends */
     struct node_stats stats;
 };
 
-/* Makes a node that knows only itself, with a copy of `settings`. It has this index on the bus,
- * which knows its address. `run` is the number of earlier starts: it makes its random numbers differ from
- * theirs. */
+/* Creates a node with no peers from a copy of `settings`. `bus_index` determines the node's address on the
+ * bus. `run` is the number of previous starts, which gives each run different random numbers. */
 struct node *node_new(const struct node *settings, int bus_index, uint64_t seed, uint64_t run);
 
-/* Starts the node: reads its configuration, nodes.conf and jobs from its disk. Returns NULL, or why the node
- * cannot start. */
+/* Starts the node by loading its configuration, nodes.conf and jobs from disk. Returns NULL on success, or an
+ * error message. */
 const char *node_load(struct node *node);
 
-/* Stops the node's process, as SIGSTOP does. */
+/* Suspends the node, simulating SIGSTOP. */
 void node_stop(struct node *node);
 
-/* Lets a process go on that node_stop had stopped. As Disque's event loop does then, it first does what was
- * due in the meantime, and then reads (§9.1). */
+/* Resumes a node that was suspended by node_stop. Like Disque's event loop, the node runs its overdue timers
+ * before it reads pending input (§9.1). */
 void node_resume(struct node *node);
 
-/* Ends the process after this command or message. See node_exit_fn. */
+/* Makes the node exit after the current command or message. See node_exit_fn. */
 void node_exit(struct node *node, const char *problem);
 
-/* Frees the node with its jobs and queues. Its clients must be gone. Accepts NULL. */
+/* Frees the node, its jobs and its queues. Close all clients first. Does nothing if `node` is NULL. */
 void node_free(struct node *node);
 
-/* The node's wall clock, which a test can change. The node's times are read from it. */
+/* Returns the node's wall-clock time, including any clock skew injected by a test. */
 static inline int64_t node_now_us(const struct node *node)
 {
     return clock_now_us(node->clock) + node->skew_us;
@@ -142,13 +140,13 @@ static inline int64_t node_now_s(const struct node *node)
     return node_now_ms(node) / 1000;
 }
 
-/* The cluster's time when the node's wall clock shows `at_ms`. Times that could overflow count as never. */
+/* Converts a node's wall-clock time to cluster time. Returns CLOCK_NEVER if the result could overflow. */
 static inline int64_t node_clock_us(const struct node *node, int64_t at_ms)
 {
     return at_ms < CLOCK_NEVER / 2000 ? at_ms * 1000 - node->skew_us : CLOCK_NEVER;
 }
 
-/* Sets how far the wall clock is ahead of the cluster's clock. Timers move accordingly. */
+/* Sets the offset of the node's wall clock from the cluster clock and reschedules the node's timers. */
 void node_skew(struct node *node, int64_t skew_us);
 
 static inline int64_t node_timeout_ms(const struct node *node)
@@ -156,13 +154,13 @@ static inline int64_t node_timeout_ms(const struct node *node)
     return config_number(&node->config, CONFIG_CLUSTER_NODE_TIMEOUT);
 }
 
-/* The time between two ticks at the node's `hz`. */
+/* Returns the interval between ticks, as determined by the `hz` setting. */
 static inline int64_t node_cron_period_us(const struct node *node)
 {
     return 1000 / config_number(&node->config, CONFIG_HZ) * 1000;
 }
 
-/* The first tick of this period that is after now and not before `at_us` (§9.1). */
+/* Returns the time of the first future tick at or after `at_us`. Ticks are `period_us` apart (§9.1). */
 static inline int64_t node_tick_at_us(const struct node *node, int64_t period_us, int64_t at_us)
 {
     int64_t earliest_us = clock_now_us(node->clock) + 1;
@@ -171,17 +169,17 @@ static inline int64_t node_tick_at_us(const struct node *node, int64_t period_us
     return node->start_at_us + (since_us + period_us - 1) / period_us * period_us;
 }
 
-/* Gives new jobs to blocked clients, and flushes the append-only file. Call it after each command and
- * message, and after the timer of a job or a client. */
+/* Delivers newly queued jobs to blocked clients and flushes the append-only file. Must be called after every
+ * command, message, job timer and client timer. */
 void node_serve_and_flush(struct node *node);
 
-/* The node that has the job. It is found by the timer's group, which saves a pointer in each job. */
+/* Returns the node that owns the job. Using the timer group avoids storing a node pointer in every job. */
 static inline struct node *job_node(const struct job *job)
 {
     return container_of(job->timer.group, struct node, group);
 }
 
-/* Tells what has happened to a job. */
+/* Passes an event to the node's on_event callback, unless that event type is disabled. */
 static inline void node_event(const struct node *node, enum node_event event, const struct job_id *id)
 {
     if (event < node->events_end)
@@ -193,7 +191,7 @@ static inline void job_event(const struct job *job, enum node_event event)
     node_event(job_node(job), event, &job->id);
 }
 
-/* DEBUG FLUSHALL: removes all jobs and queues. Blocked clients get a reply (§2.4). */
+/* Implements DEBUG FLUSHALL: deletes all jobs and queues, and replies to blocked clients (§2.4). */
 void node_flush(struct node *node);
 
 #endif

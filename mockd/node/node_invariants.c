@@ -22,13 +22,13 @@ static void check_job(const struct node *node, const struct job *job)
     int64_t awake_us = node_clock_us(node, job_awake_ms(job));
 
     assert(job_node(job) == node);
-    assert(node_find_job(node, &job->id) == job); /* no two jobs have the same ID */
+    assert(node_find_job(node, &job->id) == job); /* job IDs must be unique */
     assert(timer_is_armed(&job->timer));
-    assert(job->timer.at_us == awake_us || node->group.paused > 0); /* else job_rearm was not called */
+    assert(job->timer.at_us == awake_us || node->group.paused > 0); /* detects a missed job_rearm */
     assert(are_peers(node, &job->holders) && are_peers(node, &job->nodes_confirmed));
     assert(!job->is_dummy || (job->state == JOB_ACKED && job->queue_size == 0 && job->body_size == 0));
     switch ((enum job_state)job->state) {
-    case JOB_WAIT_REPL: /* else the client has its reply */
+    case JOB_WAIT_REPL: /* the ADDJOB client must still be blocked */
         assert(job->replication_waiter != NULL && node_set_size(&job->nodes_confirmed) < job->repl);
         break;
     case JOB_QUEUED:
@@ -42,7 +42,7 @@ static void check_job(const struct node *node, const struct job *job)
         assert(job->gc_at_ms != 0);
         break;
     default:
-        assert(false); /* a state of jobs is missing here */
+        assert(false); /* unhandled job state */
     }
 }
 
@@ -64,7 +64,7 @@ static void check_queue(struct node *node, const struct queue *queue)
         waiting++;
     }
     assert(queue->waiting_count == waiting);
-    /* Otherwise waiters_serve is due. */
+    /* An unpaused queue never has both jobs and blocked clients once waiters_serve has run. */
     assert(queue->jobs.count == 0 || waiting == 0 || queue_is_paused(queue, PAUSED_OUT));
     assert(queue->jobs.count > 0 || waiting > 0 || queue->pause != 0 || timer_is_armed(&queue->idle));
 }

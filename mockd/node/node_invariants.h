@@ -4,10 +4,9 @@
 
 struct node;
 
-/* What must hold in a node whenever nothing is left to do at an instant: about each job, queue and peer, and
- * about the sums that the node keeps. All of it are assertions, so node_check_invariants exists only if
- * NDEBUG is not defined. Debug builds call it after every instant, or less often if there are many jobs: see
- * check_nodes in cluster.c. */
+/* Asserts the invariants of a quiescent node's jobs, queues, peers and counters. This function is not
+ * compiled if NDEBUG is defined. Debug builds call it before virtual time advances, though less often for
+ * nodes with many jobs; see check_nodes in cluster.c. */
 void node_check_invariants(const struct node *node);
 
 #endif

@@ -6,11 +6,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* A set of nodes, by peer->index. Each job has two, which seldom need more than the first word. All zero is
- * empty. */
+/* A bitset of nodes, indexed by peer->index. The first word is stored inline, so small clusters need no
+ * allocation. A zero-initialized set is empty. */
 struct node_set {
-    uint64_t first; /* bit i stands for index i */
-    /* If the set is larger: the number of its words, then all words after the first; else NULL. */
+    uint64_t first; /* bits for indexes 0 to 63 */
+    /* Overflow storage, or NULL. Element 0 is the total word count, and the rest hold indexes 64 and up. */
     uint64_t *more;
 };
 
@@ -22,7 +22,7 @@ bool node_set_has(const struct node_set *set, size_t index);
 bool node_set_is_empty(const struct node_set *set);
 size_t node_set_size(const struct node_set *set);
 
-/* The lowest index from `from` on, or SIZE_MAX. */
+/* Returns the lowest index in the set that is at least `from`, or SIZE_MAX if there is none. */
 size_t node_set_next(const struct node_set *set, size_t from);
 
 #define NODE_SET_FOR_EACH(index, set)                                                                        \

@@ -4,14 +4,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* The line that is about no node. Disque writes none, and skips variables that it does not know (§7.2). */
+/* Prefix of the line that stores variables. Disque never writes one and ignores unknown variables (§7.2). */
 #define VARS "vars "
 #define RUN  "mockd-run "
 
-/* In the order in which they are listed. */
+/* Node flags, in the order in which CLUSTER NODES prints them. */
 static const struct {
     const char *name;
-    size_t offset; /* where the bool is in struct peer */
+    size_t offset; /* offset of the flag's bool field in struct peer */
 } flags[] = {
     /* clang-format off */
     {"fail?",     offsetof(struct peer, is_suspected)},
@@ -54,7 +54,7 @@ int nodes_conf_save(struct node *node)
     return rc;
 }
 
-/* Reads HOST:PORT. The host may contain colons. */
+/* Parses a HOST:PORT address. Splits at the last colon, because IPv6 hosts contain colons. */
 static bool read_address(struct bus *bus, struct bytes text, struct address *address)
 {
     struct bytes port = text;
@@ -70,7 +70,7 @@ static bool read_address(struct bus *bus, struct bytes text, struct address *add
     return true;
 }
 
-/* Times other than 0 become now. Otherwise the other nodes would be suspected because this one was down. */
+/* Replaces a nonzero timestamp with the current time, so that downtime does not make peers look failed. */
 static int64_t read_time(const struct node *node, struct bytes word)
 {
     return bytes_equal(word, bytes_of("0")) ? 0 : node_now_ms(node);

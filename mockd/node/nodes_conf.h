@@ -4,20 +4,20 @@
 
 #include "mockd/node/node.h"
 
-/* nodes.conf, where a node saves which nodes it knows (§7.2). Its lines are also those of CLUSTER NODES. */
+/* Reads and writes nodes.conf, which lists a node's known peers in the CLUSTER NODES format (§7.2). */
 
-/* Appends the line of one node, as CLUSTER NODES returns it, with this address. */
+/* Appends the CLUSTER NODES line for `peer` to `text`, using `address` as the peer's address. */
 void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct address *address);
 
-/* Writes the file. Handshakes are left out. If it is not the node's first run, the last line has its number.
- * Returns 0 or an errno. */
+/* Writes nodes.conf, omitting peers that are still in a handshake. If the node has been restarted, the last
+ * line records the run number. Returns 0 or an errno value. */
 int nodes_conf_save(struct node *node);
 
-/* Reads the file into a node that knows only itself. Returns false if a line is invalid, or none has the flag
- * "myself"; part of the file may have been applied. */
+/* Loads nodes.conf into a node that has no peers yet. Returns false if a line is invalid or no line has the
+ * "myself" flag, in which case the file may have been partially applied. */
 bool nodes_conf_load(struct node *node, struct bytes text);
 
-/* The number of the run in which the file was written, from 0 on. A NUL follows the text. */
+/* Returns the zero-based run number recorded in a nodes.conf file. `text` must be NUL-terminated. */
 uint64_t nodes_conf_run(struct bytes text);
 
 #endif

@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* The index in node->known where this ID is, or belongs. */
+/* Returns the index of `id` in node->known, or its insertion point if the ID is not present. */
 static size_t find_known(const struct node *node, const char *id)
 {
     size_t low = 0, high = node->known_count;
@@ -23,7 +23,7 @@ static size_t find_known(const struct node *node, const char *id)
     return low;
 }
 
-/* Makes room for one more item in an array of `count`. Its capacity is the next power of two. */
+/* Grows an array of `count` peers to fit one more. The capacity is always a power of two. */
 static struct peer **make_room_for_peer(struct peer **array, size_t count)
 {
     if ((count & (count - 1)) != 0)
@@ -48,14 +48,14 @@ static void remove_known(const struct peer *peer)
     size_t at = find_known(node, peer->id.text);
 
     assert(at < node->known_count);
-    while (node->known[at] != peer) /* nodes.conf may contain an ID twice */
+    while (node->known[at] != peer) /* nodes.conf may contain duplicate IDs */
         at++;
     node->known_count--;
     memmove(node->known + at, node->known + at + 1, (node->known_count - at) * sizeof(peer));
 }
 
-/* Logs the loss only if a PONG had come on the channel. Otherwise the node is down, and the log would have a
- * line for each tick that tries to connect. */
+/* Handles a lost connection to a peer. The loss is logged only if a PONG was received on the connection, so
+ * that repeated attempts to reach a node that is down do not flood the log. */
 static void on_lost(struct channel *channel)
 {
     struct peer *peer = container_of(channel, struct peer, channel);
@@ -175,7 +175,7 @@ struct address address_on_bus(const struct bus *bus, int bus_index)
     return address;
 }
 
-/* Writes the host as inet_ntop does, because addresses are compared as text. */
+/* Normalizes the host with inet_ntop, because addresses are compared as strings. */
 bool address_parse(struct address *address, struct bytes host, int64_t port)
 {
     unsigned char binary[sizeof(struct in6_addr)];
@@ -196,13 +196,13 @@ bool address_equal(const struct address *a, const struct address *b)
     return a->port == b->port && strcmp(a->host, b->host) == 0;
 }
 
-/* nodes.conf has the host between spaces. An IPv6 address has two colons or more. */
+/* Whitespace would corrupt nodes.conf. A single colon means HOST:PORT, because IPv6 needs at least two. */
 bool address_is_host(struct bytes text)
 {
     const char *colon = memchr(text.data, ':', text.size);
 
     for (size_t i = 0; i < text.size; i++)
-        if (strchr(" ,/[]\t\r\n", text.data[i]) != NULL) /* a NUL too */
+        if (strchr(" ,/[]\t\r\n", text.data[i]) != NULL) /* strchr also matches a NUL byte */
             return false;
     return text.size > 0 && text.size < HOST_SIZE &&
            (colon == NULL || colon != memrchr(text.data, ':', text.size));

@@ -8,43 +8,44 @@
 
 struct node;
 
-enum { HOST_SIZE = 46 }; /* the longest IP address as text, and a NUL */
+enum { HOST_SIZE = 46 }; /* maximum length of an IP address string, including the NUL */
 
-enum { CLUSTER_PORT_MAX = 55535 }; /* the bus uses a node's port + 10000 (§7.1) */
+enum { CLUSTER_PORT_MAX = 55535 }; /* the cluster bus uses the client port + 10000 (§7.1) */
 
-/* Where a node listens. */
+/* The network address of a node. */
 struct address {
-    int bus_index; /* the index of the node on the bus; -1: not looked up, or no node can be reached there */
+    int bus_index; /* the node's index on the bus, or -1 if unresolved or unreachable */
     int port;
     char host[HOST_SIZE];
 };
 
-/* Another node has reported that a node is failing. */
+/* A report from one node that another node appears to have failed. */
 struct report {
     const struct peer *by;
     int64_t at_ms;
 };
 
-/* What a node knows about a node, including itself. Node sets refer to peers by index, so a peer with an
- * index is freed only with its node, even if it was forgotten. */
+/* A node's view of one cluster member, which may be the node itself. Node sets refer to peers by index, so an
+ * indexed peer stays allocated until its owner is freed, even after CLUSTER FORGET. */
 struct peer {
-    struct node *node; /* the node that knows it */
-    struct node_id id; /* the node's ID; random during a handshake */
+    struct node *node; /* the node that owns this entry */
+    struct node_id id; /* node ID; a random placeholder during the handshake */
     bool is_leaving;
-    bool is_suspected;           /* flag "fail?" */
-    bool is_failed;              /* flag "fail": most nodes have suspected it */
-    bool is_in_handshake;        /* its ID is not known yet */
-    bool needs_meet;             /* the next message to it is a MEET */
-    bool has_no_address;         /* a node with another ID answered there */
-    size_t index;                /* in node->peers and in node sets; PEER_NO_INDEX during a handshake */
-    struct address address;      /* the node's own has no host until another node has connected (§5.10) */
-    int64_t made_at_ms;          /* when the handshake began */
-    int64_t connected_at_ms;     /* when the channel was opened */
-    int64_t ping_sent_at_ms;     /* when the PING was sent that has no PONG yet; 0: there is none */
-    int64_t pong_received_at_ms; /* when its last PONG came; 0: never */
-    int64_t barred_until_ms;     /* it was forgotten: until then gossip about it is ignored */
-    uint64_t gossip_number;      /* node->gossip_number of the last heartbeat that spoke of it */
-    /* The channel to the node, which sends only PONGs back on it. For all else it opens its own. */
+    bool is_suspected;           /* the "fail?" flag: the peer did not reply in time */
+    bool is_failed;              /* the "fail" flag: a majority of nodes suspected the peer */
+    bool is_in_handshake;        /* true until the peer's real ID is known */
+    bool needs_meet;             /* true if the next message to the peer must be a MEET */
+    bool has_no_address;         /* true if a node with a different ID replied at this address */
+    size_t index;                /* index in node->peers and node sets; PEER_NO_INDEX during the handshake */
+    struct address address;      /* for node->self, the host is empty until a peer connects (§5.10) */
+    int64_t made_at_ms;          /* time when the handshake started */
+    int64_t connected_at_ms;     /* time when the channel was opened */
+    int64_t ping_sent_at_ms;     /* send time of the outstanding PING, or 0 if there is none */
+    int64_t pong_received_at_ms; /* arrival time of the last PONG, or 0 if none has arrived */
+    int64_t barred_until_ms;     /* gossip about a forgotten peer is ignored until this time */
+    uint64_t gossip_number;      /* number of the last heartbeat that gossiped about this peer */
+    /* Outgoing connection. The peer sends only PONGs on it and opens its own connection for other
+     * messages. */
     struct channel channel;
     struct report *reports;
     size_t report_count;
@@ -57,52 +58,52 @@ static inline bool peer_is_failing(const struct peer *peer)
     return peer->is_suspected || peer->is_failed;
 }
 
-/* Adds a node. The channel is not opened. If `id` is NULL, a handshake begins: the node gets a random ID and
- * no index. */
+/* Adds a peer without connecting to it. If `id` is NULL, the peer starts in the handshake state, with a
+ * random ID and no index. */
 struct peer *peer_add(struct node *node, const struct node_id *id, const struct address *address);
 
-/* Ends the handshake: sets the ID and the index. */
+/* Completes the handshake by recording the peer's real ID and assigning it an index. */
 void peer_end_handshake(struct peer *peer, const struct node_id *id);
 
 void peer_set_id(struct peer *peer, const struct node_id *id);
 
-/* Closes the channel and removes the peer from node->known. Frees it if it has no index. */
+/* Closes the peer's channel and removes the peer from node->known. Frees the peer if it has no index. */
 void peer_remove(struct peer *peer);
 
-/* Disconnects a node from the bus. */
+/* Closes all of the node's channels and detaches the node from the bus. */
 void peers_disconnect(struct node *node);
 
-/* Likewise, and frees all its peers. */
+/* Disconnects the node from the bus and frees all of its peers. */
 void peers_free(struct node *node);
 
-/* The known node with this ID, or NULL. `id` points to NODE_ID_SIZE characters. */
+/* Returns the known peer with the given ID, or NULL. `id` must point to NODE_ID_SIZE characters. */
 struct peer *peer_find(const struct node *node, const char *id);
 
-/* Likewise for an ID in a message: does not find nodes that are still in a handshake, whose ID is random. */
+/* Like peer_find, but ignores peers that are still in a handshake, because their IDs are placeholders. */
 struct peer *peer_find_met(const struct node *node, const char *id);
 
-/* Opens the channel, which must be closed. */
+/* Opens the channel to the peer. The channel must not already be open. */
 void peer_connect(struct peer *peer);
 
-/* Changes the address and closes the channel. The next tick opens it again. Does nothing for the node itself,
- * which can hear its own messages through a relay. */
+/* Changes the peer's address and closes its channel, so that the next tick reconnects. Does nothing for
+ * node->self, because a node may receive its own messages through a relay. */
 void peer_move(struct peer *peer, struct address address);
 
-/* The address of a node on the bus. */
+/* Returns the address of the node with the given bus index. */
 struct address address_on_bus(const struct bus *bus, int bus_index);
 
-/* Reads an IP address and a port. Returns false if they are invalid. Does not look the node up on the bus. */
+/* Parses an IP address and port, and sets bus_index to -1. Returns false if either value is invalid. */
 bool address_parse(struct address *address, struct bytes host, int64_t port);
 
 bool address_equal(const struct address *a, const struct address *b);
 
-/* True if clients can be told this host: a name or an IP address, without a port. */
+/* Returns true if `text` is a host name or IP address, without a port, that can be advertised to clients. */
 bool address_is_host(struct bytes text);
 
-/* Where clients are told to reach the node: at its address, or where the step `announce` says. */
+/* Returns the address advertised to clients: the one set by the `announce` step, or the real address. */
 const struct address *peer_announced(const struct peer *peer);
 
-/* Writes "NODE node PEER WHAT" to the event log. */
+/* Logs a change in the peer's state as "NODE node PEER KEYWORD". */
 void peer_log(const struct peer *peer, const char *what);
 
 #endif

@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Seconds from its last use until a queue is dropped, by memory level (§5.8). */
+/* Idle time in seconds after which an unused queue is dropped, indexed by memory level (§5.8). */
 static const int idle_s[] = {[MEMORY_FINE] = 300, [MEMORY_TIGHT] = 10, [MEMORY_FULL] = 2};
 
 struct job *queue_job(const struct queue *queue, size_t place)
@@ -54,7 +54,7 @@ void queue_drop(struct queue *queue)
     queue_free(queue);
 }
 
-/* True if the queue is to be dropped some time after its last use. */
+/* Returns true if the queue is empty, has no blocked clients and is not paused. */
 static bool is_unused(const struct queue *queue)
 {
     return queue->jobs.count == 0 && queue->waiting_count == 0 && queue->pause == 0;
@@ -65,8 +65,8 @@ static int64_t idle_ends_ms(const struct queue *queue)
     return (queue->atime_ms / 1000 + idle_s[queue->node->memory_level]) * 1000;
 }
 
-/* Arms the timer that drops the queue, if it is unused. Call it when is_unused may have changed. The timer
- * stays armed when the queue is used again, as most queues are soon empty again. */
+/* Arms the idle timer if the queue is unused. Call this whenever is_unused may have changed. The timer is
+ * left armed when the queue is reused, because most queues soon become empty again. */
 static void arm_idle_timer(struct queue *queue)
 {
     struct node *node = queue->node;
@@ -124,7 +124,7 @@ bool queue_is_paused(const struct queue *queue, enum queue_pause how)
     return (queue->pause & how) != 0;
 }
 
-/* Marks the queue: the next waiters_serve gives its jobs to blocked clients. */
+/* Marks the queue as ready, so that the next call to waiters_serve delivers its jobs. */
 static void signal_waiters(struct queue *queue)
 {
     if (queue->waiting_count > 0 && list_is_empty(&queue->signal) && !queue_is_paused(queue, PAUSED_OUT))
@@ -195,7 +195,7 @@ void waiter_wait(struct waiter *waiter, struct node *node, const struct bytes *n
         struct queue *queue = queue_find_or_create(node, names[i]);
         struct queue_wait *wait = &waiter->waits[waiter->wait_count];
 
-        /* If the names have contained this queue before, its last waiter is this one. */
+        /* Skip duplicate queue names. If the queue was already listed, this client is its last waiter. */
         if (!list_is_empty(&queue->waits) &&
             container_of(queue->waits.prev, struct queue_wait, in_list)->waiter == waiter)
             continue;
@@ -235,7 +235,7 @@ void waiter_fini(struct waiter *waiter)
     waiter->capacity = 0;
 }
 
-/* Gives jobs to the blocked clients, the one that has waited longest first. */
+/* Delivers the queue's jobs to blocked clients in FIFO order. */
 static void serve_queue(struct queue *queue)
 {
     struct log *log = queue->node->log;
@@ -251,7 +251,7 @@ static void serve_queue(struct queue *queue)
             return;
         if (queue->jobs.count == 0)
             federation_need(queue, NEED_REACHED_ZERO);
-        waiter_leave(first); /* does not drop this queue, which was just used */
+        waiter_leave(first); /* cannot drop this queue, because its atime was just updated */
         first->on_job(first, job);
     }
 }

@@ -5,114 +5,114 @@
 #include "mockd/node/federation.h"
 #include "mockd/node/job_array.h"
 
-/* What PAUSE stops: ADDJOB and incoming jobs, or GETJOB. */
+/* Directions that PAUSE can block. Input covers ADDJOB and jobs from other nodes; output covers GETJOB. */
 enum queue_pause { PAUSED_IN = 1, PAUSED_OUT = 2, PAUSED_ALL = 3 };
 
-/* A queue of one node: its jobs in the order of their creation (§5.8), and the clients blocked on it. A queue
- * is created when it is first used, and dropped some time after its last use. */
+/* A node-local queue, which holds jobs in creation order (§5.8) and tracks the clients blocked on it. Queues
+ * are created on first use and dropped after an idle period. */
 struct queue {
     struct node *node;
     struct job_array jobs;
-    /* A list of struct queue_wait: the client that blocked first is first. */
+    /* List of struct queue_wait, in the order in which the clients blocked. */
     struct list_node waits;
     size_t waiting_count;
-    unsigned pause; /* the directions that are paused: of enum queue_pause */
+    unsigned pause; /* bitmask of enum queue_pause values */
     int64_t ctime_ms;
-    int64_t atime_ms; /* when a job was last queued or fetched */
+    int64_t atime_ms; /* time when a job was last queued or fetched */
     uint64_t jobs_in;
     uint64_t jobs_out;
-    struct imports imports;  /* jobs that came from other nodes */
-    struct map_link by_name; /* links the queue into node->queues */
-    struct age_node by_age;  /* links the queue into node->queues_by_age */
-    struct list_node signal; /* links the queue into node->signalled */
-    struct timer idle;       /* drops the queue; armed while it is unused */
+    struct imports imports;  /* state for importing jobs from other nodes */
+    struct map_link by_name; /* entry in node->queues */
+    struct age_node by_age;  /* entry in node->queues_by_age */
+    struct list_node signal; /* entry in node->signalled */
+    struct timer idle;       /* drops the queue after an idle period */
     size_t name_size;
     char name[];
 };
 
-/* The queue of this name, or NULL. */
+/* Returns the queue with the given name, or NULL if it does not exist. */
 struct queue *queue_find(struct node *node, struct bytes name);
 
-/* The queue of this name, created if it does not exist. */
+/* Returns the queue with the given name, creating it if necessary. */
 struct queue *queue_find_or_create(struct node *node, struct bytes name);
 
 struct bytes queue_name(const struct queue *queue);
 
-/* The job at this place in the queue. The oldest one is at 0. */
+/* Returns the job at `index` in the queue. Index 0 is the oldest job. */
 struct job *queue_job(const struct queue *queue, size_t place);
 
-/* Adds a job to the queue and sets its state to JOB_QUEUED. If a client is blocked on the queue, it gets the
- * job when waiters_serve is called next. */
+/* Adds a job to the queue and sets its state to JOB_QUEUED. If a client is blocked on the queue, the next
+ * call to waiters_serve delivers the job. */
 void queue_push(struct queue *queue, struct job *job);
 
-/* Removes a job from its queue. Its state becomes JOB_ACTIVE. */
+/* Removes a job from its queue and sets its state to JOB_ACTIVE. */
 void queue_remove(struct job *job);
 
-/* Removes the oldest job from the queue, and marks it as delivered. Returns NULL if the queue is empty, or
- * its output is paused. The node still owns the job. */
+/* Dequeues the oldest job and marks it as delivered. Returns NULL if the queue is empty or its output is
+ * paused. The node retains ownership of the job. */
 struct job *queue_fetch(struct queue *queue);
 
-/* Drops a queue without jobs and waiters. */
+/* Deletes a queue. The queue must have no jobs and no blocked clients. */
 void queue_drop(struct queue *queue);
 
-/* Call when the queue may have become unused: drops it, or arms the timer that does. */
+/* Drops an unused queue if its idle period has elapsed, and otherwise arms its idle timer. */
 void queue_drop_if_idle(struct queue *queue);
 
-/* Call after a change of the memory level or the wall clock: both decide when unused queues are dropped. */
+/* Reschedules the idle timers of all queues. Call this when the memory level or the wall clock changes. */
 void queues_review(struct node *node);
 
-/* Frees all queues with the node. Does not call on_job of blocked clients. */
+/* Frees all of the node's queues without invoking the on_job callbacks of blocked clients. */
 void queues_free(struct node *node);
 
 /* ---- Blocked clients ---- */
 
-/* A client that GETJOB has blocked on queues (§5.2). A new job goes to the client that has waited longest for
- * its queue, once the command, message or timer that queued it is over. */
+/* A client blocked in GETJOB on one or more queues (§5.2). A new job is delivered to the longest-waiting
+ * client after the command, message or timer that queued the job has finished. */
 struct waiter {
-    /* This job was fetched for the client; or NULL: all queues were flushed. Called at most once: not after a
-     * timeout, nor when the client has gone. */
+    /* Called with the job fetched for the client, or with NULL if all queues were flushed. Called at most
+     * once, and never after a timeout or disconnect. */
     void (*on_job)(struct waiter *waiter, struct job *job);
-    const char *label;        /* the client's name in the event log; or NULL */
-    struct queue_wait *waits; /* reused by the next waiter_wait */
-    size_t wait_count;        /* 0: not blocked on queues */
+    const char *label;        /* client name for the event log, or NULL */
+    struct queue_wait *waits; /* one entry per queue; reused across waiter_block calls */
+    size_t wait_count;        /* number of entries in `waits`; 0 if not blocked */
     size_t capacity;
 };
 
-/* One of the queues that a waiter is blocked on. */
+/* Links a waiter to one of the queues it is blocked on. */
 struct queue_wait {
-    struct list_node in_list; /* links this wait into queue->waits */
+    struct list_node in_list; /* entry in queue->waits */
     struct queue *queue;
     struct waiter *waiter;
 };
 
-/* Blocks on these queues. A queue that is named twice counts once. */
+/* Blocks the waiter on the named queues. Duplicate names are ignored. */
 void waiter_wait(struct waiter *waiter, struct node *node, const struct bytes *names, size_t count);
 
-/* True if it is blocked on the queue of this name. */
+/* Returns true if the waiter is blocked on the named queue. */
 bool waiter_waits_for(const struct waiter *waiter, struct bytes name);
 
-/* Unblocks the waiter. Does not call on_job. */
+/* Unblocks the waiter without invoking its on_job callback. */
 void waiter_leave(struct waiter *waiter);
 
-/* Unblocks the waiter and frees its memory, but not the struct. */
+/* Unblocks the waiter and releases its resources. Does not free the struct itself. */
 void waiter_fini(struct waiter *waiter);
 
-/* Gives jobs to the clients that are blocked on queues with new jobs. */
+/* Delivers newly queued jobs to blocked clients. */
 void waiters_serve(struct node *node);
 
-/* Drops all queues, which must be empty, and calls on_job of blocked clients. */
+/* Drops all queues, which must be empty, and calls on_job with NULL for every blocked client. */
 void waiters_flush(struct node *node);
 
 /* ---- PAUSE ---- */
 
-/* PAUSE (§5.9, §11.3): replaces the state of the queue of this name. */
+/* Implements PAUSE: replaces the pause flags of the named queue (§5.9, §11.3). */
 void queue_pause(struct node *node, struct bytes name, unsigned pause);
 
-/* 0 if there is no such queue. */
+/* Returns the pause flags of the named queue, or 0 if the queue does not exist. */
 unsigned queue_get_pause(struct node *node, struct bytes name);
 bool queue_is_paused(const struct queue *queue, enum queue_pause how);
 
-/* "none", "in", "out" or "all" */
+/* Returns the name of a pause state: "none", "in", "out" or "all". */
 const char *queue_pause_name(unsigned pause);
 
 message_fn queue_on_pause;

@@ -14,9 +14,9 @@ static bool is_paused_in(const struct job *job)
     return (queue_get_pause(job_node(job), job_queue_name(job)) & PAUSED_IN) != 0;
 }
 
-/* ---- Copies for a new job ---- */
+/* ---- Initial replication ---- */
 
-/* Adds up to `more` random nodes to job->holders, and returns their number. */
+/* Adds up to `max_new` random peers to job->holders. Returns the number added. */
 static size_t choose(struct job *job, size_t more)
 {
     size_t count, added = 0;
@@ -32,9 +32,8 @@ static size_t choose(struct job *job, size_t more)
     return added;
 }
 
-/* If there are new holders, the old ones get the job again too, with the longer list. Without new
- * holders, it is sent again only to those that have not confirmed it, unless the last copy is still on its
- * way. */
+/* If holders were added, the job is resent to the existing holders with the updated list. Otherwise, only
+ * unconfirmed holders are retried, skipping any whose channel has a send backlog. */
 size_t replication_send(struct job *job, size_t more, unsigned flags)
 {
     struct node *node = job_node(job);
@@ -70,7 +69,7 @@ void replication_on_repljob(struct node *node, struct peer *sender, const struct
             node_set_add(&job->holders, index);
         job_free(copy);
     } else {
-        copy->flags |= JOB_WAS_QUEUED; /* the sender is about to queue it */
+        copy->flags |= JOB_WAS_QUEUED; /* the sender performs the initial enqueue */
         job_add_replica(copy, ADDED_COPY);
         aof_add(copy);
     }
@@ -95,7 +94,7 @@ bool replication_complete(struct job *job)
     bool is_kept = node_set_has(&job->holders, job_node(job)->self->index);
 
     assert(job->state == JOB_WAIT_REPL);
-    job->nodes_confirmed = (struct node_set){0}; /* else job_set_state would free the set */
+    job->nodes_confirmed = (struct node_set){0}; /* prevent job_set_state from freeing the set */
     job_end_waiting(job, true);
     job_set_state(job, JOB_ACTIVE);
     if (!is_kept)
@@ -128,10 +127,10 @@ void replication_on_enqueue(struct node *node, struct peer *sender, const struct
 
     if (job == NULL || job->state != JOB_ACTIVE || is_paused_in(job))
         return;
-    job->flags &= (uint8_t)~JOB_WAS_QUEUED; /* the sender leaves that to this node */
+    job->flags &= (uint8_t)~JOB_WAS_QUEUED; /* the sender delegated the initial enqueue to this node */
     if (message->number == 0) {
         job_enqueue(job, QUEUED_BY_REQUEST);
-    } else if (job_may_be_queued(job)) { /* a copy with RETRY 0 may not (S-08) */
+    } else if (job_may_be_queued(job)) { /* false for a replica with RETRY 0 (S-08) */
         job->qtime_ms = node_now_ms(node) + job_span_ms(message->number);
         job_rearm(job);
     }
@@ -144,7 +143,7 @@ static int64_t next_qtime_ms(const struct job *job)
     return node_now_ms(job_node(job)) + job_span_ms(job->retry_s) + job_jitter_ms(job);
 }
 
-/* The job is queued again after its retry time, and the other holders get a WILLQUEUE before. */
+/* Schedules the next requeue and the WILLQUEUE message that precedes it. */
 static void restart_retry(struct job *job)
 {
     job->flags |= JOB_BCAST_WILLQUEUE;
@@ -221,7 +220,7 @@ void job_add_replica(struct job *job, enum node_event why)
     node_add_job(job, why);
 }
 
-/* ---- Again, when the retry time is over ---- */
+/* ---- Requeueing ---- */
 
 void replication_on_timer(struct job *job)
 {
@@ -234,8 +233,8 @@ void replication_on_timer(struct job *job)
         if (job->state != JOB_QUEUED)
             message_send_to_holders(job, MSG_WILLQUEUE, 0);
     }
-    /* A job that is still queued gets a new qtime. A paused queue postpones the job, but not one
-     * with RETRY 0 (S-34). */
+    /* If the job is still queued, just reset its timer. If the queue's input is paused, postpone the job
+     * unless it has RETRY 0 (S-34). */
     if (is_due && job->state == JOB_QUEUED) {
         restart_retry(job);
     } else if (is_due && job->retry_s > 0 && is_paused_in(job)) {
@@ -246,7 +245,7 @@ void replication_on_timer(struct job *job)
     job_rearm(job);
 }
 
-/* Returns NULL if the job is unknown or acknowledged. Tells the sender if it is acknowledged. */
+/* Returns the message's job, or NULL if it is unknown or acknowledged. Replies SETACK if acknowledged. */
 static struct job *find_or_send_setack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
@@ -268,8 +267,8 @@ void replication_on_willqueue(struct node *node, struct peer *sender, const stru
         message_send_to_holders(job, MSG_QUEUED, 0);
 }
 
-/* If two nodes have queued the same job, the one with the greater ID keeps it. Both IDs are masked with
- * random characters of the job's ID first, so that it is not always the same node (§8.6). */
+/* When two nodes queue the same job, the node with the higher ID keeps it. Both IDs are first XORed with the
+ * random part of the job ID, so that the winner varies between jobs (§8.6). */
 static bool sender_wins(const struct job *job, const struct node_id *sender)
 {
     for (int i = 0; i < NODE_ID_SIZE; i++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Fields are in the order in which docs/bus.md lists them. Each layout is here once: the same function reads
- * or writes it. Only the part of a job whose size varies is written by wire_write_job, and read by take_job.
- */
+/* Fields appear in the same order as in docs/bus.md. Each layout is defined once, by a function that both
+ * encodes and decodes it. The exception is the variable-length part of a job, which is encoded by
+ * wire_write_job and decoded by parse_job. */
 #include "mockd/node/wire.h"
 
 #include "mockd/node/node.h"
@@ -16,22 +16,22 @@ enum { VERSION = 1 };
 /* Sizes in bytes. */
 enum {
     HEADER_SIZE = 144,
-    MY_IP_AND_UNUSED_SIZE = 80, /* my_ip is never used */
-    JOB_FIXED_SIZE = 68,        /* the fields from the ID to the additional deliveries */
+    MY_IP_AND_UNUSED_SIZE = 80, /* Disque never uses the my_ip field */
+    JOB_FIXED_SIZE = 68,        /* job fields from the ID through the additional-deliveries count */
 };
 
-/* Flags of the sender in the header. */
+/* Sender flags in the message header. */
 enum { SENDER_MYSELF = 4, SENDER_LEAVING = 128 };
 
 /* ---- Fields ---- */
 
 struct wire {
-    struct buffer *out; /* where to write; NULL: reads */
-    struct bytes in;    /* what is still to be read */
-    bool is_invalid;    /* `in` was too short for a field, which was read as zeros, or a length was wrong */
+    struct buffer *out; /* output buffer when encoding; NULL when decoding */
+    struct bytes in;    /* remaining input when decoding */
+    bool is_invalid;    /* true if the input was truncated or contained an invalid length */
 };
 
-/* Inline, as most sizes are constants, and ADDJOB writes a job for each node that gets a copy. */
+/* Encodes or decodes raw bytes. Inlined because ADDJOB encodes the job once for every replica. */
 static inline void field(struct wire *wire, void *bytes, size_t size)
 {
     if (wire->out != NULL) {
@@ -53,7 +53,7 @@ static void unused(struct wire *wire, size_t size)
     field(wire, zeros, size);
 }
 
-/* Writes the number and returns it, or returns the one that was read. */
+/* Encodes `value` or decodes an integer, depending on the direction. Returns the integer in either case. */
 static inline uint64_t number(struct wire *wire, size_t size, uint64_t value, bool is_little_endian)
 {
     uint64_t bytes = wire->out == NULL ? 0 : is_little_endian ? htole64(value) : htobe64(value);
@@ -62,7 +62,7 @@ static inline uint64_t number(struct wire *wire, size_t size, uint64_t value, bo
     return is_little_endian ? le64toh(bytes) : be64toh(bytes);
 }
 
-/* These write the variable, or set it to what was read. */
+/* Encode or decode `variable` as a big-endian or little-endian integer of `size` bytes. */
 #define BIG(wire, size, variable)                                                                            \
     ((variable) = (__typeof__(variable))number(wire, size, (uint64_t)(variable), false))
 #define LITTLE(wire, size, variable)                                                                         \
@@ -94,7 +94,7 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
     struct job fields = *job;
     uint32_t holders = (uint32_t)node_set_size(&job->holders);
     size_t start = out->size;
-    uint32_t size = 0; /* is known at the end */
+    uint32_t size = 0; /* placeholder, filled in after the job is encoded */
 
     fields.flags &= (uint8_t)~JOB_DELIVERED;
     fields.etime_s = expires_s;
@@ -116,13 +116,13 @@ void wire_add_job(struct message *message, const struct job *job)
     int64_t left_s = job->etime_s - node_now_s(job_node(job));
 
     assert(message->type == MSG_REPLJOB || message->type == MSG_YOURJOBS);
-    /* The copy expires a second later (§8.1). */
+    /* As in Disque, the replica expires one second after the original (§8.1). */
     wire_write_job(&message->data, job, left_s > 0 ? (uint32_t)left_s + 1 : 1);
     message->number++;
     message->job_id = job->id;
 }
 
-/* Cuts off a length and as many bytes. */
+/* Consumes a length-prefixed string from the input and returns its contents. */
 static struct bytes take_sized(struct wire *wire)
 {
     struct bytes taken = {0};
@@ -142,11 +142,11 @@ struct job_parts {
     struct bytes fields;
     struct bytes queue;
     struct bytes body;
-    struct bytes holders; /* their IDs */
+    struct bytes holders; /* concatenated node IDs */
 };
 
-/* Cuts off a job. Returns false if the bytes do not start with one, or if the job has more bytes than are
- * read here: Disque refuses it then too. A new field of jobs must be read here. */
+/* Consumes one serialized job from `in`. Returns false if the job is malformed or has trailing bytes, which
+ * Disque also rejects. Any new job field must therefore be parsed here. */
 static bool take_job(struct bytes *in, struct job_parts *parts)
 {
     struct wire outer = {.in = *in}, job = {.in = take_sized(&outer)};
@@ -198,7 +198,8 @@ size_t wire_size(const char start[WIRE_START_SIZE])
     return size;
 }
 
-/* The header after the size of the message. Returns false if a node has to ignore the message. */
+/* Encodes or decodes the header fields after the message size. Returns false if the version or type is
+ * unknown. */
 static bool header(struct wire *wire, struct message *message)
 {
     uint16_t version = VERSION, type = (uint16_t)message->type, count = (uint16_t)message->gossip_count;
@@ -243,7 +244,7 @@ static void gossip(struct wire *wire, struct message *message)
     }
 }
 
-/* Keeps the jobs before a malformed one. REPLJOB must have one job. */
+/* Discards the first malformed job and all jobs after it. A REPLJOB must contain exactly one job. */
 static void check_jobs(struct wire *wire, struct message *message)
 {
     struct bytes rest = buffer_bytes(&message->data);

@@ -4,34 +4,34 @@
 
 #include "mockd/node/message.h"
 
-/* Messages as Disque sends them over TCP. docs/bus.md describes every byte. */
+/* Encodes and decodes messages in Disque's cluster bus wire format, which is specified in docs/bus.md. */
 
 enum {
     WIRE_START_SIZE = 8,
-    /* The most bytes that a message can have: up to 512 MiB for a job's body, and 1 MiB for the rest. */
+    /* Maximum message size: 512 MiB for a job body plus 1 MiB for everything else. */
     WIRE_SIZE_MAX = 513 << 20,
 };
 
-/* The size of the message that starts with these bytes. 0: this is no message, or one of more than
- * WIRE_SIZE_MAX bytes, and the connection must be closed. */
+/* Returns the total size of a message, given its first bytes. Returns 0 if the header is invalid or the size
+ * exceeds WIRE_SIZE_MAX, in which case the caller must close the connection. */
 size_t wire_size(const char start[WIRE_START_SIZE]);
 
-/* Reads a message of the size that wire_size returned. One that a node has to ignore gets the type
- * MSG_IGNORED. The caller frees it with message->base.free. */
+/* Decodes a complete message, whose size was determined by wire_size. Malformed or unsupported messages get
+ * the type MSG_IGNORED. The caller frees the result with message->base.free. */
 struct message *wire_read(struct bytes bytes);
 
-/* Appends a message, which must not be of type MSG_IGNORED. */
+/* Encodes a message and appends it to `out`. The message type must not be MSG_IGNORED. */
 void wire_write(struct buffer *out, const struct message *message);
 
-/* Jobs in messages and in the append-only file. In a message, the time when the job expires counts from when
- * it is read; in the file, from 1970. */
+/* Serializes a job for a message or the append-only file. `expires_s` is the remaining TTL in a message, and
+ * a Unix timestamp in the file. */
 void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_s);
 
-/* Adds a copy of the job to a REPLJOB or YOURJOBS, and sets message->job_id. */
+/* Appends the serialized job to a REPLJOB or YOURJOBS message and sets message->job_id. */
 void wire_add_job(struct message *message, const struct job *job);
 
-/* Cuts off a job. Returns NULL if the bytes do not start with one. Its state is that of the original. Holders
- * that the node does not know are left out (§8.1). Pass it to job_add_replica or job_free. */
+/* Decodes one job from `in`, preserving its state and omitting unknown holders (§8.1). Returns NULL if the
+ * input is malformed. The caller must pass the job to job_add_replica or job_free. */
 struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s);
 
 #endif
