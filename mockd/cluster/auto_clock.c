@@ -23,8 +23,8 @@ struct auto_clock {
     uint64_t wakes; /* value of loop->wakes when client traffic stopped */
     int64_t quiet_since_us;
     int64_t quiet_since_real_us;
-    int64_t look_again_at_us;
-    bool is_reply_coming;
+    int64_t rescan_at_us;
+    bool is_reply_pending;
     int64_t retry_at_us;         /* earliest requeue time of any job held by a connected client */
     const struct client *worker; /* client that holds the job due at retry_at_us */
     int64_t held_retry_at_us;    /* last retry_at_us value that paused the clock */
@@ -32,7 +32,7 @@ struct auto_clock {
 };
 
 /* Returns true if a job for one of the waiter's queues is queued on any node or will be queued later. */
-static bool is_job_coming(const struct mockd *cluster, const struct waiter *waiter)
+static bool has_pending_job(const struct mockd *cluster, const struct waiter *waiter)
 {
     FOR_EACH_NODE_UP (node, cluster)
         if (!node->is_frozen)
@@ -45,7 +45,7 @@ static bool is_job_coming(const struct mockd *cluster, const struct waiter *wait
 
 /* Returns true if advancing the clock would produce a reply for a blocked client. Returns false while a fault
  * is delaying a reply, because the affected client may time out first. */
-static bool is_reply_coming(const struct mockd *cluster)
+static bool has_pending_reply(const struct mockd *cluster)
 {
     LIST_FOR_EACH (const struct session, session, &cluster->loop->sessions, in_loop)
         if (session->throttle != NULL && !session->throttle->ends_with_input)
@@ -54,7 +54,7 @@ static bool is_reply_coming(const struct mockd *cluster)
         AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
             if (!node->is_frozen && session_is_waiting(container_of(client, const struct session, client)) &&
                 (client->job_waiter.wait_count == 0 || client->deadline_ms != 0 ||
-                 is_job_coming(cluster, &client->job_waiter)))
+                 has_pending_job(cluster, &client->job_waiter)))
                 return true;
     return false;
 }
@@ -85,7 +85,7 @@ static int64_t first_retry_at_us(const struct mockd *cluster, const struct job_i
     return first_us;
 }
 
-static void look_for_workers(struct auto_clock *auto_clock)
+static void find_earliest_retry(struct auto_clock *auto_clock)
 {
     const struct mockd *cluster = auto_clock->cluster;
 
@@ -102,33 +102,32 @@ static void look_for_workers(struct auto_clock *auto_clock)
     }
 }
 
-static void begin_quiet(struct auto_clock *auto_clock, uint64_t wakes)
+static void start_quiet_period(struct auto_clock *auto_clock, uint64_t wakes)
 {
     auto_clock->wakes = wakes;
     auto_clock->quiet_since_us = clock_now_us(auto_clock->cluster->clock);
     auto_clock->quiet_since_real_us = auto_clock->cluster->loop->real_us;
-    auto_clock->look_again_at_us = 0;
+    auto_clock->rescan_at_us = 0;
     auto_clock->worker = NULL;
 }
 
-/* Determines how far the clock may advance. Scanning all jobs is slow, so this runs only when clients are
- * idle. */
-static void look(struct auto_clock *auto_clock, int64_t now_us, bool is_silent)
+/* Determines how far the clock may advance. This scans every job, so it runs only when clients are idle. */
+static void scan_pending_work(struct auto_clock *auto_clock, int64_t now_us, bool idle_timed_out)
 {
     const struct mockd *cluster = auto_clock->cluster;
     /* Check whether a `drain` step is waiting for a job that is delayed or being processed. */
-    bool is_for_drain = cluster->drained_at_real_us != 0 && cluster->drain_next_us != CLOCK_NEVER &&
-                        cluster->loop->real_us - cluster->drained_at_real_us < DRAIN_US;
+    bool is_draining = cluster->drained_at_real_us != 0 && cluster->drain_next_us != CLOCK_NEVER &&
+                       cluster->loop->real_us - cluster->drained_at_real_us < DRAIN_US;
 
-    auto_clock->is_reply_coming = is_for_drain || is_reply_coming(cluster);
-    auto_clock->look_again_at_us = now_us + JUMP_US;
-    if (is_for_drain && cluster->drain_next_us < auto_clock->look_again_at_us)
-        auto_clock->look_again_at_us =
+    auto_clock->is_reply_pending = is_draining || has_pending_reply(cluster);
+    auto_clock->rescan_at_us = now_us + JUMP_US;
+    if (is_draining && cluster->drain_next_us < auto_clock->rescan_at_us)
+        auto_clock->rescan_at_us =
             cluster->drain_next_us > now_us ? cluster->drain_next_us : now_us + STEP_US;
     auto_clock->retry_at_us = CLOCK_NEVER;
-    if ((!auto_clock->is_reply_coming && cluster->loop->timed_faults == 0) || is_silent)
+    if ((!auto_clock->is_reply_pending && cluster->loop->timed_faults == 0) || idle_timed_out)
         return;
-    look_for_workers(auto_clock);
+    find_earliest_retry(auto_clock);
     if (auto_clock->retry_at_us == CLOCK_NEVER || auto_clock->retry_at_us == auto_clock->held_retry_at_us)
         return;
     auto_clock->held_retry_at_us = auto_clock->retry_at_us;
@@ -136,12 +135,12 @@ static void look(struct auto_clock *auto_clock, int64_t now_us, bool is_silent)
 }
 
 /* Returns the time at which the clock must pause so that workers can finish their jobs, or CLOCK_NEVER. */
-static int64_t wait_for_worker(struct auto_clock *auto_clock, int64_t now_us, bool is_silent)
+static int64_t wait_for_worker(struct auto_clock *auto_clock, int64_t now_us, bool idle_timed_out)
 {
     struct mockd *cluster = auto_clock->cluster;
     int64_t stop_at_us = auto_clock->retry_at_us - STEP_US;
 
-    if (auto_clock->retry_at_us == CLOCK_NEVER || is_silent ||
+    if (auto_clock->retry_at_us == CLOCK_NEVER || idle_timed_out ||
         cluster->loop->real_us >= auto_clock->held_until_real_us)
         return CLOCK_NEVER;
     if (now_us < stop_at_us)
@@ -157,22 +156,22 @@ static int64_t auto_clock_run(struct task *task)
     struct auto_clock *auto_clock = container_of(task, struct auto_clock, task);
     struct loop *loop = auto_clock->cluster->loop;
     int64_t now_us = clock_now_us(auto_clock->cluster->clock), quiet_us, until_us;
-    bool is_silent;
+    bool idle_timed_out;
 
     if (auto_clock->wakes != loop->wakes)
-        begin_quiet(auto_clock, loop->wakes);
+        start_quiet_period(auto_clock, loop->wakes);
     quiet_us = loop->real_us - auto_clock->quiet_since_real_us;
     if (loop->is_idle && quiet_us < QUIET_US)
         quiet_us = QUIET_US;
-    is_silent = quiet_us >= auto_clock->cluster->options.idle_timeout_us;
-    if (quiet_us >= STEP_US && (now_us >= auto_clock->look_again_at_us || now_us >= auto_clock->retry_at_us))
-        look(auto_clock, now_us, is_silent);
-    loop->follow_until_us = wait_for_worker(auto_clock, now_us, is_silent);
+    idle_timed_out = quiet_us >= auto_clock->cluster->options.idle_timeout_us;
+    if (quiet_us >= STEP_US && (now_us >= auto_clock->rescan_at_us || now_us >= auto_clock->retry_at_us))
+        scan_pending_work(auto_clock, now_us, idle_timed_out);
+    loop->follow_until_us = wait_for_worker(auto_clock, now_us, idle_timed_out);
     if (quiet_us < STEP_US || loop->timed_faults > 0)
         loop_run_tasks_soon(loop);
-    if (quiet_us < STEP_US || !auto_clock->is_reply_coming)
+    if (quiet_us < STEP_US || !auto_clock->is_reply_pending)
         return TASK_WAITS;
-    until_us = quiet_us >= QUIET_US ? auto_clock->look_again_at_us
+    until_us = quiet_us >= QUIET_US ? auto_clock->rescan_at_us
                                     : auto_clock->quiet_since_us + quiet_us / STEP_US * STEP_US;
     if (quiet_us < QUIET_US || loop->follow_until_us <= now_us)
         loop_run_tasks_soon(loop);
@@ -186,7 +185,7 @@ struct auto_clock *auto_clock_new(struct mockd *cluster)
 
     *auto_clock =
         (struct auto_clock){.task.run = auto_clock_run, .cluster = cluster, .retry_at_us = CLOCK_NEVER};
-    begin_quiet(auto_clock, cluster->loop->wakes);
+    start_quiet_period(auto_clock, cluster->loop->wakes);
     loop_start_task(cluster->loop, &auto_clock->task);
     return auto_clock;
 }

@@ -20,22 +20,21 @@
 enum {
     LINK_DELAY_US = 1000,
     SERVED_LINK_DELAY_US = 20, /* typical latency between two local processes */
-    SILENCE_US = 5000000,
+    IDLE_TIMEOUT_US = 5000000,
     BASE_PORT = 7711,
 };
 
 #define HOST "127.0.0.1"
 
-static struct mockd_options with_defaults(const struct mockd_options *given, bool is_served)
+static struct mockd_options with_defaults(const struct mockd_options *params, bool is_served)
 {
-    struct mockd_options options = given != NULL ? *given : (struct mockd_options){0};
+    struct mockd_options options = params != NULL ? *params : (struct mockd_options){0};
 
     if (options.nodes == 0)
         options.nodes = 1;
     if (options.seed == 0)
         options.seed = 1;
-    /* Served clusters on virtual time default to no link delay, so that replication works while time is
-     * paused. */
+    /* On virtual time, a served cluster has no link delay, so jobs can replicate while time is paused. */
     if (options.link_delay_us == 0)
         options.link_delay_us = !is_served                    ? LINK_DELAY_US
                                 : options.clock == MOCKD_WALL ? SERVED_LINK_DELAY_US
@@ -43,7 +42,7 @@ static struct mockd_options with_defaults(const struct mockd_options *given, boo
     if (options.link_delay_us < 0)
         options.link_delay_us = 0;
     if (options.idle_timeout_us == 0)
-        options.idle_timeout_us = SILENCE_US;
+        options.idle_timeout_us = IDLE_TIMEOUT_US;
     if (options.base_port == 0)
         options.base_port = BASE_PORT;
     return options;
@@ -51,9 +50,9 @@ static struct mockd_options with_defaults(const struct mockd_options *given, boo
 
 static_assert(CLUSTER_NODES_MAX == 1000, "update the limit in the error message below");
 
-const char *mockd_options_check(const struct mockd_options *given)
+const char *mockd_options_check(const struct mockd_options *params)
 {
-    struct mockd_options options = with_defaults(given, false);
+    struct mockd_options options = with_defaults(params, false);
 
     if (options.nodes < 1 || options.nodes > CLUSTER_NODES_MAX)
         return "a cluster must have 1 to 1000 nodes";
@@ -74,7 +73,7 @@ struct node *cluster_next_up(const struct mockd *cluster, const struct node *nod
     return i < cluster->process_count ? cluster->processes[i].node : NULL;
 }
 
-static bool had_no_fault(void *ctx, int64_t since_us)
+static bool is_fault_free_since(void *ctx, int64_t since_us)
 {
     const struct mockd *cluster = ctx;
 
@@ -88,7 +87,7 @@ static bool had_no_fault(void *ctx, int64_t since_us)
     return link_faults_had_none(cluster->link_faults, since_us);
 }
 
-static bool is_held(void *ctx, const struct job_id *id)
+static bool any_node_holds_job(void *ctx, const struct job_id *id)
 {
     FOR_EACH_NODE_UP (node, ctx)
         if (node_find_job(node, id) != NULL)
@@ -113,17 +112,18 @@ static void start_nodes(struct mockd *cluster, struct disk *disks)
     }
 }
 
-static void init_bus(struct mockd *cluster, const struct cluster_options *given)
+static void init_bus(struct mockd *cluster, const struct cluster_options *params)
 {
     cluster->bus =
-        bus_new(cluster->clock, cluster->options.nodes, cluster->options.link_delay_us, given->transport);
-    cluster->bus->is_alias = given->is_here;
-    cluster->bus->alias_ctx = given->here_ctx;
+        bus_new(cluster->clock, cluster->options.nodes, cluster->options.link_delay_us, params->transport);
+    cluster->bus->is_alias = params->is_here;
+    cluster->bus->alias_ctx = params->here_ctx;
     cluster->bus->log = &cluster->log;
     /* Assign all addresses before starting any node, because a nodes.conf file may refer to any of them. */
     for (int i = 0; i < cluster->options.nodes; i++) {
         cluster->bus->nodes[i].host = cluster->host;
-        cluster->bus->nodes[i].port = given->ports != NULL ? given->ports[i] : cluster->options.base_port + i;
+        cluster->bus->nodes[i].port =
+            params->ports != NULL ? params->ports[i] : cluster->options.base_port + i;
     }
 }
 
@@ -143,17 +143,17 @@ static void check_nodes(void *ctx)
 }
 #endif
 
-static void init_loop(struct mockd *cluster, const struct cluster_options *given)
+static void init_loop(struct mockd *cluster, const struct cluster_options *params)
 {
-    cluster->is_loop_borrowed = given->loop != NULL;
-    cluster->loop = given->loop != NULL ? given->loop : loop_new();
+    cluster->is_loop_borrowed = params->loop != NULL;
+    cluster->loop = params->loop != NULL ? params->loop : loop_new();
     loop_restart(cluster->loop, cluster->clock, cluster->client_faults);
 #ifndef NDEBUG
     cluster->loop->on_instant = check_nodes;
     cluster->loop->instant_ctx = cluster;
 #endif
     cluster->loop->bus = cluster->bus;
-    cluster->loop->real_us = given->time.real_us;
+    cluster->loop->real_us = params->time.real_us;
 }
 
 /* Creates a clock that starts on a whole second, as in a replay, because Disque truncates some timestamps to
@@ -184,53 +184,53 @@ struct mockd_bytes mockd_events(struct mockd *cluster)
     return (struct mockd_bytes){buffer_bytes(lines).data, lines->size};
 }
 
-void cluster_begin(struct mockd *cluster, const struct cluster_options *given)
+void cluster_begin(struct mockd *cluster, const struct cluster_options *params)
 {
     struct mockd_options *options = &cluster->options;
     char nodes[16];
 
-    /* Skip validation for disque-server, whose configuration file may contain options that CONFIG SET
-     * rejects. */
-    assert(given->config_words != NULL || mockd_options_check(&given->options) == NULL);
-    *cluster = (struct mockd){.options = with_defaults(&given->options, given->loop != NULL),
-                              .config_words = given->config_words,
-                              .pid = given->pid,
-                              .salt = given->salt,
+    /* Skip validation for disque-server, which supports options that CONFIG SET rejects. */
+    assert(params->config_words != NULL || mockd_options_check(&params->options) == NULL);
+    *cluster = (struct mockd){.options = with_defaults(&params->options, params->loop != NULL),
+                              .config_words = params->config_words,
+                              .pid = params->pid,
+                              .salt = params->salt,
                               .announced = cluster->announced};
     if (cluster->announced == NULL)
         cluster->announced = xcalloc(CLUSTER_NODES_MAX, sizeof(*cluster->announced));
-    snprintf(cluster->host, sizeof(cluster->host), "%s", given->host != NULL ? given->host : HOST);
-    cluster->clock = new_clock(&given->time, given->disks, options->nodes);
+    snprintf(cluster->host, sizeof(cluster->host), "%s", params->host != NULL ? params->host : HOST);
+    cluster->clock = new_clock(&params->time, params->disks, options->nodes);
     cluster->log = (struct log){.clock = cluster->clock,
                                 .on_event = options->on_event,
                                 .ctx = options->event_ctx,
-                                .ports = given->options.base_port == 0 ? given->ports : NULL,
+                                .ports = params->options.base_port == 0 ? params->ports : NULL,
                                 .port_count = options->nodes};
     snprintf(nodes, sizeof(nodes), "%d", options->nodes);
     log_event(&cluster->log, EVENT_NOTE, .word = "cluster", .text = nodes);
-    init_bus(cluster, given);
+    init_bus(cluster, params);
     cluster->activities.log = &cluster->log;
     list_init(&cluster->activities.entries);
     cluster->link_faults = link_faults_new(cluster->bus, options->seed, &cluster->activities);
     list_init(&cluster->deferred_steps);
     cluster->client_faults = client_faults_new(options->seed, &cluster->activities, cluster);
-    init_loop(cluster, given);
+    init_loop(cluster, params);
     if (options->check_delivery)
-        cluster->delivery_check = delivery_check_new(options->link_delay_us, had_no_fault, is_held, cluster);
+        cluster->delivery_check =
+            delivery_check_new(options->link_delay_us, is_fault_free_since, any_node_holds_job, cluster);
     list_init(&cluster->background_clients);
-    start_nodes(cluster, given->disks);
+    start_nodes(cluster, params->disks);
     if (options->record)
-        cluster->recording = recording_new(cluster, given->options.config);
+        cluster->recording = recording_new(cluster, params->options.config);
     cluster->loop->observer = cluster->recording != NULL ? &cluster->recording->observer : NULL;
-    if (given->loop != NULL && options->clock == MOCKD_AUTO)
+    if (params->loop != NULL && options->clock == MOCKD_AUTO)
         cluster->auto_clock = auto_clock_new(cluster);
 }
 
-struct mockd *cluster_new(const struct cluster_options *given)
+struct mockd *cluster_new(const struct cluster_options *params)
 {
     struct mockd *cluster = xcalloc(1, sizeof(*cluster));
 
-    cluster_begin(cluster, given);
+    cluster_begin(cluster, params);
     return cluster;
 }
 
@@ -246,8 +246,8 @@ struct mockd *mockd_new(const struct mockd_options *options)
 void cluster_end(struct mockd *cluster)
 {
     auto_clock_free(cluster->auto_clock);
-    LIST_FOR_EACH_SAFE (struct deferred_step, later, &cluster->deferred_steps, in_list)
-        later->free(later);
+    LIST_FOR_EACH_SAFE (struct deferred_step, step, &cluster->deferred_steps, in_list)
+        step->free(step);
     LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list)
         activity_stop(entry);
     if (cluster->is_loop_borrowed)
@@ -277,9 +277,9 @@ const char *cluster_unfinished(const struct mockd *cluster, const char **reason)
         return entry->text;
     }
     *reason = "the step was scheduled with `after` and has not run yet";
-    LIST_FOR_EACH (const struct deferred_step, later, &cluster->deferred_steps, in_list)
-        if (later->text != NULL)
-            return later->text;
+    LIST_FOR_EACH (const struct deferred_step, step, &cluster->deferred_steps, in_list)
+        if (step->text != NULL)
+            return step->text;
     return NULL;
 }
 
@@ -393,25 +393,25 @@ static struct node *node_at(const struct mockd *cluster, int index)
     return cluster_has_node(cluster, index) ? cluster->processes[index].node : NULL;
 }
 
-int mockd_inspect_node(const struct mockd *cluster, int index, struct mockd_node *seen)
+int mockd_inspect_node(const struct mockd *cluster, int index, struct mockd_node *info)
 {
     const struct node *node = node_at(cluster, index);
 
-    *seen = (struct mockd_node){0};
+    *info = (struct mockd_node){0};
     if (node != NULL)
-        *seen = (struct mockd_node){true, node->is_frozen, node->is_refusing};
+        *info = (struct mockd_node){true, node->is_frozen, node->is_refusing};
     return cluster_has_node(cluster, index) ? 0 : MOCKD_INVALID;
 }
 
-static void show_job(const struct job *job, struct mockd_job *seen)
+static void fill_job_info(const struct job *job, struct mockd_job *info)
 {
-    *seen = (struct mockd_job){
+    *info = (struct mockd_job){
         .queue = {job_queue_name(job).data, job_queue_name(job).size},
         .state = job_state_name((enum job_state)job->state),
         .retry_s = job->retry_s,
         .requeued_at_us = job_may_be_queued(job) ? node_clock_us(job_node(job), job->qtime_ms) : -1,
     };
-    snprintf(seen->id, sizeof(seen->id), "%.40s", job->id.text);
+    snprintf(info->id, sizeof(info->id), "%.40s", job->id.text);
 }
 
 static struct job *find_job(const struct mockd *cluster, int index, const char *id)
@@ -422,36 +422,36 @@ static struct job *find_job(const struct mockd *cluster, int index, const char *
     return node != NULL && job_id_parse(bytes_of(id), &parsed) ? node_find_job(node, &parsed) : NULL;
 }
 
-int mockd_inspect_job(const struct mockd *cluster, int index, const char *id, struct mockd_job *seen)
+int mockd_inspect_job(const struct mockd *cluster, int index, const char *id, struct mockd_job *info)
 {
     const struct job *job = find_job(cluster, index, id);
 
     if (job == NULL)
         return MOCKD_INVALID;
-    show_job(job, seen);
+    fill_job_info(job, info);
     return 0;
 }
 
-bool mockd_next_job(const struct mockd *cluster, int index, struct mockd_job *seen)
+bool mockd_next_job(const struct mockd *cluster, int index, struct mockd_job *info)
 {
     struct node *node = node_at(cluster, index);
     struct age_node *next;
 
     if (node == NULL)
         return false;
-    if (seen->id[0] == '\0') {
+    if (info->id[0] == '\0') {
         next = age_list_first(&node->jobs_by_age);
     } else {
-        struct job *job = find_job(cluster, index, seen->id);
+        struct job *job = find_job(cluster, index, info->id);
 
         next = job != NULL ? age_list_next(&node->jobs_by_age, &job->by_age) : NULL;
     }
     if (next != NULL)
-        show_job(container_of(next, struct job, by_age), seen);
+        fill_job_info(container_of(next, struct job, by_age), info);
     return next != NULL;
 }
 
-void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *seen)
+void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *info)
 {
     static const enum mockd_event_kind kinds[EVENT_RELEASED + 1] = {
         [EVENT_SENT] = MOCKD_EVENT_SENT,      [EVENT_REQUEST] = MOCKD_EVENT_REQUEST,
@@ -461,8 +461,8 @@ void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *seen)
     };
     size_t count;
     const struct event *events = log_events(&cluster->log, &count), *last = &events[count - 1];
-    bool is_about_nodes = last->kind >= EVENT_SENT && last->job[0] == '\0' && last->queue.data == NULL;
+    bool is_membership_event = last->kind >= EVENT_SENT && last->job[0] == '\0' && last->queue.data == NULL;
 
-    *seen = (struct mockd_event){is_about_nodes ? MOCKD_EVENT_OTHER : kinds[last->kind], last->node,
+    *info = (struct mockd_event){is_membership_event ? MOCKD_EVENT_OTHER : kinds[last->kind], last->node,
                                  last->from, last->word};
 }

@@ -50,8 +50,7 @@ struct mockd {
     void *accepting_ctx;
     struct process *processes;
     int process_count;
-    /* Client-facing node addresses; port 0 means no override. Sized for CLUSTER_NODES_MAX to survive resets.
-     */
+    /* Address advertised for each of CLUSTER_NODES_MAX nodes, kept across resets. Port 0 means not set. */
     struct address *announced;
 };
 

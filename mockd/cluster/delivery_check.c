@@ -5,14 +5,14 @@
 
 #include <stdlib.h>
 
-enum { REVIEW_MIN = 4096 }; /* minimum number of new jobs between pruning passes */
+enum { PRUNE_INTERVAL_MIN = 4096 }; /* minimum number of new jobs between pruning passes */
 
-static struct bytes key_of(const void *entry)
+static struct bytes job_id_key(const void *entry)
 {
     return job_id_bytes(&((const struct tracked_job *)entry)->id);
 }
 
-static struct bytes queue_of(const void *entry)
+static struct bytes queue_name_key(const void *entry)
 {
     return buffer_bytes(&((const struct tracked_job *)entry)->queue);
 }
@@ -24,11 +24,11 @@ struct delivery_check *delivery_check_new(int64_t link_delay_us, delivery_no_fau
 
     *check = (struct delivery_check){
         .link_delay_us = link_delay_us, .had_no_fault = had_no_fault, .is_held = is_held, .ctx = ctx};
-    map_init(&check->by_id, key_of, offsetof(struct tracked_job, by_id));
+    map_init(&check->by_id, job_id_key, offsetof(struct tracked_job, by_id));
     list_init(&check->jobs);
-    map_init(&check->dropped_by_queue, queue_of, offsetof(struct tracked_job, by_id));
+    map_init(&check->dropped_by_queue, queue_name_key, offsetof(struct tracked_job, by_id));
     list_init(&check->dropped);
-    check->review_at = REVIEW_MIN;
+    check->review_at = PRUNE_INTERVAL_MIN;
     return check;
 }
 
@@ -52,7 +52,7 @@ void delivery_check_free(struct delivery_check *check)
     free(check);
 }
 
-static struct tracked_job *track(struct delivery_check *check, const struct job_id *id)
+static struct tracked_job *track_job(struct delivery_check *check, const struct job_id *id)
 {
     struct tracked_job *tracked = map_get(&check->by_id, job_id_bytes(id));
 
@@ -77,7 +77,7 @@ static bool is_finished(const struct delivery_check *check, const struct tracked
 
 /* Drops jobs that were finished in two consecutive passes, which gives in-flight messages time to arrive. One
  * job per queue is retained, because `drain` rejects queues that never had a job. */
-static void review(struct delivery_check *check)
+static void prune_finished_jobs(struct delivery_check *check)
 {
     size_t alive = 0;
 
@@ -91,23 +91,23 @@ static void review(struct delivery_check *check)
         map_remove(&check->by_id, tracked);
         list_remove(&tracked->in_list);
         check->count--;
-        if (map_get(&check->dropped_by_queue, queue_of(tracked)) != NULL) {
+        if (map_get(&check->dropped_by_queue, queue_name_key(tracked)) != NULL) {
             free_tracked(tracked);
             continue;
         }
         map_add(&check->dropped_by_queue, tracked);
         list_append(&check->dropped, &tracked->in_list);
     }
-    check->review_at = check->count + (alive > REVIEW_MIN ? alive : REVIEW_MIN);
+    check->review_at = check->count + (alive > PRUNE_INTERVAL_MIN ? alive : PRUNE_INTERVAL_MIN);
 }
 
 /* Counts the job under the first finding that applies to it, if any. */
-static void judge(const struct delivery_check *check, const struct tracked_job *tracked,
-                  struct delivery_report *report)
+static void classify_job(const struct delivery_check *check, const struct tracked_job *tracked,
+                         struct delivery_report *report)
 {
-    bool is_again = tracked->deliveries > 1;
+    bool is_redelivery = tracked->deliveries > 1;
     /* Detect a redelivery in a fault-free cluster after the ACKJOB should have reached every node. */
-    bool is_after_ack = is_again && tracked->acked_at_us != 0 &&
+    bool is_after_ack = is_redelivery && tracked->acked_at_us != 0 &&
                         check->now_us - tracked->acked_at_us > check->link_delay_us &&
                         !tracked->was_forgotten && check->had_no_fault(check->ctx, tracked->added_at_us);
     const bool findings[] = {
@@ -117,11 +117,11 @@ static void judge(const struct delivery_check *check, const struct tracked_job *
                           !tracked->done && tracked->ends_at_us > check->now_us &&
                           tracked->forgotten < tracked->repl && !check->is_held(check->ctx, &tracked->id),
         [DELIVERY_UNEXPECTED] = tracked->deliveries == 1 && !tracked->is_added,
-        [DELIVERY_TWICE] = is_again && tracked->is_at_most_once,
+        [DELIVERY_TWICE] = is_redelivery && tracked->is_at_most_once,
         /* Imported jobs are exempt, because Disque itself can redeliver them after an ACK (S-05, S-31). */
         [DELIVERY_RESURRECTED] = is_after_ack && !tracked->is_imported,
         [DELIVERY_IMPORTED_ACK_LOST] = is_after_ack,
-        [DELIVERY_DUPLICATE] = is_again,
+        [DELIVERY_DUPLICATE] = is_redelivery,
     };
     int i = 0;
 
@@ -133,13 +133,13 @@ static void judge(const struct delivery_check *check, const struct tracked_job *
 
 /* ---- Events ---- */
 
-static void add(struct delivery_check *check, const struct job *job)
+static void on_job_added(struct delivery_check *check, const struct job *job)
 {
     struct tracked_job *tracked;
 
     if (check->count >= check->review_at)
-        review(check);
-    tracked = track(check, &job->id);
+        prune_finished_jobs(check);
+    tracked = track_job(check, &job->id);
     tracked->is_added = true;
     tracked->queue.size = tracked->body.size = 0;
     buffer_add_bytes(&tracked->queue, job_queue_name(job));
@@ -153,7 +153,7 @@ static void add(struct delivery_check *check, const struct job *job)
 
 /* Records that a job was acknowledged, deleted, evicted or lost on a node. `tracked` may be NULL, because
  * clients can acknowledge unknown job IDs. */
-static void end(struct delivery_check *check, struct tracked_job *tracked, enum node_event event)
+static void on_job_removed(struct delivery_check *check, struct tracked_job *tracked, enum node_event event)
 {
     if (tracked == NULL)
         return;
@@ -177,35 +177,35 @@ void delivery_check_take(struct delivery_check *check, int64_t now_us, int node,
     check->now_us = now_us;
     switch (event) {
     case ADDED_BY_CLIENT:
-        add(check, container_of(id, const struct job, id));
-        track(check, id)->node = node;
+        on_job_added(check, container_of(id, const struct job, id));
+        track_job(check, id)->node = node;
         break;
     case QUEUED_BY_DELAY:
     case QUEUED_BY_RETRY:
     case QUEUED_BY_NACK:
     case QUEUED_BY_REQUEST:
-        tracked = track(check, id);
+        tracked = track_job(check, id);
         tracked->nacks += event == QUEUED_BY_NACK;
         tracked->node = node;
         break;
     case ADDJOB_REPLIED:
-        track(check, id)->has_reply = true;
+        track_job(check, id)->has_reply = true;
         check->so_far.added++;
         check->so_far.maybe--;
         break;
     case DELIVERED_TO_CLIENT:
-        tracked = track(check, id);
+        tracked = track_job(check, id);
         tracked->node = node;
         check->so_far.delivered += tracked->deliveries++ == 0;
-        judge(check, tracked, &check->so_far);
+        classify_job(check, tracked, &check->so_far);
         break;
     case ADDED_FROM_FILE:
-        tracked = track(check, id);
+        tracked = track_job(check, id);
         tracked->is_added = true; /* the job may have been added in an earlier run */
         tracked->forgotten -= tracked->forgotten > 0;
         break;
     case ADDED_IMPORT:
-        track(check, id)->is_imported = true;
+        track_job(check, id)->is_imported = true;
         break;
     case ACKED_BY_CLIENT:
     case GONE_FASTACK:
@@ -213,7 +213,7 @@ void delivery_check_take(struct delivery_check *check, int64_t now_us, int node,
     case GONE_TTL:
     case GONE_EVICTED:
     case GONE_FORGOTTEN:
-        end(check, map_get(&check->by_id, job_id_bytes(id)), event);
+        on_job_removed(check, map_get(&check->by_id, job_id_bytes(id)), event);
         break;
     default:
         break;
@@ -226,5 +226,5 @@ void delivery_check_report(struct delivery_check *check, int64_t now_us, struct 
     *report = check->so_far;
     LIST_FOR_EACH (struct tracked_job, tracked, &check->jobs, in_list)
         if (tracked->deliveries == 0)
-            judge(check, tracked, report);
+            classify_job(check, tracked, report);
 }

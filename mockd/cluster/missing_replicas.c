@@ -7,7 +7,8 @@
 #include <assert.h>
 
 /* Returns the reason why `peer` cannot confirm a replica of the job, or NULL if no cause is found. */
-static const char *find_trouble(const struct mockd *cluster, const struct job *job, const struct peer *peer)
+static const char *find_failure_reason(const struct mockd *cluster, const struct job *job,
+                                       const struct peer *peer)
 {
     int from = job_node(job)->self->address.bus_index, to = peer->address.bus_index;
     const struct node *node;
@@ -31,39 +32,39 @@ static const char *find_trouble(const struct mockd *cluster, const struct job *j
 bool missing_replicas_explain(const struct mockd *cluster, const struct job *job, struct buffer *out)
 {
     const struct node *node = job_node(job);
-    size_t copies = node_set_size(&job->nodes_confirmed), begin = out->size;
-    const char *trouble;
-    int named = 0;
+    size_t confirmed = node_set_size(&job->nodes_confirmed), begin = out->size;
+    const char *reason;
+    int listed = 0;
 
     assert(job->state == JOB_WAIT_REPL);
     buffer_printf(out, "ADDJOB needs %d replicas", job->repl);
     for (size_t i = 0; i < node->peer_count; i++) {
         if (node_set_has(&job->nodes_confirmed, i) ||
-            (trouble = find_trouble(cluster, job, node->peers[i])) == NULL)
+            (reason = find_failure_reason(cluster, job, node->peers[i])) == NULL)
             continue;
-        buffer_printf(out, "%s%s %s", named++ == 0 ? ", but " : ", and ",
-                      bus_name(cluster->bus, node->peers[i]->address.bus_index), trouble);
+        buffer_printf(out, "%s%s %s", listed++ == 0 ? ", but " : ", and ",
+                      bus_name(cluster->bus, node->peers[i]->address.bus_index), reason);
     }
-    if (named == 0) {
+    if (listed == 0) {
         out->size = begin;
         return false;
     }
-    if (copies > 0)
-        buffer_printf(out, ": lower REPLICATE to %zu", copies);
+    if (confirmed > 0)
+        buffer_printf(out, ": lower REPLICATE to %zu", confirmed);
     return true;
 }
 
 void missing_replicas_log(struct mockd *cluster, const struct node *node, const struct job_id *id)
 {
     const struct job *job = node_find_job(node, id);
-    struct buffer sentence = {0};
+    struct buffer diagnosis = {0};
 
     if (!log_is_on(&cluster->log) || job == NULL)
         return;
-    buffer_add_text(&sentence, COPIES_FAILED);
+    buffer_add_text(&diagnosis, COPIES_FAILED);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
-        if (client->job == job && missing_replicas_explain(cluster, job, &sentence))
+        if (client->job == job && missing_replicas_explain(cluster, job, &diagnosis))
             log_event(&cluster->log, EVENT_CLIENT, .node = node->name, .from = client->label,
-                      .word = sentence.data);
-    buffer_fini(&sentence);
+                      .word = diagnosis.data);
+    buffer_fini(&diagnosis);
 }

@@ -15,19 +15,19 @@
 #include <stdlib.h>
 
 /* Defers freeing the node to a timer, because the node is still executing a command. */
-static void on_exit_of_node(void *ctx, const char *problem)
+static void on_node_exit(void *ctx, const char *error)
 {
     struct process *process = ctx;
     struct clock *clock = process->cluster->clock;
 
-    process->error = problem;
-    if (problem != NULL)
+    process->error = error;
+    if (error != NULL)
         log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name,
-                  .word = "cannot go on:", .text = problem);
+                  .word = "cannot go on:", .text = error);
     clock_arm(clock, &process->ends, clock_now_us(clock));
 }
 
-static void on_event_of_node(void *ctx, enum node_event event, const struct job_id *id)
+static void on_node_event(void *ctx, enum node_event event, const struct job_id *id)
 {
     const struct process *process = ctx;
     struct mockd *cluster = process->cluster;
@@ -38,7 +38,7 @@ static void on_event_of_node(void *ctx, enum node_event event, const struct job_
         delivery_check_take(cluster->delivery_check, clock_now_us(cluster->clock), process->index, event, id);
 }
 
-static void tell_accepting(const struct process *process, bool is_accepting)
+static void notify_accepting(const struct process *process, bool is_accepting)
 {
     const struct mockd *cluster = process->cluster;
 
@@ -59,8 +59,8 @@ static void start_node(struct process *process)
             .log = &cluster->log,
             .disk = process->disk,
             .config_words = cluster->config_words,
-            .on_exit = on_exit_of_node,
-            .on_event = on_event_of_node,
+            .on_exit = on_node_exit,
+            .on_event = on_node_event,
             .events_end = cluster->delivery_check != NULL ? EVENT_COUNT : COPIES_TAKEN_BACK + 1,
             .ctx = process,
             .received = process->received,
@@ -80,7 +80,7 @@ static void start_node(struct process *process)
     process->node = NULL;
 }
 
-static void note_trouble(struct process *process)
+static void record_fault_time(struct process *process)
 {
     process->last_fault_at_us = clock_now_us(process->cluster->clock);
 }
@@ -91,14 +91,14 @@ const char *process_start(struct process *process)
 
     assert(process->node == NULL);
     start_node(process);
-    note_trouble(process);
+    record_fault_time(process);
     if (process->error != NULL) {
         log_event(&cluster->log, EVENT_NODE, .node = bus_name(cluster->bus, process->index),
                   .word = "cannot start:", .text = process->error);
         return process->error;
     }
     log_event(&cluster->log, EVENT_NODE, .node = process->node->name, .word = "up");
-    tell_accepting(process, true);
+    notify_accepting(process, true);
     return NULL;
 }
 
@@ -110,7 +110,7 @@ void process_set_frozen(struct process *process, bool is_frozen)
     if (is_frozen == node->is_frozen)
         return;
     node->is_frozen = is_frozen;
-    note_trouble(process);
+    record_fault_time(process);
     process->cluster->loop->wakes++; /* make the automatic clock recheck blocked clients */
     log_event(&process->cluster->log, EVENT_NODE, .node = node->name,
               .word = is_frozen ? "frozen" : "thawed");
@@ -127,7 +127,7 @@ void process_set_refusing(struct process *process, bool is_refusing)
         log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name,
                   .word = is_refusing ? "refuses" : "accepts");
     process->node->is_refusing = is_refusing;
-    tell_accepting(process, !is_refusing);
+    notify_accepting(process, !is_refusing);
 }
 
 void process_skew(struct process *process, int64_t skew_us)
@@ -137,7 +137,7 @@ void process_skew(struct process *process, int64_t skew_us)
     assert(process->node != NULL);
     if (skew_us == process->node->skew_us)
         return;
-    note_trouble(process);
+    record_fault_time(process);
     snprintf(text, sizeof(text), "%" PRId64, skew_us);
     log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name, .word = "skew", .text = text,
               .skew_us = skew_us - process->node->skew_us);
@@ -161,10 +161,10 @@ void process_end(struct process *process, bool is_crash)
     loop_close_sessions(process->cluster->loop, node, is_crash);
     node_free(node);
     process->node = NULL;
-    tell_accepting(process, false);
+    notify_accepting(process, false);
 }
 
-static void on_end(struct timer *timer)
+static void on_exit_timer(struct timer *timer)
 {
     struct process *process = container_of(timer, struct process, ends);
 
@@ -178,7 +178,7 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
 
     *process = (struct process){.cluster = cluster, .index = index};
     process->disk = disk != NULL ? disk : &process->own_disk;
-    process->ends = (struct timer){.fire = on_end};
+    process->ends = (struct timer){.fire = on_exit_timer};
     /* The run number seeds the node's random generators, so that job IDs are not reused after a restart. If
      * nodes.conf is missing, use the size of the append-only file, which is unlikely to match an earlier
      * run. */

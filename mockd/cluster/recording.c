@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { KEPT_BYTES_MAX = 1 << 24 };
+enum { RECORDING_SIZE_MAX = 1 << 24 };
 
 /* ---- Events ---- */
 
@@ -40,7 +40,7 @@ void recording_drop(struct recording *recording, struct recorded_event *event)
 static void drop_oldest(struct recording *recording)
 {
     LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
-        if (recording->size <= KEPT_BYTES_MAX)
+        if (recording->size <= RECORDING_SIZE_MAX)
             return;
         if (event->is_running)
             continue;
@@ -55,7 +55,7 @@ static bool is_request(const struct recorded_event *event)
     return event->kind == RECORDED_REQUEST || event->kind == RECORDED_REFUSED;
 }
 
-static void find_words(struct recorded_event *request)
+static void parse_request(struct recorded_event *request)
 {
     struct bytes rest = {request->data, request->size};
     struct token token;
@@ -73,7 +73,7 @@ void recording_find_words(struct recording *recording)
 {
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list)
         if (is_request(event) && event->words == NULL)
-            find_words(event);
+            parse_request(event);
 }
 
 /* Appends an event. Eviction happens first, so the new event is kept even if it exceeds the size limit. */
@@ -99,7 +99,7 @@ static struct recorded_event *add_event(struct recording *recording, struct reco
 /* ---- Clients ---- */
 
 /* Records the connection's name, falling back to the name set with CLIENT SETNAME. */
-static void note_name(struct recorded_conn *conn, const struct session *session)
+static void update_conn_name(struct recorded_conn *conn, const struct session *session)
 {
     struct bytes name = bytes_of(session->name);
 
@@ -112,7 +112,7 @@ static void note_name(struct recorded_conn *conn, const struct session *session)
     memcpy(conn->name, name.data, name.size);
 }
 
-static struct recorded_conn *conn_of(struct recording *recording, struct session *session)
+static struct recorded_conn *find_or_create_conn(struct recording *recording, struct session *session)
 {
     struct recorded_conn *conn = session->observed;
 
@@ -128,7 +128,7 @@ static struct recorded_conn *conn_of(struct recording *recording, struct session
         session->observed = conn;
     }
     conn->is_early |= session->client.node->is_refusing;
-    note_name(conn, session);
+    update_conn_name(conn, session);
     return conn;
 }
 
@@ -151,16 +151,16 @@ static void on_request(void *ctx, struct session *session, const struct bytes *a
     struct buffer words = {0};
 
     reply_bulks(&words, argv, argc);
-    add_input(ctx, conn_of(ctx, session), RECORDED_REQUEST, buffer_bytes(&words));
+    add_input(ctx, find_or_create_conn(ctx, session), RECORDED_REQUEST, buffer_bytes(&words));
     buffer_fini(&words);
 }
 
 static void on_bad_input(void *ctx, struct session *session, struct bytes input)
 {
-    add_input(ctx, conn_of(ctx, session), RECORDED_INPUT, input);
+    add_input(ctx, find_or_create_conn(ctx, session), RECORDED_INPUT, input);
 }
 
-static void take_place(struct recording *recording, struct recorded_conn *conn)
+static void add_placeholder(struct recording *recording, struct recorded_conn *conn)
 {
     if (conn->place != NULL)
         return;
@@ -169,13 +169,13 @@ static void take_place(struct recording *recording, struct recorded_conn *conn)
 }
 
 /* Removes the connection's placeholder, if any, and frees the connection if it is no longer referenced. */
-static void leave_place(struct recording *recording, struct recorded_conn *conn)
+static void remove_placeholder(struct recording *recording, struct recorded_conn *conn)
 {
-    struct recorded_event *place = conn->place;
+    struct recorded_event *placeholder = conn->place;
 
     conn->place = NULL;
-    if (place != NULL)
-        recording_drop(recording, place);
+    if (placeholder != NULL)
+        recording_drop(recording, placeholder);
     else
         free_if_unused(conn);
 }
@@ -204,7 +204,7 @@ static void record_replies(struct recording *recording, struct recorded_conn *co
 
 static void on_output(void *ctx, struct session *session, struct bytes output)
 {
-    struct recorded_conn *conn = conn_of(ctx, session);
+    struct recorded_conn *conn = find_or_create_conn(ctx, session);
 
     buffer_add(&conn->held, output.data, output.size);
     if (!is_delayed(session))
@@ -212,19 +212,20 @@ static void on_output(void *ctx, struct session *session, struct bytes output)
 }
 
 static void record_end(struct recording *recording, struct recorded_conn *conn, enum recorded_kind kind,
-                       const char *how)
+                       const char *reason)
 {
     if (conn->ended_at != UINT64_MAX)
         return;
     if (kind == RECORDED_CLOSE)
-        add_input(recording, conn, kind, bytes_of(how));
+        add_input(recording, conn, kind, bytes_of(reason));
     else
-        add_event(recording, conn, kind, bytes_of(how));
+        add_event(recording, conn, kind, bytes_of(reason));
     conn->ended_at = recording->count;
 }
 
 /* Attaches the fault to the client's most recent request, unless that request was evicted. */
-static void note_fault(const struct recording *recording, const struct recorded_conn *conn, const char *fault)
+static void record_fault(const struct recording *recording, const struct recorded_conn *conn,
+                         const char *fault)
 {
     struct recorded_event *event;
 
@@ -245,21 +246,21 @@ static void on_change(void *ctx, struct session *session, enum session_change ch
     bool is_by_client = session->has_input_ended || session->end == SESSION_LOST;
 
     if (change == SESSION_OPENED)
-        add_event(recording, conn_of(recording, session), RECORDED_OPEN, bytes_of(""));
+        add_event(recording, find_or_create_conn(recording, session), RECORDED_OPEN, bytes_of(""));
     if (change == SESSION_IN_LINE)
-        take_place(recording, conn_of(recording, session));
+        add_placeholder(recording, find_or_create_conn(recording, session));
     if (conn == NULL)
         return;
     if (change == SESSION_FAULTED) {
-        note_fault(recording, conn, client_fault_text(session->client_fault));
+        record_fault(recording, conn, client_fault_text(session->client_fault));
     } else if (change == SESSION_CLOSED) {
         record_end(recording, conn, is_by_client ? RECORDED_CLOSE : RECORDED_END,
                    session->end == SESSION_RESET ? "reset" : "closed");
         buffer_fini(&conn->held);
         session->observed = NULL;
-        leave_place(recording, conn);
+        remove_placeholder(recording, conn);
     } else if (change == SESSION_READ) {
-        leave_place(recording, conn);
+        remove_placeholder(recording, conn);
     } else if (!is_delayed(session)) {
         record_replies(recording, conn);
     }
@@ -289,7 +290,7 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
 /* ---- Lifecycle ---- */
 
 /* Appends a NAME VALUE line for each non-default parameter that CONFIG SET accepts. */
-static void add_changed(const struct config *config, struct buffer *lines)
+static void append_non_default_config(const struct config *config, struct buffer *lines)
 {
     struct buffer line = {0};
 
@@ -312,12 +313,11 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
     recording->start_us = clock_now_us(cluster->clock);
     list_init(&recording->events);
     list_init(&recording->conns);
-    /* Without usable configuration text, read the settings that the first node loaded from files or
-     * arguments. */
+    /* If there is no usable configuration text, derive it from the first node's settings. */
     if (config != NULL && config_accepts(bytes_of(config)))
         buffer_add_text(&recording->config, config);
     else if (cluster->processes[0].node != NULL)
-        add_changed(&cluster->processes[0].node->config, &recording->config);
+        append_non_default_config(&cluster->processes[0].node->config, &recording->config);
     recording->options = cluster->options;
     recording->options.config = recording->config.data;
     recording->node_ids = xcalloc(count, sizeof(*recording->node_ids));

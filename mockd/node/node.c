@@ -60,10 +60,10 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
 const char *node_load(struct node *node)
 {
     bool is_new = !disk_has(node->disk, DISK_NODES_CONF);
-    const char *words = node->config_words != NULL ? node->config_words : "";
+    const char *overrides = node->config_words != NULL ? node->config_words : "";
 
     if (config_read(&node->config, disk_bytes(node->disk, DISK_CONFIG)).data != NULL ||
-        config_read(&node->config, bytes_of(words)).data != NULL)
+        config_read(&node->config, bytes_of(overrides)).data != NULL)
         return "invalid configuration file";
     /* Ignore the port in the configuration file, because the cluster assigns each node's port. */
     node->config.numbers[CONFIG_PORT] = node->self->address.port;
@@ -110,11 +110,11 @@ void node_resume(struct node *node)
     clock_arm(node->clock, &node->reads, clock_now_us(node->clock));
 }
 
-void node_exit(struct node *node, const char *problem)
+void node_exit(struct node *node, const char *error)
 {
     node_stop(node);
     if (node->on_exit != NULL)
-        node->on_exit(node->ctx, problem);
+        node->on_exit(node->ctx, error);
 }
 
 void node_free(struct node *node)

@@ -24,7 +24,7 @@ struct node_stats {
 
 /* Called when the node exits. `error` is a static string, or NULL after SHUTDOWN. The callback must defer
  * freeing the node, because the current command is still using it. */
-typedef void node_exit_fn(void *ctx, const char *problem);
+typedef void node_exit_fn(void *ctx, const char *error);
 
 /* Called for each node event. `id` is the ID of the affected job, or NULL. */
 typedef void node_event_fn(void *ctx, enum node_event event, const struct job_id *id);
@@ -47,8 +47,7 @@ struct node {
     const struct address *announced; /* client-facing address of each local node */
     int64_t skew_us;                 /* offset of the node's wall clock from the cluster clock */
     bool no_jitter;
-    uint64_t
-        salt; /* random value that keeps node IDs unique across processes; 0 if remote nodes cannot join */
+    uint64_t salt; /* random node ID salt if remote nodes can join, otherwise 0 */
 
     const char *name; /* display name, such as "A" or "B" */
     uint64_t run;     /* number of times this node was started before */
@@ -107,8 +106,7 @@ struct node {
  * bus. `run` is the number of previous starts, which gives each run different random numbers. */
 struct node *node_new(const struct node *settings, int bus_index, uint64_t seed, uint64_t run);
 
-/* Starts the node by loading its configuration, nodes.conf and jobs from disk. Returns NULL on success, or an
- * error message. */
+/* Loads the configuration, nodes.conf and jobs, and starts the node. Returns an error message or NULL. */
 const char *node_load(struct node *node);
 
 /* Suspends the node, simulating SIGSTOP. */
@@ -119,7 +117,7 @@ void node_stop(struct node *node);
 void node_resume(struct node *node);
 
 /* Makes the node exit after the current command or message. See node_exit_fn. */
-void node_exit(struct node *node, const char *problem);
+void node_exit(struct node *node, const char *error);
 
 /* Frees the node, its jobs and its queues. Close all clients first. Does nothing if `node` is NULL. */
 void node_free(struct node *node);

@@ -6,47 +6,47 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { WORD = 64 };
+enum { WORD_BITS = 64 };
 
 void node_set_clear(struct node_set *set)
 {
-    free(set->more);
+    free(set->overflow);
     *set = (struct node_set){0};
 }
 
 static size_t word_count(const struct node_set *set)
 {
-    return set->more != NULL ? set->more[0] : 1;
+    return set->overflow != NULL ? set->overflow[0] : 1;
 }
 
-static uint64_t word(const struct node_set *set, size_t at)
+static uint64_t get_word(const struct node_set *set, size_t word_index)
 {
-    return at == 0 ? set->first : set->more[at];
+    return word_index == 0 ? set->first : set->overflow[word_index];
 }
 
 void node_set_add(struct node_set *set, size_t index)
 {
-    size_t at = index / WORD, count = word_count(set);
+    size_t word_index = index / WORD_BITS, count = word_count(set);
 
     assert(index < UINT32_MAX);
-    if (at >= count) {
-        set->more = xrealloc(set->more, (at + 1) * sizeof(*set->more));
-        memset(set->more + count, 0, (at + 1 - count) * sizeof(*set->more));
-        set->more[0] = at + 1;
+    if (word_index >= count) {
+        set->overflow = xrealloc(set->overflow, (word_index + 1) * sizeof(*set->overflow));
+        memset(set->overflow + count, 0, (word_index + 1 - count) * sizeof(*set->overflow));
+        set->overflow[0] = word_index + 1;
     }
-    *(at == 0 ? &set->first : &set->more[at]) |= UINT64_C(1) << index % WORD;
+    *(word_index == 0 ? &set->first : &set->overflow[word_index]) |= UINT64_C(1) << index % WORD_BITS;
 }
 
 bool node_set_has(const struct node_set *set, size_t index)
 {
-    size_t at = index / WORD;
+    size_t word_index = index / WORD_BITS;
 
-    return at < word_count(set) && (word(set, at) >> index % WORD & 1) != 0;
+    return word_index < word_count(set) && (get_word(set, word_index) >> index % WORD_BITS & 1) != 0;
 }
 
 bool node_set_is_empty(const struct node_set *set)
 {
-    return set->first == 0 && set->more == NULL;
+    return set->first == 0 && set->overflow == NULL;
 }
 
 size_t node_set_size(const struct node_set *set)
@@ -54,16 +54,16 @@ size_t node_set_size(const struct node_set *set)
     size_t size = 0;
 
     for (size_t i = 0; i < word_count(set); i++)
-        size += (size_t)__builtin_popcountll(word(set, i));
+        size += (size_t)__builtin_popcountll(get_word(set, i));
     return size;
 }
 
 size_t node_set_next(const struct node_set *set, size_t from)
 {
-    uint64_t ahead;
+    uint64_t remaining;
 
-    for (size_t i = from / WORD; i < word_count(set); i++, from = i * WORD)
-        if ((ahead = word(set, i) >> from % WORD) != 0)
-            return from + (size_t)__builtin_ctzll(ahead);
+    for (size_t i = from / WORD_BITS; i < word_count(set); i++, from = i * WORD_BITS)
+        if ((remaining = get_word(set, i) >> from % WORD_BITS) != 0)
+            return from + (size_t)__builtin_ctzll(remaining);
     return SIZE_MAX;
 }

@@ -11,7 +11,7 @@
 struct node_set {
     uint64_t first; /* bits for indexes 0 to 63 */
     /* Overflow storage, or NULL. Element 0 is the total word count, and the rest hold indexes 64 and up. */
-    uint64_t *more;
+    uint64_t *overflow;
 };
 
 /* Empties the set and frees its memory. */

@@ -55,7 +55,7 @@ int nodes_conf_save(struct node *node)
 }
 
 /* Parses a HOST:PORT address. Splits at the last colon, because IPv6 hosts contain colons. */
-static bool read_address(struct bus *bus, struct bytes text, struct address *address)
+static bool parse_address(struct bus *bus, struct bytes text, struct address *address)
 {
     struct bytes port = text;
     int64_t number;
@@ -71,35 +71,35 @@ static bool read_address(struct bus *bus, struct bytes text, struct address *add
 }
 
 /* Replaces a nonzero timestamp with the current time, so that downtime does not make peers look failed. */
-static int64_t read_time(const struct node *node, struct bytes word)
+static int64_t parse_timestamp(const struct node *node, struct bytes word)
 {
     return bytes_equal(word, bytes_of("0")) ? 0 : node_now_ms(node);
 }
 
-static bool read_node_line(struct node *node, struct bytes line, bool *has_self)
+static bool parse_node_line(struct node *node, struct bytes line, bool *has_self)
 {
     struct bytes id = bytes_cut(&line, ' ');
-    struct bytes where = bytes_cut(&line, ' ');
-    struct bytes list = bytes_cut(&line, ' ');
+    struct bytes host_port = bytes_cut(&line, ' ');
+    struct bytes flag_list = bytes_cut(&line, ' ');
     struct address address;
     struct node_id name = {0};
     struct peer *peer;
 
-    if (id.size != NODE_ID_SIZE || !read_address(node->bus, where, &address))
+    if (id.size != NODE_ID_SIZE || !parse_address(node->bus, host_port, &address))
         return false;
     memcpy(name.text, id.data, NODE_ID_SIZE);
-    if (bytes_have_word(list, ',', "myself")) {
+    if (bytes_have_word(flag_list, ',', "myself")) {
         *has_self = true;
         peer_set_id(node->self, &name);
         memcpy(node->self->address.host, address.host, HOST_SIZE);
-        node->self->is_leaving = bytes_have_word(list, ',', "leaving");
+        node->self->is_leaving = bytes_have_word(flag_list, ',', "leaving");
         return true;
     }
     peer = peer_add(node, &name, &address);
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        *(bool *)((char *)peer + flags[i].offset) = bytes_have_word(list, ',', flags[i].name);
-    peer->ping_sent_at_ms = read_time(node, bytes_cut(&line, ' '));
-    peer->pong_received_at_ms = read_time(node, bytes_cut(&line, ' '));
+        *(bool *)((char *)peer + flags[i].offset) = bytes_have_word(flag_list, ',', flags[i].name);
+    peer->ping_sent_at_ms = parse_timestamp(node, bytes_cut(&line, ' '));
+    peer->pong_received_at_ms = parse_timestamp(node, bytes_cut(&line, ' '));
     return true;
 }
 
@@ -110,7 +110,7 @@ bool nodes_conf_load(struct node *node, struct bytes text)
     while (text.size > 0) {
         struct bytes line = bytes_cut(&text, '\n');
 
-        if (line.size > 0 && !bytes_has_prefix(line, VARS) && !read_node_line(node, line, &has_self))
+        if (line.size > 0 && !bytes_has_prefix(line, VARS) && !parse_node_line(node, line, &has_self))
             return false;
     }
     return has_self;

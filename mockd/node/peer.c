@@ -24,7 +24,7 @@ static size_t find_known(const struct node *node, const char *id)
 }
 
 /* Grows an array of `count` peers to fit one more. The capacity is always a power of two. */
-static struct peer **make_room_for_peer(struct peer **array, size_t count)
+static struct peer **grow_peer_array(struct peer **array, size_t count)
 {
     if ((count & (count - 1)) != 0)
         return array;
@@ -36,7 +36,7 @@ static void insert_known(struct peer *peer)
     struct node *node = peer->node;
     size_t at = find_known(node, peer->id.text);
 
-    node->known = make_room_for_peer(node->known, node->known_count);
+    node->known = grow_peer_array(node->known, node->known_count);
     memmove(node->known + at + 1, node->known + at, (node->known_count - at) * sizeof(peer));
     node->known[at] = peer;
     node->known_count++;
@@ -56,7 +56,7 @@ static void remove_known(const struct peer *peer)
 
 /* Handles a lost connection to a peer. The loss is logged only if a PONG was received on the connection, so
  * that repeated attempts to reach a node that is down do not flood the log. */
-static void on_lost(struct channel *channel)
+static void on_channel_lost(struct channel *channel)
 {
     struct peer *peer = container_of(channel, struct peer, channel);
 
@@ -66,12 +66,12 @@ static void on_lost(struct channel *channel)
     heartbeat_wake(peer->node);
 }
 
-static void give_index(struct peer *peer)
+static void assign_index(struct peer *peer)
 {
     struct node *node = peer->node;
 
     assert(peer->index == PEER_NO_INDEX);
-    node->peers = make_room_for_peer(node->peers, node->peer_count);
+    node->peers = grow_peer_array(node->peers, node->peer_count);
     peer->index = node->peer_count++;
     node->peers[peer->index] = peer;
 }
@@ -86,10 +86,10 @@ struct peer *peer_add(struct node *node, const struct node_id *id, const struct 
     peer->index = PEER_NO_INDEX;
     peer->address = *address;
     peer->made_at_ms = node_now_ms(node);
-    peer->channel.on_lost = on_lost;
+    peer->channel.on_lost = on_channel_lost;
     insert_known(peer);
     if (id != NULL)
-        give_index(peer);
+        assign_index(peer);
     return peer;
 }
 
@@ -105,7 +105,7 @@ void peer_end_handshake(struct peer *peer, const struct node_id *id)
     assert(peer->is_in_handshake);
     peer_set_id(peer, id);
     peer->is_in_handshake = false;
-    give_index(peer);
+    assign_index(peer);
 }
 
 static void peer_free(struct peer *peer)
@@ -227,8 +227,8 @@ void peer_move(struct peer *peer, struct address address)
     heartbeat_wake(peer->node);
 }
 
-void peer_log(const struct peer *peer, const char *what)
+void peer_log(const struct peer *peer, const char *keyword)
 {
     log_event(peer->node->log, EVENT_PEER, .node = peer->node->name,
-              .from = bus_name(peer->node->bus, peer->address.bus_index), .word = what);
+              .from = bus_name(peer->node->bus, peer->address.bus_index), .word = keyword);
 }

@@ -44,8 +44,7 @@ struct peer {
     int64_t pong_received_at_ms; /* arrival time of the last PONG, or 0 if none has arrived */
     int64_t barred_until_ms;     /* gossip about a forgotten peer is ignored until this time */
     uint64_t gossip_number;      /* number of the last heartbeat that gossiped about this peer */
-    /* Outgoing connection. The peer sends only PONGs on it and opens its own connection for other
-     * messages. */
+    /* Outgoing connection to the peer. Only PONG replies are received on this connection. */
     struct channel channel;
     struct report *reports;
     size_t report_count;
@@ -104,6 +103,6 @@ bool address_is_host(struct bytes text);
 const struct address *peer_announced(const struct peer *peer);
 
 /* Logs a change in the peer's state as "NODE node PEER KEYWORD". */
-void peer_log(const struct peer *peer, const char *what);
+void peer_log(const struct peer *peer, const char *keyword);
 
 #endif

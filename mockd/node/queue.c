@@ -9,10 +9,10 @@
 /* Idle time in seconds after which an unused queue is dropped, indexed by memory level (§5.8). */
 static const int idle_s[] = {[MEMORY_FINE] = 300, [MEMORY_TIGHT] = 10, [MEMORY_FULL] = 2};
 
-struct job *queue_job(const struct queue *queue, size_t place)
+struct job *queue_job(const struct queue *queue, size_t index)
 {
-    assert(place < queue->jobs.count);
-    return queue->jobs.slots[queue->jobs.start + place];
+    assert(index < queue->jobs.count);
+    return queue->jobs.slots[queue->jobs.start + index];
 }
 
 /* ---- Queues ---- */
@@ -60,7 +60,7 @@ static bool is_unused(const struct queue *queue)
     return queue->jobs.count == 0 && queue->waiting_count == 0 && queue->pause == 0;
 }
 
-static int64_t idle_ends_ms(const struct queue *queue)
+static int64_t idle_deadline_ms(const struct queue *queue)
 {
     return (queue->atime_ms / 1000 + idle_s[queue->node->memory_level]) * 1000;
 }
@@ -73,12 +73,12 @@ static void arm_idle_timer(struct queue *queue)
 
     if (is_unused(queue) && !timer_is_armed(&queue->idle))
         clock_arm(node->clock, &queue->idle,
-                  node_tick_at_us(node, TICK_US, node_clock_us(node, idle_ends_ms(queue))));
+                  node_tick_at_us(node, TICK_US, node_clock_us(node, idle_deadline_ms(queue))));
 }
 
 void queue_drop_if_idle(struct queue *queue)
 {
-    if (is_unused(queue) && idle_ends_ms(queue) <= node_now_ms(queue->node))
+    if (is_unused(queue) && idle_deadline_ms(queue) <= node_now_ms(queue->node))
         queue_drop(queue);
     else
         arm_idle_timer(queue);
@@ -89,7 +89,7 @@ static void queue_on_idle(struct timer *timer)
     queue_drop_if_idle(container_of(timer, struct queue, idle));
 }
 
-static void note_use(struct queue *queue)
+static void touch_queue(struct queue *queue)
 {
     queue->atime_ms = node_now_ms(queue->node);
     arm_idle_timer(queue);
@@ -114,14 +114,14 @@ struct queue *queue_find_or_create(struct node *node, struct bytes name)
     map_add(&node->queues, queue);
     queue->imports.current_start_at_ms = queue->imports.previous_start_at_ms = queue->ctime_ms;
     log_event(node->log, EVENT_QUEUE, .node = node->name, .word = "made", .queue = queue_name(queue));
-    note_use(queue);
+    touch_queue(queue);
     memory_count(node, queue_bytes(queue));
     return queue;
 }
 
-bool queue_is_paused(const struct queue *queue, enum queue_pause how)
+bool queue_is_paused(const struct queue *queue, enum queue_pause direction)
 {
-    return (queue->pause & how) != 0;
+    return (queue->pause & direction) != 0;
 }
 
 /* Marks the queue as ready, so that the next call to waiters_serve delivers its jobs. */
@@ -138,7 +138,7 @@ void queue_push(struct queue *queue, struct job *job)
     job_array_add(&queue->jobs, job);
     job->in_queue = queue;
     queue->jobs_in++;
-    note_use(queue);
+    touch_queue(queue);
     signal_waiters(queue);
 }
 

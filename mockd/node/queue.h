@@ -39,7 +39,7 @@ struct queue *queue_find_or_create(struct node *node, struct bytes name);
 struct bytes queue_name(const struct queue *queue);
 
 /* Returns the job at `index` in the queue. Index 0 is the oldest job. */
-struct job *queue_job(const struct queue *queue, size_t place);
+struct job *queue_job(const struct queue *queue, size_t index);
 
 /* Adds a job to the queue and sets its state to JOB_QUEUED. If a client is blocked on the queue, the next
  * call to waiters_serve delivers the job. */
@@ -110,7 +110,7 @@ void queue_pause(struct node *node, struct bytes name, unsigned pause);
 
 /* Returns the pause flags of the named queue, or 0 if the queue does not exist. */
 unsigned queue_get_pause(struct node *node, struct bytes name);
-bool queue_is_paused(const struct queue *queue, enum queue_pause how);
+bool queue_is_paused(const struct queue *queue, enum queue_pause direction);
 
 /* Returns the name of a pause state: "none", "in", "out" or "all". */
 const char *queue_pause_name(unsigned pause);

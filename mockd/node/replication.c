@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-static bool is_paused_in(const struct job *job)
+static bool is_input_paused(const struct job *job)
 {
     return (queue_get_pause(job_node(job), job_queue_name(job)) & PAUSED_IN) != 0;
 }
@@ -17,12 +17,12 @@ static bool is_paused_in(const struct job *job)
 /* ---- Initial replication ---- */
 
 /* Adds up to `max_new` random peers to job->holders. Returns the number added. */
-static size_t choose(struct job *job, size_t more)
+static size_t add_random_holders(struct job *job, size_t max_new)
 {
     size_t count, added = 0;
     struct peer **peers = membership_shuffle(job_node(job), &count);
 
-    for (size_t i = 0; i < count && added < more; i++) {
+    for (size_t i = 0; i < count && added < max_new; i++) {
         if (!bus_is_open(&peers[i]->channel) || node_set_has(&job->holders, peers[i]->index))
             continue;
         node_set_add(&job->holders, peers[i]->index);
@@ -34,10 +34,10 @@ static size_t choose(struct job *job, size_t more)
 
 /* If holders were added, the job is resent to the existing holders with the updated list. Otherwise, only
  * unconfirmed holders are retried, skipping any whose channel has a send backlog. */
-size_t replication_send(struct job *job, size_t more, unsigned flags)
+size_t replication_send(struct job *job, size_t max_new, unsigned flags)
 {
     struct node *node = job_node(job);
-    size_t added = choose(job, more);
+    size_t added = add_random_holders(job, max_new);
 
     NODE_SET_FOR_EACH (index, &job->holders) {
         bool has_confirmed = node_set_has(&job->nodes_confirmed, index);
@@ -57,21 +57,21 @@ size_t replication_send(struct job *job, size_t more, unsigned flags)
 void replication_on_repljob(struct node *node, struct peer *sender, const struct message *message)
 {
     struct bytes bytes = buffer_bytes(&message->data);
-    struct job *copy = wire_read_job(node, &bytes, node_now_s(node));
+    struct job *replica = wire_read_job(node, &bytes, node_now_s(node));
     struct job *job = node_find_job(node, &message->job_id);
 
-    if (!node_keeps_new_jobs(node) || is_paused_in(copy)) {
-        job_free(copy);
+    if (!node_keeps_new_jobs(node) || is_input_paused(replica)) {
+        job_free(replica);
         return;
     }
     if (job != NULL) {
-        NODE_SET_FOR_EACH (index, &copy->holders)
+        NODE_SET_FOR_EACH (index, &replica->holders)
             node_set_add(&job->holders, index);
-        job_free(copy);
+        job_free(replica);
     } else {
-        copy->flags |= JOB_WAS_QUEUED; /* the sender performs the initial enqueue */
-        job_add_replica(copy, ADDED_COPY);
-        aof_add(copy);
+        replica->flags |= JOB_WAS_QUEUED; /* the sender performs the initial enqueue */
+        job_add_replica(replica, ADDED_COPY);
+        aof_add(replica);
     }
     if ((message->flags & MSG_NOREPLY) == 0)
         message_send(node, sender, message_about_job(MSG_GOTJOB, &message->job_id, 0, 0));
@@ -91,16 +91,16 @@ void replication_on_gotjob(struct node *node, struct peer *sender, const struct 
 bool replication_complete(struct job *job)
 {
     struct node_set confirmed = job->nodes_confirmed;
-    bool is_kept = node_set_has(&job->holders, job_node(job)->self->index);
+    bool is_holder = node_set_has(&job->holders, job_node(job)->self->index);
 
     assert(job->state == JOB_WAIT_REPL);
     job->nodes_confirmed = (struct node_set){0}; /* prevent job_set_state from freeing the set */
     job_end_waiting(job, true);
     job_set_state(job, JOB_ACTIVE);
-    if (!is_kept)
+    if (!is_holder)
         replication_hand_off(job, &confirmed);
     node_set_clear(&confirmed);
-    if (!is_kept) {
+    if (!is_holder) {
         node_drop_job(job, GONE_TO_OTHERS);
         return false;
     }
@@ -108,16 +108,16 @@ bool replication_complete(struct job *job)
     return true;
 }
 
-void replication_hand_off(struct job *job, const struct node_set *to)
+void replication_hand_off(struct job *job, const struct node_set *candidates)
 {
     struct node *node = job_node(job);
-    size_t index = node_set_next(to, 0);
+    size_t index = node_set_next(candidates, 0);
 
     assert(!node_set_has(&job->holders, node->self->index));
-    if (node_set_size(to) == 0)
+    if (node_set_size(candidates) == 0)
         return;
-    for (uint64_t skip = rng_below(&node->picks, node_set_size(to)); skip > 0; skip--)
-        index = node_set_next(to, index + 1);
+    for (uint64_t skip = rng_below(&node->picks, node_set_size(candidates)); skip > 0; skip--)
+        index = node_set_next(candidates, index + 1);
     message_send(node, node->peers[index], message_about_job(MSG_ENQUEUE, &job->id, 0, job->delay_s));
 }
 
@@ -125,7 +125,7 @@ void replication_on_enqueue(struct node *node, struct peer *sender, const struct
 {
     struct job *job = node_find_job(node, &message->job_id);
 
-    if (job == NULL || job->state != JOB_ACTIVE || is_paused_in(job))
+    if (job == NULL || job->state != JOB_ACTIVE || is_input_paused(job))
         return;
     job->flags &= (uint8_t)~JOB_WAS_QUEUED; /* the sender delegated the initial enqueue to this node */
     if (message->number == 0) {
@@ -144,23 +144,23 @@ static int64_t next_qtime_ms(const struct job *job)
 }
 
 /* Schedules the next requeue and the WILLQUEUE message that precedes it. */
-static void restart_retry(struct job *job)
+static void reset_retry_timer(struct job *job)
 {
     job->flags |= JOB_BCAST_WILLQUEUE;
     job->qtime_ms = next_qtime_ms(job);
 }
 
-bool job_enqueue(struct job *job, enum node_event why)
+bool job_enqueue(struct job *job, enum node_event reason)
 {
     assert(job->state != JOB_WAIT_REPL);
     if (job->state == JOB_QUEUED || !job_may_be_queued(job))
         return false;
     if (job->retry_s > 0)
-        restart_retry(job);
+        reset_retry_timer(job);
     else
         job->qtime_ms = 0;
-    job_event(job, why);
-    if (why == QUEUED_BY_NACK) {
+    job_event(job, reason);
+    if (reason == QUEUED_BY_NACK) {
         job->nacks++;
         message_send_to_holders(job, MSG_QUEUED, MSG_INCR_NACKS);
     } else if ((job->flags & JOB_WAS_QUEUED) != 0) {
@@ -189,11 +189,11 @@ bool job_enqueue_import(struct job *job)
     return job_enqueue(job, QUEUED_BY_REQUEST);
 }
 
-bool job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event why)
+bool job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event reason)
 {
     struct job *job = node_find_job(node, id);
 
-    return job != NULL && job->state == JOB_ACTIVE && job_enqueue(job, why);
+    return job != NULL && job->state == JOB_ACTIVE && job_enqueue(job, reason);
 }
 
 bool job_dequeue(struct job *job)
@@ -208,16 +208,16 @@ void job_schedule_replica(struct job *job)
 {
     if (job->retry_s == 0)
         return;
-    restart_retry(job);
+    reset_retry_timer(job);
     job->qtime_ms += job_span_ms(job->delay_s);
 }
 
-void job_add_replica(struct job *job, enum node_event why)
+void job_add_replica(struct job *job, enum node_event reason)
 {
     job->state = JOB_ACTIVE;
     job->gc_count = 0;
     job_schedule_replica(job);
-    node_add_job(job, why);
+    node_add_job(job, reason);
 }
 
 /* ---- Requeueing ---- */
@@ -236,8 +236,8 @@ void replication_on_timer(struct job *job)
     /* If the job is still queued, just reset its timer. If the queue's input is paused, postpone the job
      * unless it has RETRY 0 (S-34). */
     if (is_due && job->state == JOB_QUEUED) {
-        restart_retry(job);
-    } else if (is_due && job->retry_s > 0 && is_paused_in(job)) {
+        reset_retry_timer(job);
+    } else if (is_due && job->retry_s > 0 && is_input_paused(job)) {
         job->qtime_ms = next_qtime_ms(job);
     } else if (is_due) {
         job_enqueue(job, (job->flags & JOB_WAS_QUEUED) != 0 ? QUEUED_BY_RETRY : QUEUED_BY_DELAY);
@@ -269,7 +269,7 @@ void replication_on_willqueue(struct node *node, struct peer *sender, const stru
 
 /* When two nodes queue the same job, the node with the higher ID keeps it. Both IDs are first XORed with the
  * random part of the job ID, so that the winner varies between jobs (§8.6). */
-static bool sender_wins(const struct job *job, const struct node_id *sender)
+static bool sender_wins_tiebreak(const struct job *job, const struct node_id *sender)
 {
     for (int i = 0; i < NODE_ID_SIZE; i++) {
         unsigned char mask = (unsigned char)job->id.text[11 + i % 24];
@@ -289,10 +289,10 @@ void replication_on_queued_or_working(struct node *node, struct peer *sender, co
 
     if (job == NULL)
         return;
-    if (!is_queued || sender_wins(job, &sender->id))
+    if (!is_queued || sender_wins_tiebreak(job, &sender->id))
         job_dequeue(job);
     if (job->retry_s > 0 && job_may_be_queued(job))
-        restart_retry(job);
+        reset_retry_timer(job);
     job_rearm(job);
     job->nacks += is_queued && (message->flags & MSG_INCR_NACKS) != 0;
     job->redeliveries += is_queued && (message->flags & MSG_INCR_DELIV) != 0;
@@ -302,7 +302,7 @@ void job_postpone(struct job *job)
 {
     job_dequeue(job);
     if (job->retry_s > 0) {
-        restart_retry(job);
+        reset_retry_timer(job);
         job_rearm(job);
         message_send_to_holders(job, MSG_WORKING, 0);
     }

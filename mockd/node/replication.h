@@ -21,18 +21,18 @@
 
 /* Replicates the job to at most `max_new` additional nodes (§8.2) and returns the number added. MSG_NOREPLY
  * in `flags` suppresses their confirmations. */
-size_t replication_send(struct job *job, size_t more, unsigned flags);
+size_t replication_send(struct job *job, size_t max_new, unsigned flags);
 
 /* Completes replication of a JOB_WAIT_REPL job: replies to the client, then queues the job or starts its
  * delay. If this node is not a holder, hands the job off, frees it and returns false. */
 bool replication_complete(struct job *job);
 
 /* Hands off a job that this node does not hold by sending ENQUEUE to a random candidate (§5.1). */
-void replication_hand_off(struct job *job, const struct node_set *to);
+void replication_hand_off(struct job *job, const struct node_set *candidates);
 
 /* Registers a replica decoded by wire_read_job. The replica is queued after DELAY + RETRY unless the job is
  * acknowledged first. */
-void job_add_replica(struct job *job, enum node_event why);
+void job_add_replica(struct job *job, enum node_event reason);
 
 /* Schedules a replica to be queued DELAY + RETRY from now. */
 void job_schedule_replica(struct job *job);
@@ -40,17 +40,16 @@ void job_schedule_replica(struct job *job);
 /* Queues a job and resets its retry timer (§6.3). NACKs and redeliveries are counted and announced to the
  * other holders, but the initial enqueue is not. `reason` is a QUEUED_BY_* value. Returns false if the job is
  * already queued or job_may_be_queued returns false. */
-bool job_enqueue(struct job *job, enum node_event why);
+bool job_enqueue(struct job *job, enum node_event reason);
 
-/* Queues a new job, or arms its timer if it has a DELAY. Call this once, on the holder that replied to
- * ADDJOB. */
+/* Queues a new job, or arms its timer if it has a DELAY. Call once, on the holder that replied to ADDJOB. */
 void job_start(struct job *job);
 
 /* Queues an imported job. No client has received the job, so this counts as its initial enqueue. */
 bool job_enqueue_import(struct job *job);
 
 /* Implements ENQUEUE and NACK: like job_enqueue, but only for active jobs (§5.5). */
-bool job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event why);
+bool job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event reason);
 
 /* Removes a job from its queue. Returns false if it is not queued. */
 bool job_dequeue(struct job *job);

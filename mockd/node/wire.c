@@ -32,7 +32,7 @@ struct wire {
 };
 
 /* Encodes or decodes raw bytes. Inlined because ADDJOB encodes the job once for every replica. */
-static inline void field(struct wire *wire, void *bytes, size_t size)
+static inline void codec_bytes(struct wire *wire, void *bytes, size_t size)
 {
     if (wire->out != NULL) {
         memcpy(buffer_reserve(wire->out, size), bytes, size);
@@ -46,35 +46,35 @@ static inline void field(struct wire *wire, void *bytes, size_t size)
     }
 }
 
-static void unused(struct wire *wire, size_t size)
+static void codec_padding(struct wire *wire, size_t size)
 {
     char zeros[MY_IP_AND_UNUSED_SIZE] = {0};
 
-    field(wire, zeros, size);
+    codec_bytes(wire, zeros, size);
 }
 
 /* Encodes `value` or decodes an integer, depending on the direction. Returns the integer in either case. */
-static inline uint64_t number(struct wire *wire, size_t size, uint64_t value, bool is_little_endian)
+static inline uint64_t codec_integer(struct wire *wire, size_t size, uint64_t value, bool is_little_endian)
 {
     uint64_t bytes = wire->out == NULL ? 0 : is_little_endian ? htole64(value) : htobe64(value);
 
-    field(wire, (char *)&bytes + (is_little_endian ? 0 : sizeof(bytes) - size), size);
+    codec_bytes(wire, (char *)&bytes + (is_little_endian ? 0 : sizeof(bytes) - size), size);
     return is_little_endian ? le64toh(bytes) : be64toh(bytes);
 }
 
 /* Encode or decode `variable` as a big-endian or little-endian integer of `size` bytes. */
 #define BIG(wire, size, variable)                                                                            \
-    ((variable) = (__typeof__(variable))number(wire, size, (uint64_t)(variable), false))
+    ((variable) = (__typeof__(variable))codec_integer(wire, size, (uint64_t)(variable), false))
 #define LITTLE(wire, size, variable)                                                                         \
-    ((variable) = (__typeof__(variable))number(wire, size, (uint64_t)(variable), true))
+    ((variable) = (__typeof__(variable))codec_integer(wire, size, (uint64_t)(variable), true))
 
 /* ---- Jobs ---- */
 
-static void job_fields(struct wire *wire, struct job *job)
+static void codec_job_fields(struct wire *wire, struct job *job)
 {
     uint8_t state = (uint8_t)(job->state | job->gc_count << 4);
 
-    field(wire, job->id.text, JOB_ID_SIZE);
+    codec_bytes(wire, job->id.text, JOB_ID_SIZE);
     LITTLE(wire, 1, state);
     LITTLE(wire, 1, job->flags);
     LITTLE(wire, 2, job->repl);
@@ -99,7 +99,7 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
     fields.flags &= (uint8_t)~JOB_DELIVERED;
     fields.etime_s = expires_s;
     LITTLE(&wire, 4, size);
-    job_fields(&wire, &fields);
+    codec_job_fields(&wire, &fields);
     LITTLE(&wire, 4, fields.queue_size);
     buffer_add_bytes(out, job_queue_name(job));
     LITTLE(&wire, 4, fields.body_size);
@@ -113,29 +113,29 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
 
 void wire_add_job(struct message *message, const struct job *job)
 {
-    int64_t left_s = job->etime_s - node_now_s(job_node(job));
+    int64_t ttl_s = job->etime_s - node_now_s(job_node(job));
 
     assert(message->type == MSG_REPLJOB || message->type == MSG_YOURJOBS);
     /* As in Disque, the replica expires one second after the original (§8.1). */
-    wire_write_job(&message->data, job, left_s > 0 ? (uint32_t)left_s + 1 : 1);
+    wire_write_job(&message->data, job, ttl_s > 0 ? (uint32_t)ttl_s + 1 : 1);
     message->number++;
     message->job_id = job->id;
 }
 
 /* Consumes a length-prefixed string from the input and returns its contents. */
-static struct bytes take_sized(struct wire *wire)
+static struct bytes parse_string(struct wire *wire)
 {
-    struct bytes taken = {0};
+    struct bytes string = {0};
     uint32_t size = 0;
 
     LITTLE(wire, 4, size);
     if (size > wire->in.size) {
         wire->is_invalid = true;
-        return taken;
+        return string;
     }
-    taken = (struct bytes){wire->in.data, size};
+    string = (struct bytes){wire->in.data, size};
     wire->in = bytes_after(wire->in, size);
-    return taken;
+    return string;
 }
 
 struct job_parts {
@@ -147,17 +147,17 @@ struct job_parts {
 
 /* Consumes one serialized job from `in`. Returns false if the job is malformed or has trailing bytes, which
  * Disque also rejects. Any new job field must therefore be parsed here. */
-static bool take_job(struct bytes *in, struct job_parts *parts)
+static bool parse_job(struct bytes *in, struct job_parts *parts)
 {
-    struct wire outer = {.in = *in}, job = {.in = take_sized(&outer)};
+    struct wire outer = {.in = *in}, job = {.in = parse_string(&outer)};
     uint32_t count = 0;
 
     if (job.in.size < JOB_FIXED_SIZE)
         return false;
     parts->fields = (struct bytes){job.in.data, JOB_FIXED_SIZE};
     job.in = bytes_after(job.in, JOB_FIXED_SIZE);
-    parts->queue = take_sized(&job);
-    parts->body = take_sized(&job);
+    parts->queue = parse_string(&job);
+    parts->body = parse_string(&job);
     LITTLE(&job, 4, count);
     parts->holders = job.in;
     if (job.is_invalid || job.in.size != (uint64_t)count * NODE_ID_SIZE)
@@ -171,10 +171,10 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
     struct job_parts parts;
     struct job *job;
 
-    if (!take_job(in, &parts))
+    if (!parse_job(in, &parts))
         return NULL;
     job = job_new(node, &(struct job_id){0}, JOB_ACTIVE, parts.queue, parts.body);
-    job_fields(&(struct wire){.in = parts.fields}, job);
+    codec_job_fields(&(struct wire){.in = parts.fields}, job);
     job->etime_s += (uint32_t)since_s;
     for (size_t at = 0; at < parts.holders.size; at += NODE_ID_SIZE) {
         const struct peer *peer = peer_find_met(node, parts.holders.data + at);
@@ -198,24 +198,23 @@ size_t wire_size(const char start[WIRE_START_SIZE])
     return size;
 }
 
-/* Encodes or decodes the header fields after the message size. Returns false if the version or type is
- * unknown. */
-static bool header(struct wire *wire, struct message *message)
+/* Encodes or decodes the header after the size field. Returns false for an unknown version or type. */
+static bool codec_header(struct wire *wire, struct message *message)
 {
     uint16_t version = VERSION, type = (uint16_t)message->type, count = (uint16_t)message->gossip_count;
     uint16_t sender_flags = SENDER_MYSELF | (message->sender_is_leaving ? SENDER_LEAVING : 0);
 
     BIG(wire, 2, version);
-    unused(wire, 2);
+    codec_padding(wire, 2);
     BIG(wire, 2, type);
     BIG(wire, 2, count);
-    field(wire, message->sender.text, NODE_ID_SIZE);
-    unused(wire, MY_IP_AND_UNUSED_SIZE);
+    codec_bytes(wire, message->sender.text, NODE_ID_SIZE);
+    codec_padding(wire, MY_IP_AND_UNUSED_SIZE);
     BIG(wire, 2, message->sender_port);
     BIG(wire, 2, sender_flags);
-    unused(wire, 1);
+    codec_padding(wire, 1);
     BIG(wire, 1, message->flags);
-    unused(wire, 2);
+    codec_padding(wire, 2);
     message->type = (enum message_type)type;
     message->base.kind = type;
     message->gossip_count = type <= MSG_MEET ? count : 0;
@@ -223,23 +222,23 @@ static bool header(struct wire *wire, struct message *message)
     return version == VERSION && type < MSG_TYPE_COUNT;
 }
 
-static void gossip(struct wire *wire, struct message *message)
+static void codec_gossip(struct wire *wire, struct message *message)
 {
     if (wire->out == NULL)
         message->gossip = xcalloc(message->gossip_count, sizeof(*message->gossip));
     for (size_t i = 0; i < message->gossip_count; i++) {
-        struct gossip *about = &message->gossip[i];
+        struct gossip *entry = &message->gossip[i];
 
-        field(wire, about->id.text, NODE_ID_SIZE);
-        BIG(wire, 4, about->ping_sent_ms);
-        BIG(wire, 4, about->pong_received_ms);
-        field(wire, about->address.host, HOST_SIZE);
-        BIG(wire, 2, about->address.port);
-        BIG(wire, 2, about->flags);
-        unused(wire, 6);
+        codec_bytes(wire, entry->id.text, NODE_ID_SIZE);
+        BIG(wire, 4, entry->ping_sent_ms);
+        BIG(wire, 4, entry->pong_received_ms);
+        codec_bytes(wire, entry->address.host, HOST_SIZE);
+        BIG(wire, 2, entry->address.port);
+        BIG(wire, 2, entry->flags);
+        codec_padding(wire, 6);
         if (wire->out == NULL) {
-            about->address.host[HOST_SIZE - 1] = '\0';
-            about->address.bus_index = -1;
+            entry->address.host[HOST_SIZE - 1] = '\0';
+            entry->address.bus_index = -1;
         }
     }
 }
@@ -251,7 +250,7 @@ static void check_jobs(struct wire *wire, struct message *message)
     struct job_parts parts;
     uint32_t count = 0;
 
-    for (; count < message->number && take_job(&rest, &parts); count++)
+    for (; count < message->number && parse_job(&rest, &parts); count++)
         memcpy(message->job_id.text, parts.fields.data, JOB_ID_SIZE);
     if (message->type == MSG_REPLJOB && (count != 1 || message->number != 1))
         wire->is_invalid = true;
@@ -259,7 +258,7 @@ static void check_jobs(struct wire *wire, struct message *message)
     message->data.size -= rest.size;
 }
 
-static void queue_or_jobs(struct wire *wire, struct message *message)
+static void codec_payload(struct wire *wire, struct message *message)
 {
     size_t size = message->data.size;
 
@@ -276,25 +275,25 @@ static void queue_or_jobs(struct wire *wire, struct message *message)
         check_jobs(wire, message);
 }
 
-static void body(struct wire *wire, struct message *message)
+static void codec_body(struct wire *wire, struct message *message)
 {
     switch (message->type) {
     case MSG_PING:
     case MSG_PONG:
     case MSG_MEET:
-        gossip(wire, message);
+        codec_gossip(wire, message);
         break;
     case MSG_FAIL:
-        field(wire, message->node_id.text, NODE_ID_SIZE);
+        codec_bytes(wire, message->node_id.text, NODE_ID_SIZE);
         break;
     case MSG_REPLJOB:
     case MSG_YOURJOBS:
     case MSG_NEEDJOBS:
     case MSG_PAUSE:
-        queue_or_jobs(wire, message);
+        codec_payload(wire, message);
         break;
     default:
-        field(wire, message->job_id.text, JOB_ID_SIZE);
+        codec_bytes(wire, message->job_id.text, JOB_ID_SIZE);
         BIG(wire, 4, message->number);
     }
 }
@@ -305,8 +304,8 @@ struct message *wire_read(struct bytes bytes)
     struct message *message = message_new(MSG_IGNORED);
 
     assert(bytes.size >= HEADER_SIZE);
-    if (header(&wire, message)) {
-        body(&wire, message);
+    if (codec_header(&wire, message)) {
+        codec_body(&wire, message);
         if (!wire.is_invalid && wire.in.size == 0)
             return message;
     }
@@ -323,9 +322,9 @@ void wire_write(struct buffer *out, const struct message *message)
 
     assert(message->type < MSG_TYPE_COUNT);
     buffer_add(out, signature, sizeof(signature));
-    field(&wire, &size, sizeof(size));
-    header(&wire, &copy);
-    body(&wire, &copy);
+    codec_bytes(&wire, &size, sizeof(size));
+    codec_header(&wire, &copy);
+    codec_body(&wire, &copy);
     size = htobe32((uint32_t)(out->size - start));
     memcpy(out->data + start + sizeof(signature), &size, sizeof(size));
 }
