@@ -100,8 +100,8 @@ expect 0 " passed, 0 failed" --only refused,closed,hang --timeout 2s -- "$2" -c 
         except OSError:
             pass"
 
-# The report says how to ask for fewer copies.
-expect 1 "^        A.1: ADDJOB needs 2 copies, .*: ask for fewer by REPLICATE 1$" --quick --only ADDJOB,partition -- "$2" -c "if True:
+# The report suggests a lower REPLICATE value.
+expect 1 "^        A.1: ADDJOB needs 2 replicas, .*: lower REPLICATE to 1$" --quick --only ADDJOB,partition -- "$2" -c "if True:
     import socket, sys
     host, port = '{nodes}'.split(',')[0].split(':')
     node = socket.create_connection((host, port))

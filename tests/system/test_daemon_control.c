@@ -382,7 +382,7 @@ static void why_tells_clients_what_to_send_instead(void **state)
 
     assert_non_null(strstr(text, "note B.1: Disque does not support RESP3"));
     assert_non_null(
-        strstr(text, "note B.1: ADDJOB needs 3 copies, but A is down: ask for fewer by REPLICATE 2\r\n"));
+        strstr(text, "note B.1: ADDJOB needs 3 replicas, but A is down: lower REPLICATE to 2\r\n"));
     assert_clean_shutdown(world, SIGTERM);
 }
 

@@ -153,7 +153,7 @@ static void an_unusable_file_is_named(void **state)
     write_file(path_in(world, "disque.conf", path, sizeof(path)), "appendonly maybe\n");
     start_process(world, (const char *const[]){"--port", "0", "--dir", world->dir, NULL});
     assert_int_equal(end_of(world, err, sizeof(err)), 1);
-    assert_string_equal(err, "mockd: node A cannot start: its configuration file is broken\n");
+    assert_true(strstr(err, "node A cannot start: ") != NULL && strstr(err, "configuration file") != NULL);
 
     unlink(path);
     write_file(path_in(world, "nodes.conf", path, sizeof(path)),

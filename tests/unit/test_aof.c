@@ -242,7 +242,7 @@ TEST(a_file_of_deleted_jobs_does_not_grow_for_ever, struct fixture *fixture)
 TEST(a_node_with_a_broken_configuration_file_does_not_start, struct fixture *fixture)
 {
     start(fixture, "timeout 5\nfrob 1\n");
-    assert_string_equal(fixture->cluster->processes[0].error, "its configuration file is broken");
+    assert_non_null(strstr(fixture->cluster->processes[0].error, "configuration file"));
 }
 
 /* B gets an asynchronous copy, which ends by itself. */

@@ -258,13 +258,13 @@ TEST_NO_FIXTURE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
     static const struct {
         const char *step, *cause;
     } cases[] = {
-        {"crash A", "A is down: ask for fewer by REPLICATE 2"},
-        {"crash A B", "A is down, and B is down: ask for fewer by REPLICATE 1"},
-        {"freeze B", "B is frozen: ask for fewer by REPLICATE 2"},
-        {"partition A | B C", "A cannot be reached: ask for fewer by REPLICATE 2"},
-        {"hold A->C", "A cannot be reached: ask for fewer by REPLICATE 2"},
-        {"hold C->A", "A cannot be reached: ask for fewer by REPLICATE 2"},
-        {"leave A", "A is leaving: ask for fewer by REPLICATE 2"},
+        {"crash A", "A is down: lower REPLICATE to 2"},
+        {"crash A B", "A is down, and B is down: lower REPLICATE to 1"},
+        {"freeze B", "B is frozen: lower REPLICATE to 2"},
+        {"partition A | B C", "A is unreachable: lower REPLICATE to 2"},
+        {"hold A->C", "A is unreachable: lower REPLICATE to 2"},
+        {"hold C->A", "A is unreachable: lower REPLICATE to 2"},
+        {"leave A", "A is leaving: lower REPLICATE to 2"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -273,13 +273,13 @@ TEST_NO_FIXTURE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
         struct buffer out = {0};
         char expected[200];
 
-        snprintf(expected, sizeof(expected), "note C.w: ADDJOB needs 3 copies, but %s\n", cases[i].cause);
+        snprintf(expected, sizeof(expected), "note C.w: ADDJOB needs 3 replicas, but %s\n", cases[i].cause);
         assert_clients_told(cluster, expected);
         assert_true(why_explain(&cluster->log, bytes_of(""), &out)); /* the job is not left over yet */
         assert_int_equal(out.size, 0);
         mockd_close(conn);
         assert_int_equal(mockd_advance(cluster, 1000000), 0);
-        snprintf(expected, sizeof(expected), "note C.w: ADDJOB needs 3 copies, but %s\n", cases[i].cause);
+        snprintf(expected, sizeof(expected), "note C.w: ADDJOB needs 3 replicas, but %s\n", cases[i].cause);
         assert_clients_told(cluster, expected);
         mockd_free(cluster);
     }
@@ -291,9 +291,9 @@ TEST_NO_FIXTURE(a_node_that_takes_no_copies_is_named)
         const char *request, *told;
     } cases[] = {
         {"PAUSE mail in\r\n",
-         "note C.w: ADDJOB needs 3 copies, but A has paused the queue: ask for fewer by REPLICATE 2\n"},
+         "note C.w: ADDJOB needs 3 replicas, but A has paused the queue: lower REPLICATE to 2\n"},
         {"CONFIG SET maxmemory 1\r\n",
-         "note C.w: ADDJOB needs 3 copies, but A is out of memory: ask for fewer by REPLICATE 2\n"},
+         "note C.w: ADDJOB needs 3 replicas, but A is out of memory: lower REPLICATE to 2\n"},
         {"PAUSE mail out\r\n", ""},
         {"PAUSE post in\r\n", ""},
     };
@@ -318,7 +318,7 @@ TEST_NO_FIXTURE(a_copy_that_was_confirmed_is_not_missing)
 
     assert_int_equal(mockd_step(cluster, "crash A"), 0);
     assert_clients_told(cluster,
-                        "note C.w: ADDJOB needs 3 copies, but B is frozen: ask for fewer by REPLICATE 2\n");
+                        "note C.w: ADDJOB needs 3 replicas, but B is frozen: lower REPLICATE to 2\n");
     mockd_free(cluster);
 }
 
