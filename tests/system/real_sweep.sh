@@ -74,7 +74,7 @@ expect 1 "^worker-killed  *1 failed$" --quick --only BLPOP,worker-killed -- \
 
 # What the client of an INCR is told, what comes of its next request, and how many of `a` and `b` are there then. `a` was there
 # before, and is never lost. Sooner or later the server can write again.
-faults=silent,closed,reply-lost,reply-truncated,reply-late,restart,read-only,oom,write-lost
+faults=hang,closed,reply-lost,reply-truncated,reply-late,restart,read-only,oom,write-lost
 expect 0 " 9 passed, 0 failed$" --quick --only INCR,$faults -- "$python" -c "import os, socket, sys, time
 def ask(request, stream=None):
     try:

@@ -46,12 +46,12 @@ static void handle_unsupported(struct proxy *proxy, struct buffer *out)
     size_t begin = out->size, count = 0;
 
     if (!client_processes_are_known()) {
-        reply_text(out, "killed");
+        reply_text(out, "worker-killed");
         reply_text(out, "worker processes cannot be identified without /proc");
         count += 2;
     }
     if (real_server_has_log(&proxy->server)) {
-        reply_text(out, "forgotten");
+        reply_text(out, "write-lost");
         reply_text(out, "a server with `--appendonly yes` restores every write from its append-only file");
         count += 2;
     }
