@@ -5,6 +5,6 @@
 const plainText = (markdown) => markdown.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').replace(/[`*]/g, '').replace(/\n/g, ' ').trim();
 
 /* Returns the paragraphs of a topic as plain text; none if the topic is unknown or undefined. */
-function adviceOn(topic) {
+function adviceFor(topic) {
     return [...ADVICE.matchAll(/^<!-{2} advice: (\S+) -{2}>\n((?:.+\n)+)/gm)].filter(([, name]) => name === topic).map(([, , text]) => plainText(text));
 }

@@ -5,17 +5,17 @@
  * A log may have a hundred thousand rows. layOut places them all; Diagram.draw draws those between two heights. */
 
 const ROW = 20; // pixels, as are all that follow
-const QUIET_ROW = 26;
+const IDLE_ROW = 26;
 const TIME_WIDTH = 94;
 const CHUNK = 2000; // what is drawn is found by the chunks of the page that it touches
-const QUIET_US = 100000;
-const NUMBER_EVERY = 120; // how far the numbers on a bar are from each other
+const IDLE_US = 100000;
+const NUMBER_SPACING = 120; // how far the numbers on a bar are from each other
 const FOLDED_MIN = 5;
 const REPEATED_MAX = 50; // different messages that repeat together
 const LANES = [7, 4, 2]; // how many copies of jobs a node's column can show beside each other
 const STUB = 62; // how far the line of a message goes that is held back: below its name
 const SIDE_COLORS = 4; // .side-0 to .side-3 in page.css
-const LETTER = 7; // the widest of a label
+const CHAR_WIDTH = 7; // the widest of a label
 
 /* The events that have a row. A message that is sent, or lost, again and again is one row. So is GETJOB of a client that
  * gets no job, again and again. Events that are folded have one row together, that of the first; a few have none. */
@@ -24,7 +24,7 @@ class Rows {
         this.events = [];
         this.folds = new Map(); // by the event of a row: those that are folded there
         this.counts = new Map(); // how often the event of a row happened, if more than once
-        this.firsts = []; // the messages since anything else happened
+        this.candidates = []; // the messages since anything else happened
         this.isRepeating = false;
         for (const event of events)
             this[isFolded(event) ? 'fold' : 'add'](event);
@@ -38,30 +38,30 @@ class Rows {
             fold.push(event);
             return;
         }
-        this.firsts = [];
+        this.candidates = [];
         this.events.push(event);
         this.folds.set(event, [event]);
     }
 
     add(event) {
         const canRepeat = event.message !== undefined || isPoll(event);
-        const first = canRepeat && this.firsts.find((each) => isSameAgain(each, event));
+        const first = canRepeat && this.candidates.find((each) => isRepeat(each, event));
 
         if (first) {
             this.counts.set(first, (this.counts.get(first) ?? 1) + 1);
             this.isRepeating = true;
             return;
         }
-        if (!canRepeat || this.isRepeating || this.firsts.length === REPEATED_MAX)
-            this.firsts = [];
+        if (!canRepeat || this.isRepeating || this.candidates.length === REPEATED_MAX)
+            this.candidates = [];
         if (canRepeat)
-            this.firsts.push(event);
+            this.candidates.push(event);
         this.isRepeating = false;
         this.events.push(event);
     }
 
     /* "20 × " */
-    times(event) {
+    repeatPrefix(event) {
         return this.counts.has(event) ? `${this.counts.get(event)} × ` : '';
     }
 }
@@ -73,19 +73,19 @@ function isPoll(event) {
     return event.kind === 'client' && / > "getjob"/i.test(request?.text) && (reply === request || reply.text.endsWith(' < *-1'));
 }
 
-function isSameAgain({text, message, fate, cause}, event) {
+function isRepeat({text, message, outcome, cause}, event) {
     if (message === undefined || event.message === undefined)
         return text === event.text;
     return message.text === event.message.text && message.from === event.message.from && message.to === event.message.to &&
-        fate === event.fate && cause === event.cause && message.ends[0]?.fate === event.message.ends[0]?.fate;
+        outcome === event.outcome && cause === event.cause && message.ends[0]?.outcome === event.message.ends[0]?.outcome;
 }
 
 /* Places the events of one log, or of two that are compared: the same time is at the same height in both. Returns
  * {height, quiets: [{top, us}], logs: [{rows, times, folds, isRow: by event, tops: the height of each event}]}. */
 function layOut(logs, isShown, isFolded) {
-    const places = logs.map((log) => makePlace(log, new Rows(log.events.filter(isShown), isFolded)));
+    const placements = logs.map((log) => createPlacement(log, new Rows(log.events.filter(isShown), isFolded)));
     const next = logs.map(() => 0);
-    const quiets = [];
+    const idlePeriods = [];
     let height = 0, shownUs = null;
 
     for (;;) {
@@ -93,57 +93,57 @@ function layOut(logs, isShown, isFolded) {
 
         if (us === Infinity)
             break;
-        const begins = [...next], isAnyShown = logs.map((log, i) => skipInstant(log, places[i], next, i, us)).includes(true);
+        const starts = [...next], isAnyShown = logs.map((log, i) => skipInstant(log, placements[i], next, i, us)).includes(true);
 
-        if (isAnyShown && shownUs !== null && us - shownUs >= QUIET_US) {
-            quiets.push({top: height, us: us - shownUs});
-            height += QUIET_ROW;
+        if (isAnyShown && shownUs !== null && us - shownUs >= IDLE_US) {
+            idlePeriods.push({top: height, us: us - shownUs});
+            height += IDLE_ROW;
         } else if (isAnyShown && shownUs !== null) {
             height += 4;
         }
         shownUs = isAnyShown ? us : shownUs;
-        height = Math.max(...logs.map((log, i) => placeInstant(log, places[i], begins[i], next[i], height)));
+        height = Math.max(...logs.map((log, i) => placeInstant(log, placements[i], starts[i], next[i], height)));
     }
-    places.forEach((place, i) => place.tops[logs[i].events.length] = height);
-    return {height, quiets, logs: places};
+    placements.forEach((placement, i) => placement.tops[logs[i].events.length] = height);
+    return {height, idlePeriods, logs: placements};
 }
 
 /* Without heights. */
-function makePlace(log, rows) {
+function createPlacement(log, rows) {
     const isRow = new Uint8Array(log.events.length);
 
     for (const event of rows.events)
         isRow[event.index] = 1;
-    return {rows: rows.events, times: (event) => rows.times(event), folds: rows.folds, isRow, tops: new Float64Array(log.events.length + 1)};
+    return {rows: rows.events, repeatPrefix: (event) => rows.repeatPrefix(event), folds: rows.folds, isRow, tops: new Float64Array(log.events.length + 1)};
 }
 
 /* Moves next[i] behind the events of this time. Returns whether any is shown. */
-function skipInstant(log, place, next, i, us) {
+function skipInstant(log, placement, next, i, us) {
     let isAnyShown = false;
 
     for (; log.events[next[i]]?.us === us; next[i]++)
-        isAnyShown ||= place.isRow[next[i]] === 1;
+        isAnyShown ||= placement.isRow[next[i]] === 1;
     return isAnyShown;
 }
 
-function placeInstant(log, place, begin, end, top) {
+function placeInstant(log, placement, begin, end, top) {
     for (let i = begin; i < end; i++) {
         if (log.marks.some((mark) => mark.index === i))
             top += ROW;
-        place.tops[i] = top;
-        top += place.isRow[i] * ROW;
+        placement.tops[i] = top;
+        top += placement.isRow[i] * ROW;
     }
     return top;
 }
 
 /* The first of the sorted rows that ends below a height. */
-function rowAt(place, height) {
-    let low = 0, high = place.rows.length;
+function rowAt(placement, height) {
+    let low = 0, high = placement.rows.length;
 
     while (low < high) {
         const middle = (low + high) >> 1;
 
-        if (place.tops[place.rows[middle].index] + ROW > height)
+        if (placement.tops[placement.rows[middle].index] + ROW > height)
             high = middle;
         else
             low = middle + 1;
@@ -180,93 +180,93 @@ function shareColumns(clients) {
 class Diagram {
     /* place is what layOut said of this log; isShown says of a copy of a job whether it is, and isNeeded of a node whether
      * it has a column even if no row is about it. Columns are as close together as they must be for widthMax, if that is enough. */
-    constructor(log, place, isShown, isNeeded, widthMax) {
+    constructor(log, placement, isShown, isNeeded, widthMax) {
         this.log = log;
-        this.place = place;
+        this.placement = placement;
         this.chunks = new Map();
-        const places = this.findPlaces(isNeeded);
+        const participants = this.findParticipants(isNeeded);
 
         LANES.find((lanesMax) => {
-            this.placeCopies((copy) => places.has(copy.node) && isShown(copy), lanesMax);
-            return this.fitColumns(places, widthMax);
+            this.assignLanes((replica) => participants.has(replica.node) && isShown(replica), lanesMax);
+            return this.fitColumns(participants, widthMax);
         });
         this.fillChunks();
     }
 
     /* Returns false if there is too little room for most labels. */
-    fitColumns(places, widthMax) {
-        this.placeColumns(places, 0);
+    fitColumns(participants, widthMax) {
+        this.placeColumns(participants, 0);
         const narrow = this.width;
 
-        this.placeColumns(places, 1);
+        this.placeColumns(participants, 1);
         const space = Math.min(1, (widthMax - narrow) / (this.width - narrow));
 
-        this.placeColumns(places, Math.max(0, space));
+        this.placeColumns(participants, Math.max(0, space));
         return space > 0.6;
     }
 
     /* The nodes and clients that have a column. */
-    findPlaces(isNeeded) {
-        const places = new Set(this.log.nodes.filter(isNeeded));
+    findParticipants(isNeeded) {
+        const participants = new Set(this.log.nodes.filter(isNeeded));
 
-        for (const {node, client, message} of this.place.rows.filter((event) => !this.place.folds.has(event)))
-            for (const place of [node, client, message?.from, message?.to])
-                places.add(place);
-        return places;
+        for (const {node, client, message} of this.placement.rows.filter((event) => !this.placement.folds.has(event)))
+            for (const participant of [node, client, message?.from, message?.to])
+                participants.add(participant);
+        return participants;
     }
 
     /* Gives each copy a lane of its node's column for as long as it is there. */
-    placeCopies(isShown, lanesMax) {
+    assignLanes(isShown, lanesMax) {
         this.laneOf = new Map();
-        this.crowds = []; // {node, begin, end, count}: while there are more copies than lanes
+        this.overflows = []; // {node, begin, end, count}: while there are more copies than lanes
         const ends = new Map(this.log.nodes.map((node) => [node, []])); // when each lane is free again
 
-        for (const copy of this.log.copies.filter(isShown)) {
-            const lanes = ends.get(copy.node);
-            const free = lanes.findIndex((end) => end <= copy.begin);
+        for (const replica of this.log.replicas.filter(isShown)) {
+            const lanes = ends.get(replica.node);
+            const free = lanes.findIndex((end) => end <= replica.begin);
             const lane = free >= 0 ? free : lanes.length;
 
             if (lane < lanesMax) {
-                lanes[lane] = copy.end;
-                this.laneOf.set(copy, lane);
+                lanes[lane] = replica.end;
+                this.laneOf.set(replica, lane);
             } else {
-                this.addToCrowd(copy);
+                this.addToOverflow(replica);
             }
         }
         this.lanes = new Map([...ends].map(([node, lanes]) => [node, Math.max(1, lanes.length)]));
     }
 
-    addToCrowd({node, begin, end}) {
-        const crowd = this.crowds.findLast((each) => each.node === node);
+    addToOverflow({node, begin, end}) {
+        const overflow = this.overflows.findLast((each) => each.node === node);
 
-        if (crowd === undefined || crowd.end < begin) {
-            this.crowds.push({node, begin, end, count: 1});
+        if (overflow === undefined || overflow.end < begin) {
+            this.overflows.push({node, begin, end, count: 1});
             return;
         }
-        crowd.end = Math.max(crowd.end, end);
-        crowd.count++;
+        overflow.end = Math.max(overflow.end, end);
+        overflow.count++;
     }
 
     /* columns: of each node and client, {isNode, name, left, x: of its line, half: how wide its copies are beside that, pitch: of each}.
      * With `space` 1 there is room for all labels, with 0 for none. */
-    placeColumns(places, space) {
+    placeColumns(participants, space) {
         const clientWidth = 26 + 50 * space;
         let x = TIME_WIDTH;
 
         this.columns = new Map();
-        for (const node of this.log.nodes.filter((each) => places.has(each))) {
+        for (const node of this.log.nodes.filter((each) => participants.has(each))) {
             const lanes = this.lanes.get(node), pitch = lanes > 3 ? 9 : 12;
-            const crowd = this.crowds.some((each) => each.node === node) ? 3 : 0; // its bar is 4 pixels wide
-            const half = lanes * pitch / 2 + 1 + crowd, nameHalf = node.name.length * 4.2; // nodes of other processes have long names
-            const middle = Math.max(half + 8, nameHalf), clients = node.clients.filter((each) => places.has(each));
+            const overflow = this.overflows.some((each) => each.node === node) ? 3 : 0; // its bar is 4 pixels wide
+            const half = lanes * pitch / 2 + 1 + overflow, nameHalf = node.name.length * 4.2; // nodes of other processes have long names
+            const middle = Math.max(half + 8, nameHalf), clients = node.clients.filter((each) => participants.has(each));
 
             this.columns.set(node, {isNode: true, name: node.name, x: x + middle, half, pitch, left: x});
             x += middle + Math.max(half + 12 + (clients.length > 0 ? 46 : 68) * space, nameHalf + 8); // "acknowledged" has room
-            for (const sharers of shareColumns(clients)) {
-                const name = sharers.length > 1 ? `${sharers[0].name}–${last(sharers).name.split('.')[1]}` : sharers[0].name;
+            for (const group of shareColumns(clients)) {
+                const name = group.length > 1 ? `${group[0].name}–${last(group).name.split('.')[1]}` : group[0].name;
                 const column = {isNode: false, name, x: x + 8, half: 2, left: x, width: clientWidth - 2};
 
-                sharers.forEach((client) => this.columns.set(client, column));
+                group.forEach((client) => this.columns.set(client, column));
                 x += clientWidth;
             }
         }
@@ -277,7 +277,7 @@ class Diagram {
      * beside it says the same. */
     drawLabel(className, left, y, label) {
         const next = Math.min(this.width, ...this.allColumns().filter(({isNode, x}) => isNode && x > left).map(({x, half}) => x - half));
-        const x = Math.min(left, next - label.length * LETTER);
+        const x = Math.min(left, next - label.length * CHAR_WIDTH);
 
         return svg('text', {class: `label ${className}`, x, y: y + 4}, x > left - 16 ? label : '');
     }
@@ -289,37 +289,37 @@ class Diagram {
     /* ---- What lasts, by chunks ---- */
 
     fillChunks() {
-        for (const trouble of this.log.troubles)
-            for (const place of trouble.places.filter((each) => this.columns.has(each)))
-                this.keep(trouble.begin, trouble.end, () => this.drawTrouble(trouble, place));
-        for (const copy of this.laneOf.keys())
-            copy.states.forEach((state, i) => {
-                const end = copy.states[i + 1]?.begin ?? copy.end;
+        for (const incident of this.log.incidents)
+            for (const participant of incident.participants.filter((each) => this.columns.has(each)))
+                this.addToChunks(incident.begin, incident.end, () => this.drawIncident(incident, participant));
+        for (const replica of this.laneOf.keys())
+            replica.states.forEach((state, i) => {
+                const end = replica.states[i + 1]?.begin ?? replica.end;
 
-                this.keep(state.begin, end, () => this.drawState(copy, state, end));
+                this.addToChunks(state.begin, end, () => this.drawState(replica, state, end));
             });
-        for (const crowd of this.crowds)
-            this.keep(crowd.begin, crowd.end, () => this.drawCrowd(crowd));
+        for (const overflow of this.overflows)
+            this.addToChunks(overflow.begin, overflow.end, () => this.drawOverflow(overflow));
         for (const message of this.log.messages.values())
             for (const end of message.ends.length > 0 ? message.ends : this.findOpenEnd(message))
-                if (this.place.isRow[message.sent] && !this.place.folds.has(this.log.events[message.sent]))
-                    this.keep(message.sent, end.index, () => this.drawMessage(message, end), 50);
+                if (this.placement.isRow[message.sent] && !this.placement.folds.has(this.log.events[message.sent]))
+                    this.addToChunks(message.sent, end.index, () => this.drawMessage(message, end), 50);
     }
 
     /* A message that a fault holds back is on its way as long as the log tells: until its end, or until events are missing. */
     findOpenEnd({sent, delays}) {
         const gap = this.log.marks.find((mark) => mark.isGap && mark.index > sent);
 
-        return delays.length === 0 ? [] : [{fate: 'open', index: gap?.index ?? this.log.events.length}];
+        return delays.length === 0 ? [] : [{outcome: 'open', index: gap?.index ?? this.log.events.length}];
     }
 
     /* What is longer than the most chunks is kept at both ends only. */
-    keep(begin, end, draw, most = Infinity) {
+    addToChunks(begin, end, draw, chunksMax = Infinity) {
         const first = Math.floor(this.top(begin) / CHUNK), final = Math.floor(this.top(end) / CHUNK);
         const item = {order: this.order++, draw};
 
         for (let i = first; i <= final; i++) {
-            if (final - first > most && i > first && i < final)
+            if (final - first > chunksMax && i > first && i < final)
                 continue;
             if (!this.chunks.has(i))
                 this.chunks.set(i, []);
@@ -328,7 +328,7 @@ class Diagram {
     }
 
     top(index) {
-        return this.place.tops[Math.min(index, this.log.events.length)];
+        return this.placement.tops[Math.min(index, this.log.events.length)];
     }
 
     middle(index) {
@@ -338,80 +338,80 @@ class Diagram {
     /* ---- Drawing ---- */
 
     /* The elements of all that is between two heights, the lowest first. */
-    draw(top, bottom, quiets) {
+    draw(top, bottom, idlePeriods) {
         const items = new Set();
 
         this.drawn = {top, bottom};
         for (let i = Math.floor(top / CHUNK); i <= Math.floor(bottom / CHUNK); i++)
             for (const item of this.chunks.get(i) ?? [])
                 items.add(item);
-        const rows = this.place.rows.slice(rowAt(this.place, top), rowAt(this.place, bottom) + 1);
+        const rows = this.placement.rows.slice(rowAt(this.placement, top), rowAt(this.placement, bottom) + 1);
 
         return [
             ...this.allColumns().map((column) => this.drawLine(column, top, bottom)),
             ...[...items].flatMap((item) => item.draw()),
             ...this.drawFollowed(),
             ...rows.flatMap((event) => this.drawEvent(event)),
-            ...quiets.filter((quiet) => quiet.top < bottom && quiet.top + QUIET_ROW > top).map((quiet) => this.drawQuiet(quiet)),
+            ...idlePeriods.filter((idle) => idle.top < bottom && idle.top + IDLE_ROW > top).map((idle) => this.drawIdlePeriod(idle)),
         ].filter((element) => element !== null);
     }
 
     drawLine({isNode, x}, top, bottom) {
         return svg('line', {class: isNode ? 'node-line' : 'client-line', x1: x, x2: x, y1: top,
-            y2: Math.min(bottom, this.place.tops[this.log.events.length])});
+            y2: Math.min(bottom, this.placement.tops[this.log.events.length])});
     }
 
-    drawTrouble(trouble, place) {
-        const {left} = this.columns.get(place);
+    drawIncident(incident, participant) {
+        const {left} = this.columns.get(participant);
         const right = Math.min(...this.allColumns().map((each) => each.left).filter((each) => each > left), this.width);
-        const top = this.top(trouble.begin), height = Math.max(ROW, this.top(trouble.end) - top);
-        const sideOf = (node) => trouble.sides?.findIndex((nodes) => nodes.includes(node)) ?? -1, side = sideOf(place);
+        const top = this.top(incident.begin), height = Math.max(ROW, this.top(incident.end) - top);
+        const sideOf = (node) => incident.sides?.findIndex((nodes) => nodes.includes(node)) ?? -1, side = sideOf(participant);
         const previous = [...this.columns.keys()].findLast((node) => sideOf(node) >= 0 && this.columns.get(node).left < left);
 
         /* Each side of a partition has its own color, and a dashed line separates neighbors on different sides. */
-        return [svg('rect', {class: `trouble ${trouble.what}${side < 0 ? '' : ` side-${side % SIDE_COLORS}`}`, x: left, y: top,
-            width: right - left, height}, svg('title', {}, trouble.text)),
+        return [svg('rect', {class: `incident ${incident.what}${side < 0 ? '' : ` side-${side % SIDE_COLORS}`}`, x: left, y: top,
+            width: right - left, height}, svg('title', {}, incident.text)),
             previous === undefined || sideOf(previous) === side ? null :
                 svg('line', {class: 'partition', x1: left, x2: left, y1: top, y2: top + height})];
     }
 
     /* Where there are too many jobs for all to have a lane, the one that is followed stands in the middle. */
     drawFollowed() {
-        const copies = this.followed === undefined ? [] :
-            this.log.copies.filter((copy) => copy.job === this.followed && !this.laneOf.has(copy) && this.columns.has(copy.node));
+        const replicas = this.followed === undefined ? [] :
+            this.log.replicas.filter((replica) => replica.job === this.followed && !this.laneOf.has(replica) && this.columns.has(replica.node));
 
-        return copies.flatMap((copy) => copy.states.flatMap((state, i) => this.drawState(copy, state, copy.states[i + 1]?.begin ?? copy.end)));
+        return replicas.flatMap((replica) => replica.states.flatMap((state, i) => this.drawState(replica, state, replica.states[i + 1]?.begin ?? replica.end)));
     }
 
-    drawState(copy, state, end) {
-        const {x, half, pitch} = this.columns.get(copy.node);
-        const lane = this.laneOf.get(copy) ?? (this.lanes.get(copy.node) - 1) / 2, left = x - half + 1 + lane * pitch;
+    drawState(replica, state, end) {
+        const {x, half, pitch} = this.columns.get(replica.node);
+        const lane = this.laneOf.get(replica) ?? (this.lanes.get(replica.node) - 1) / 2, left = x - half + 1 + lane * pitch;
         const y = this.middle(state.begin), below = end === Infinity ? this.top(end) : this.middle(end);
 
-        return [this.mark([copy.job], svg('rect', {class: `copy ${state.state}`, x: left + 0.5, y,
-            width: pitch - 1, height: Math.max(1, below - y), 'data-job': copy.job.id},
-            svg('title', {}, `${copy.job.name} at ${copy.node.name}: ${STATE_NAMES[state.state]}`))),
-            ...this.drawNumbers(copy.job, left + pitch / 2, y, below, pitch - 1)];
+        return [this.fadeUnrelated([replica.job], svg('rect', {class: `replica ${state.state}`, x: left + 0.5, y,
+            width: pitch - 1, height: Math.max(1, below - y), 'data-job': replica.job.id},
+            svg('title', {}, `${replica.job.name} at ${replica.node.name}: ${STATE_NAMES[state.state]}`))),
+            ...this.drawNumbers(replica.job, left + pitch / 2, y, below, pitch - 1)];
     }
 
     /* The job's number, again and again where its bar is long. It lies on its side if the bar is too narrow for it. */
     drawNumbers(job, x, top, bottom, width) {
         const number = String(job.number), numbers = [];
-        const hidden = Math.max(0, Math.floor((this.drawn.top - top) / NUMBER_EVERY));
+        const hidden = Math.max(0, Math.floor((this.drawn.top - top) / NUMBER_SPACING));
 
-        const isOnSide = number.length * 5.5 > width, height = isOnSide ? number.length * 5.5 : 8;
+        const isRotated = number.length * 5.5 > width, height = isRotated ? number.length * 5.5 : 8;
 
-        for (let y = top + hidden * NUMBER_EVERY; y + height + 6 < Math.min(bottom, this.drawn.bottom); y += NUMBER_EVERY)
-            numbers.push(this.mark([job], svg('text', {class: 'number', x, y: y + 6 + height / 2,
-                ...isOnSide ? {transform: `rotate(90 ${x} ${y + 3 + height / 2})`} : {}}, number)));
+        for (let y = top + hidden * NUMBER_SPACING; y + height + 6 < Math.min(bottom, this.drawn.bottom); y += NUMBER_SPACING)
+            numbers.push(this.fadeUnrelated([job], svg('text', {class: 'number', x, y: y + 6 + height / 2,
+                ...isRotated ? {transform: `rotate(90 ${x} ${y + 3 + height / 2})`} : {}}, number)));
         return numbers;
     }
 
     /* In place of the bars that have no lane. */
-    drawCrowd({node, begin, end, count: size}) {
+    drawOverflow({node, begin, end, count: size}) {
         const {x, half} = this.columns.get(node), y = this.middle(begin);
 
-        return this.mark([], svg('rect', {class: 'crowd', x: x + half - 5, y, width: 4, height: Math.max(1, this.top(end) - y)},
+        return this.fadeUnrelated([], svg('rect', {class: 'overflow', x: x + half - 5, y, width: 4, height: Math.max(1, this.top(end) - y)},
             svg('title', {}, `${size} more jobs were at ${node.name}: there is no room for their bars`)));
     }
 
@@ -419,24 +419,24 @@ class Diagram {
      * has a short line at both: a partition holds back dozens of messages, whose whole lines would hide the rest. */
     drawMessage(message, end) {
         const from = this.columns.get(message.from), to = this.columns.get(message.to);
-        const way = to.x > from.x ? 1 : -1, hasArrived = end.fate === 'arrived';
-        const x1 = from.x + way * (from.half + 1), y1 = this.middle(message.sent), y2 = this.middle(end.index);
-        const x2 = to.x - way * (to.half + (hasArrived ? 2 : 14));
-        const delay = message.delays.find((event) => event.fate !== 'released')?.fate ?? '';
+        const direction = to.x > from.x ? 1 : -1, hasArrived = end.outcome === 'arrived';
+        const x1 = from.x + direction * (from.half + 1), y1 = this.middle(message.sent), y2 = this.middle(end.index);
+        const x2 = to.x - direction * (to.half + (hasArrived ? 2 : 14));
+        const delay = message.delays.find((event) => event.outcome !== 'released')?.outcome ?? '';
 
-        const path = (name, d) => this.mark(this.log.events[message.sent].jobs, svg('path', {class: name, d, 'data-event': message.sent}));
+        const path = (name, d) => this.fadeUnrelated(this.log.events[message.sent].jobs, svg('path', {class: name, d, 'data-event': message.sent}));
 
-        if (message.delays.some((event) => event.fate === 'held'))
-            return [path('message held', `M${x1},${y1 + 3}h${way * STUB}m0,-4v8`),
-                ...hasArrived && this.place.isRow[end.index] ? [path('message held', `M${x2 - way * STUB},${y2}L${x2},${y2}${arrowHead(x2 - way * STUB, y2, x2, y2)}`)] : []];
-        return [path(`message ${end.fate} ${delay}`, `M${x1},${y1}L${x2},${y2}${hasArrived ? arrowHead(x1, y1, x2, y2) : ''}`),
-            ...end.fate === 'lost' ? [path('cross', `M${x2 - 4},${y2 - 4}l8,8m0,-8l-8,8`)] : []];
+        if (message.delays.some((event) => event.outcome === 'held'))
+            return [path('message held', `M${x1},${y1 + 3}h${direction * STUB}m0,-4v8`),
+                ...hasArrived && this.placement.isRow[end.index] ? [path('message held', `M${x2 - direction * STUB},${y2}L${x2},${y2}${arrowHead(x2 - direction * STUB, y2, x2, y2)}`)] : []];
+        return [path(`message ${end.outcome} ${delay}`, `M${x1},${y1}L${x2},${y2}${hasArrived ? arrowHead(x1, y1, x2, y2) : ''}`),
+            ...end.outcome === 'lost' ? [path('cross', `M${x2 - 4},${y2 - 4}l8,8m0,-8l-8,8`)] : []];
     }
 
-    drawQuiet({top, us}) {
-        const y = top + QUIET_ROW / 2;
+    drawIdlePeriod({top, us}) {
+        const y = top + IDLE_ROW / 2;
 
-        return svg('g', {class: 'quiet'}, svg('line', {x1: TIME_WIDTH, x2: this.width, y1: y, y2: y}),
+        return svg('g', {class: 'idle'}, svg('line', {x1: TIME_WIDTH, x2: this.width, y1: y, y2: y}),
             svg('text', {x: 8, y: y + 4}, `${formatDuration(us)} pass`));
     }
 
@@ -444,7 +444,7 @@ class Diagram {
     drawEvent(event) {
         const y = this.middle(event.index);
 
-        if (this.place.folds.has(event))
+        if (this.placement.folds.has(event))
             return [];
         if (event.kind === 'step')
             return [svg('line', {class: 'step', x1: TIME_WIDTH, x2: this.width - 8, y1: y, y2: y})];
@@ -457,7 +457,7 @@ class Diagram {
         const {x, half} = this.columns.get(event.node);
         const label = event.kind === 'job' ? STATE_NAMES[event.state] : shortLabel(event);
 
-        return [this.mark(event.kind === 'node' ? [this.followed] : event.jobs,
+        return [this.fadeUnrelated(event.kind === 'node' ? [this.followed] : event.jobs,
             this.drawLabel(event.kind, x + half + 5, y, label))];
     }
 
@@ -466,11 +466,11 @@ class Diagram {
         const isToRight = this.columns.get(to).x > this.columns.get(from).x;
         const {x, half} = this.columns.get(from);
 
-        if (event.fate === 'arrived')
+        if (event.outcome === 'arrived')
             return null;
-        return this.mark(event.jobs, svg('text', {class: `label message ${event.fate}`, y: y + (event.fate === 'sent' ? -1 : 4),
+        return this.fadeUnrelated(event.jobs, svg('text', {class: `label message ${event.outcome}`, y: y + (event.outcome === 'sent' ? -1 : 4),
             x: x + (isToRight ? half + 5 : -half - 5), 'text-anchor': isToRight ? 'start' : 'end'},
-            this.place.times(event) + (event.fate === 'sent' ? type : event.fate === 'held' ? 'held back' : event.fate)));
+            this.placement.repeatPrefix(event) + (event.outcome === 'sent' ? type : event.outcome === 'held' ? 'held back' : event.outcome)));
     }
 
     drawClient(event, y) {
@@ -483,17 +483,17 @@ class Diagram {
             return [svg('circle', {class: 'client-dot', cx: x, cy: y, r: 2.5}), label];
         const [x1, x2] = event.word === '>' ? [x - 2, edge] : [edge, x - 2];
 
-        return [this.mark(event.jobs, svg('path', {class: `client ${event.word === '>' ? 'request' : 'reply'}`,
-            d: `M${x1},${y}L${x2},${y}${arrowHead(x1, y, x2, y)}`})), this.mark(event.jobs, label)];
+        return [this.fadeUnrelated(event.jobs, svg('path', {class: `client ${event.word === '>' ? 'request' : 'reply'}`,
+            d: `M${x1},${y}L${x2},${y}${arrowHead(x1, y, x2, y)}`})), this.fadeUnrelated(event.jobs, label)];
     }
 
     /* Steps and what happens to nodes concern every job. */
-    isOfFollowed(event) {
+    isRelated(event) {
         return this.followed === undefined || ['step', 'node'].includes(event.kind) || event.jobs.includes(this.followed);
     }
 
     /* The job that is followed stands out by this. */
-    mark(jobs, element) {
+    fadeUnrelated(jobs, element) {
         if (this.followed !== undefined && !jobs.includes(this.followed))
             element.classList.add('faded');
         return element;
@@ -506,27 +506,27 @@ const STATE_NAMES = {__proto__: null, 'wait-repl': 'waits for copies', active: '
 
 function arrowHead(x1, y1, x2, y2) {
     const angle = Math.atan2(y2 - y1, x2 - x1);
-    const wing = (turn) => `${(x2 - 7 * Math.cos(angle + turn)).toFixed(1)},${(y2 - 7 * Math.sin(angle + turn)).toFixed(1)}`;
+    const wing = (offset) => `${(x2 - 7 * Math.cos(angle + offset)).toFixed(1)},${(y2 - 7 * Math.sin(angle + offset)).toFixed(1)}`;
 
     return `M${wing(0.4)}L${x2},${y2}L${wing(-0.4)}`;
 }
 
-const cut = (text, size) => text.length > size ? `${text.slice(0, size - 1)}…` : text;
+const truncate = (text, size) => text.length > size ? `${text.slice(0, size - 1)}…` : text;
 
 function shortLabel(event) {
     const words = event.text.split(' ');
 
-    return cut(event.kind === 'queue' ? `${event.queue} ${last(words)}` : words.slice(1).join(' '), 12);
+    return truncate(event.kind === 'queue' ? `${event.queue} ${last(words)}` : words.slice(1).join(' '), 12);
 }
 
 const isError = (event) => event.word === '<' && / < -/.test(event.text);
 
 function clientLabel(log, event) {
     if (event.word === '>')
-        return cut(requestOf(log, event).split(' ', 1)[0].toUpperCase(), 11);
+        return truncate(formatRequest(log, event).split(' ', 1)[0].toUpperCase(), 11);
     if (event.word !== '<')
         return event.word.replace(':', '');
     const jobs = log.jobsIn(event.text);
 
-    return jobs.length > 1 ? `${jobs.length} jobs` : jobs[0]?.name ?? cut(replyOf(log, event), 11);
+    return jobs.length > 1 ? `${jobs.length} jobs` : jobs[0]?.name ?? truncate(formatReply(log, event), 11);
 }

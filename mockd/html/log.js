@@ -7,7 +7,7 @@
 const GOSSIP = ['PING', 'PONG', 'MEET', 'FAIL'];
 const JOB_ID = /D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4}/g;
 
-const lasts = (thing, index) => thing.begin <= index && index < thing.end;
+const isActiveAt = (span, index) => span.begin <= index && index < span.end;
 const last = (list) => list[list.length - 1];
 
 /* "A", "B" … "Z", "AA" …, as mockd names node 0, 1 … */
@@ -26,11 +26,11 @@ class Log {
         this.nodes = [];  // {name, clients}
         this.clients = []; // {name, node, request, isWaiting: for the answer to it, begin, end: its first and last event}
         this.jobs = [];   // {id, number, name, queue, retry, turns}: the first that the log tells of is "job 1"
-        this.copies = []; // {job, node, begin, end, states: [{state, begin}]}
+        this.replicas = []; // {job, node, begin, end, states: [{state, begin}]}
         this.queues = []; // {name, node, begin, end}
-        this.troubles = []; // {what, text, places, sides: the node groups of a partition, begin, end}: a node that is down, a fault …
+        this.incidents = []; // {what, text, places, sides: the node groups of a partition, begin, end}: a node that is down, a fault …
         this.messages = new Map(); // by number: {from, to, type, text, sent, ends, delays}
-        this.causes = []; // {kind: "duplicate", "lost", "leftover" or "note", job: not of a note, text, addresses: see findEvent, topic: see adviceOn}
+        this.diagnoses = []; // {kind: "duplicate", "lost", "leftover" or "note", job: not of a note, text, addresses: see findEvent, topic: see adviceOn}
         this.jobCount = 0; // also of those that were forgotten
         this.skipped = 0; // lines that are no events
         this.marks = []; // {index, text, className}: lines that the page draws above these events
@@ -38,27 +38,27 @@ class Log {
         this.clientsByName = new Map();
         this.jobsById = new Map();
         this.faults = new Map();
-        this.rest = '';
+        this.partialLine = '';
     }
 
     /* Takes text as it comes: a line may arrive in parts. */
     append(text) {
-        const lines = (this.rest + text).split('\n');
+        const lines = (this.partialLine + text).split('\n');
 
-        this.rest = lines.pop();
+        this.partialLine = lines.pop();
         for (const line of lines)
-            this.read(line);
+            this.parseLine(line);
     }
 
     /* Call it after the last text. Returns the log. */
     finish() {
-        if (this.rest !== '')
-            this.read(this.rest);
-        this.rest = '';
+        if (this.partialLine !== '')
+            this.parseLine(this.partialLine);
+        this.partialLine = '';
         return this;
     }
 
-    read(line) {
+    parseLine(line) {
         const found = /^(\d+)\.(\d{6}) ((\S+) ?(.*))$/.exec(line);
 
         if (found === null) {
@@ -70,7 +70,7 @@ class Log {
         const [, seconds, micros, text, subject, what] = found;
 
         if (subject === 'why') {
-            this.readWhy(what);
+            this.parseDiagnosis(what);
             return;
         }
         const us = Number(seconds) * 1e6 + Number(micros), before = last(this.events);
@@ -80,40 +80,40 @@ class Log {
 
         this.startUs ??= event.us;
         this.events.push(event);
-        this.readSubject(event, subject, what);
+        this.parseSubject(event, subject, what);
         for (const job of event.jobs)
-            job.turns.push(event.index);
+            job.eventIndices.push(event.index);
     }
 
     /* "twice ID: A.w acknowledged it, but …", "note A.w: …", or "events TIME …": those that the sentence before speaks of. */
-    readWhy(line) {
+    parseDiagnosis(line) {
         const [kind, subject, ...words] = line.split(' '), text = words.join(' ');
 
         if (kind === 'events') {
-            const [addresses, topic] = line.slice(kind.length + 1).split(' advice=');
+            const [eventRefs, topic] = line.slice(kind.length + 1).split(' advice=');
 
-            Object.assign(last(this.causes) ?? {}, {addresses: addresses.split(' '), topic}); // a long log is cut anywhere
+            Object.assign(last(this.diagnoses) ?? {}, {eventRefs: eventRefs.split(' '), topic}); // a long log is cut anywhere
         } else {
-            this.causes.push({kind, addresses: [], ...kind === 'note' ? {text: `${subject} ${text}`} : {job: this.job(subject.slice(0, -1)), text}});
+            this.diagnoses.push({kind, eventRefs: [], ...kind === 'note' ? {text: `${subject} ${text}`} : {job: this.job(subject.slice(0, -1)), text}});
         }
     }
 
-    readSubject(event, subject, what) {
+    parseSubject(event, subject, what) {
         const link = /^(\S+)(->|=>)(\S+)$/.exec(subject); // a node of another process is HOST:PORT
 
         if (subject in SUBJECTS)
             SUBJECTS[subject](this, event, what);
         else if (link !== null)
-            readMessage(this, event, this.node(link[1]), link[2], this.node(link[3]), what);
+            parseMessage(this, event, this.node(link[1]), link[2], this.node(link[3]), what);
         else if (/^[A-Z]+$/.test(subject))
-            readNode(this, event, this.node(subject), what);
+            parseNode(this, event, this.node(subject), what);
         else if (/^[A-Z]+\./.test(subject))
-            readClient(this, event, this.client(subject), what);
+            parseClient(this, event, this.client(subject), what);
     }
 
     node(name) {
         if (!this.nodesByName.has(name)) {
-            const node = {name, clients: [], copies: new Map(), queues: new Map(), troubles: new Map()};
+            const node = {name, clients: [], replicas: new Map(), queues: new Map(), incidents: new Map()};
 
             this.nodesByName.set(name, node);
             this.nodes.push(node);
@@ -134,7 +134,7 @@ class Log {
 
     job(id) {
         if (!this.jobsById.has(id)) {
-            const number = ++this.jobCount, job = {id, number, name: `job ${number}`, queue: null, retry: null, turns: []};
+            const number = ++this.jobCount, job = {id, number, name: `job ${number}`, queue: null, retry: null, eventIndices: []};
 
             this.jobsById.set(id, job);
             this.jobs.push(job);
@@ -152,87 +152,87 @@ class Log {
     }
 
     /* A request turns out to be about a job only when a node says what it made of it. */
-    addTurn(job, event) {
+    linkEvent(job, event) {
         if (event !== null && event.index >= 0 && !event.jobs.includes(job)) {
             event.jobs.push(job);
-            job.turns.push(event.index);
+            job.eventIndices.push(event.index);
         }
     }
 
     /* All events in which the job has a part, in their order. */
-    life(job) {
-        return [...new Set(job.turns)].sort((a, b) => a - b).map((index) => this.events[index]);
+    history(job) {
+        return [...new Set(job.eventIndices)].sort((a, b) => a - b).map((index) => this.events[index]);
     }
 
     /* Drops the first events. What they began and nothing has ended stays. */
-    forget(count) {
-        const hasEnded = (thing) => thing.end <= count;
-        const move = (thing) => {
-            thing.begin = Math.max(0, thing.begin - count);
-            thing.end -= count;
+    dropOldest(count) {
+        const hasEnded = (span) => span.end <= count;
+        const move = (span) => {
+            span.begin = Math.max(0, span.begin - count);
+            span.end -= count;
         };
 
         for (const event of this.events.splice(0, count))
             event.index = -1;
         this.events.forEach((event, index) => event.index = index);
-        for (const list of ['copies', 'queues', 'troubles']) {
-            this[list] = this[list].filter((thing) => !hasEnded(thing));
+        for (const list of ['replicas', 'queues', 'incidents']) {
+            this[list] = this[list].filter((span) => !hasEnded(span));
             this[list].forEach(move);
         }
         this.marks = this.marks.map((mark) => ({...mark, index: mark.index - count})).filter((mark) => mark.index >= 0);
-        this.forgetStates(count);
-        this.forgetClients(count);
-        this.forgetMessages(count);
-        this.forgetJobs(count);
+        this.pruneStates(count);
+        this.pruneClients(count);
+        this.pruneMessages(count);
+        this.pruneJobs(count);
     }
 
-    forgetStates(count) {
-        for (const copy of this.copies) {
-            copy.states = copy.states.filter((state, i) => (copy.states[i + 1]?.begin ?? Infinity) > count);
-            for (const state of copy.states)
+    pruneStates(count) {
+        for (const replica of this.replicas) {
+            replica.states = replica.states.filter((state, i) => (replica.states[i + 1]?.begin ?? Infinity) > count);
+            for (const state of replica.states)
                 state.begin = Math.max(0, state.begin - count);
         }
     }
 
     /* A client that says more later is a new one, unless it waits for an answer. */
-    forgetClients(count) {
-        const isOver = (client) => client.end < count && !client.isWaiting;
+    pruneClients(count) {
+        const isExpired = (client) => client.end < count && !client.isWaiting;
 
-        for (const client of this.clients.filter(isOver)) {
+        for (const client of this.clients.filter(isExpired)) {
             client.node.clients.splice(client.node.clients.indexOf(client), 1);
             if (this.clientsByName.get(client.name) === client)
                 this.clientsByName.delete(client.name);
         }
-        this.clients = this.clients.filter((client) => !isOver(client));
+        this.clients = this.clients.filter((client) => !isExpired(client));
         for (const client of this.clients) {
             client.begin = Math.max(0, client.begin - count);
             client.end = Math.max(0, client.end - count);
         }
     }
 
-    forgetMessages(count) {
+    pruneMessages(count) {
         for (const [number, message] of this.messages) {
-            message.turns = message.turns.filter((index) => index >= count).map((index) => index - count);
+            message.eventIndices = message.eventIndices.filter((index) => index >= count).map((index) => index - count);
             message.sent = Math.max(-1, message.sent - count);
-            if (message.turns.length === 0)
+            if (message.eventIndices.length === 0)
                 this.messages.delete(number);
         }
     }
 
-    forgetJobs(count) {
-        const isNeeded = new Set([...this.copies, ...this.causes].map(({job}) => job));
+    pruneJobs(count) {
+        const isNeeded = new Set([...this.replicas, ...this.diagnoses].map(({job}) => job));
 
         for (const job of this.jobs) {
-            job.turns = job.turns.filter((index) => index >= count).map((index) => index - count);
-            if (job.turns.length === 0 && !isNeeded.has(job))
+            job.eventIndices = job.eventIndices.filter((index) => index >= count).map((index) => index - count);
+            if (job.eventIndices.length === 0 && !isNeeded.has(job))
                 this.jobsById.delete(job.id);
         }
         this.jobs = [...this.jobsById.values()];
     }
 
     /* What is wrong with a node, or a client, at the time of an event. */
-    troublesAt(place, index) {
-        return this.troubles.filter((each) => each.places.includes(place) && lasts(each, index));
+    incidentsAt(participant, index) {
+        return this.incidents.filter((each) => each.participants.includes(participant) && isActiveAt(each, index));
     }
 }
 
@@ -265,20 +265,20 @@ const SUBJECTS = {
             return;
         }
         const isClient = /^(produce|consume|chaos)\b/.test(text);
-        const trouble = {what: 'fault', text, places: isClient ? [] : placesOf(log, text), begin: event.index, end: Infinity};
+        const incident = {what: 'fault', text, participants: isClient ? [] : parseParticipants(log, text), begin: event.index, end: Infinity};
         const firstIndex = (side) => log.nodes.findIndex((node) => side.includes(node));
 
         if (text.startsWith('partition ')) // sorted, so that "A | B" and "B | A" get the same colors
-            trouble.sides = text.split('|').map((side) => placesOf(log, side)).sort((a, b) => firstIndex(a) - firstIndex(b));
-        log.faults.set(number, trouble);
-        log.troubles.push(trouble);
+            incident.sides = text.split('|').map((side) => parseParticipants(log, side)).sort((a, b) => firstIndex(a) - firstIndex(b));
+        log.faults.set(number, incident);
+        log.incidents.push(incident);
     },
 };
 
 /* The nodes and clients that a fault is about, going by how its step is written. */
-function placesOf(log, text) {
+function parseParticipants(log, text) {
     const words = text.split(' : ')[0].replace(/^\S+ (\S+ = )?/, '').split(' ');
-    const places = new Set();
+    const participants = new Set();
 
     for (const word of words) {
         if (word === 'on')
@@ -287,59 +287,59 @@ function placesOf(log, text) {
             if (name === 'any' || name === '*')
                 return [...log.nodes];
             if (log.nodesByName.has(name))
-                places.add(log.nodesByName.get(name));
+                participants.add(log.nodesByName.get(name));
             else if (/^[A-Z]+\.[^=]+$/.test(name))
-                places.add(log.client(name));
+                participants.add(log.client(name));
         }
     }
-    return [...places];
+    return [...participants];
 }
 
-function beginTrouble(log, event, node, what) {
-    const trouble = {what, text: `${node.name} is ${what}`, places: [node], begin: event.index, end: Infinity};
+function startIncident(log, event, node, what) {
+    const incident = {what, text: `${node.name} is ${what}`, participants: [node], begin: event.index, end: Infinity};
 
-    node.troubles.set(what, trouble);
-    log.troubles.push(trouble);
+    node.incidents.set(what, incident);
+    log.incidents.push(incident);
 }
 
-function endTrouble(event, node, what) {
-    const trouble = node.troubles.get(what);
+function endIncident(event, node, what) {
+    const incident = node.incidents.get(what);
 
-    if (trouble !== undefined && trouble.end === Infinity)
-        trouble.end = event.index;
+    if (incident !== undefined && incident.end === Infinity)
+        incident.end = event.index;
 }
 
 /* What is in a node's memory is gone with it: that is a part of its jobs' lives. */
-function forgetAll(event, node) {
-    event.jobs.push(...node.copies.keys());
-    for (const thing of [...node.copies.values(), ...node.queues.values()])
-        thing.end = event.index;
-    node.copies.clear();
+function clearNodeState(event, node) {
+    event.jobs.push(...node.replicas.keys());
+    for (const span of [...node.replicas.values(), ...node.queues.values()])
+        span.end = event.index;
+    node.replicas.clear();
     node.queues.clear();
 }
 
 const NODE_EVENTS = {
     __proto__: null,
     down(log, event, node) {
-        beginTrouble(log, event, node, 'down');
-        forgetAll(event, node);
+        startIncident(log, event, node, 'down');
+        clearNodeState(event, node);
     },
-    up: (log, event, node) => endTrouble(event, node, 'down'),
-    frozen: (log, event, node) => beginTrouble(log, event, node, 'frozen'),
-    thawed: (log, event, node) => endTrouble(event, node, 'frozen'),
-    refuses: (log, event, node) => beginTrouble(log, event, node, 'refusing'),
-    accepts: (log, event, node) => endTrouble(event, node, 'refusing'),
-    queue: readQueue,
-    job: readJob,
+    up: (log, event, node) => endIncident(event, node, 'down'),
+    frozen: (log, event, node) => startIncident(log, event, node, 'frozen'),
+    thawed: (log, event, node) => endIncident(event, node, 'frozen'),
+    refuses: (log, event, node) => startIncident(log, event, node, 'refusing'),
+    accepts: (log, event, node) => endIncident(event, node, 'refusing'),
+    queue: parseQueue,
+    job: parseJob,
 };
 
-function readNode(log, event, node, what) {
+function parseNode(log, event, node, what) {
     event.kind = 'node';
     event.node = node;
     NODE_EVENTS[what.split(' ', 1)[0]]?.(log, event, node, what);
 }
 
-function readQueue(log, event, node, what) {
+function parseQueue(log, event, node, what) {
     const [, name, change] = /^queue (.*) (made|dropped)$/.exec(what) ?? [null, what, ''];
 
     event.kind = 'queue';
@@ -355,7 +355,7 @@ function readQueue(log, event, node, what) {
     }
 }
 
-function readJob(log, event, node, what) {
+function parseJob(log, event, node, what) {
     const found = /^job (\S+) (\S+)(?: in ("(?:[^"\\]|\\.)*"(?:\.\.\.)?))?(?: by (.*))?$/.exec(what);
 
     if (found === null)
@@ -365,40 +365,40 @@ function readJob(log, event, node, what) {
 
     event.kind = 'job';
     event.state = state;
-    event.cause = readCause(log, cause ?? '');
+    event.cause = parseCause(log, cause ?? '');
     event.request = event.cause.client?.request;
     event.jobs.push(job);
     job.queue ??= queue ?? null;
-    log.addTurn(job, event.request ?? null);
-    log.addTurn(job, event.request?.fault ?? null);
-    for (const index of event.cause.message?.turns ?? [])
-        log.addTurn(job, log.events[index]);
+    log.linkEvent(job, event.request ?? null);
+    log.linkEvent(job, event.request?.fault ?? null);
+    for (const index of event.cause.message?.eventIndices ?? [])
+        log.linkEvent(job, log.events[index]);
     if (event.cause.verb === 'YOURJOBS' && event.cause.message?.jobs.includes(job) === false)
         event.cause.message.jobs.push(job); // its own line names only the last of several
-    job.retry ??= retryOf(event.cause);
-    event.isNew = !node.copies.has(job);
-    moveCopy(log, event, node, job, state);
+    job.retry ??= parseRetry(event.cause);
+    event.isNew = !node.replicas.has(job);
+    updateReplica(log, event, node, job, state);
 }
 
-function moveCopy(log, event, node, job, state) {
-    let copy = node.copies.get(job);
+function updateReplica(log, event, node, job, state) {
+    let replica = node.replicas.get(job);
 
     if (state === 'gone') {
-        if (copy !== undefined)
-            copy.end = event.index;
-        node.copies.delete(job);
+        if (replica !== undefined)
+            replica.end = event.index;
+        node.replicas.delete(job);
         return;
     }
-    if (copy === undefined) {
-        copy = {job, node, begin: event.index, end: Infinity, states: []};
-        node.copies.set(job, copy);
-        log.copies.push(copy);
+    if (replica === undefined) {
+        replica = {job, node, begin: event.index, end: Infinity, states: []};
+        node.replicas.set(job, replica);
+        log.replicas.push(replica);
     }
-    copy.states.push({state, begin: event.index});
+    replica.states.push({state, begin: event.index});
 }
 
 /* Why something happened: {verb, client} for "A.worker GETJOB", {verb, message} for "SETACK #7", else {verb}. */
-function readCause(log, text) {
+function parseCause(log, text) {
     const [, subject, verb] = /^([A-Z]+\.\S+) (.*)$/.exec(text) ?? [];
     const [, type, number] = /^([A-Z]+) #(\d+)$/.exec(text) ?? [];
 
@@ -408,43 +408,43 @@ function readCause(log, text) {
 }
 
 /* The retry time that a producer asked for, in seconds; null: it left that to the node. */
-function retryOf(cause) {
+function parseRetry(cause) {
     if (cause.verb !== 'ADDJOB')
         return null;
     return / "RETRY" "(\d+)"/i.exec(cause.client?.request?.text ?? '')?.[1] ?? null;
 }
 
-function readMessage(log, event, from, arrow, to, what) {
+function parseMessage(log, event, from, arrow, to, what) {
     const number = /#(\d+)/.exec(what)?.[1] ?? '?';
     const [word] = what.split(' ', 1);
     let message = log.messages.get(number);
 
     if (message === undefined) { // also one that was sent before the log begins
-        message = {number, from, to, type: word, text: what.replace(/ #\d+.*/, ''), sent: -1, ends: [], delays: [], turns: []};
+        message = {number, from, to, type: word, text: what.replace(/ #\d+.*/, ''), sent: -1, ends: [], delays: [], eventIndices: []};
         message.jobs = log.jobsIn(message.text);
         log.messages.set(number, message);
     }
     event.kind = GOSSIP.includes(message.type) ? 'gossip' : 'message';
     event.message = message;
     event.jobs = [...message.jobs];
-    message.turns.push(event.index);
+    message.eventIndices.push(event.index);
     if (arrow === '=>') {
-        event.fate = 'arrived';
+        event.outcome = 'arrived';
     } else if (/^[A-Z]/.test(word)) {
-        event.fate = 'sent';
+        event.outcome = 'sent';
         message.sent = event.index;
     } else {
-        event.fate = word;
+        event.outcome = word;
         event.cause = / by (.*)$/.exec(what)?.[1] ?? '';
     }
     event.node = arrow === '=>' ? to : from;
-    if (event.fate === 'arrived' || event.fate === 'lost')
+    if (event.outcome === 'arrived' || event.outcome === 'lost')
         message.ends.push(event);
-    else if (event.fate !== 'sent')
+    else if (event.outcome !== 'sent')
         message.delays.push(event);
 }
 
-function readClient(log, event, client, what) {
+function parseClient(log, event, client, what) {
     const [word] = what.split(' ', 1);
 
     event.kind = 'client';

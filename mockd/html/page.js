@@ -29,14 +29,14 @@ const KINDS = {
     step: 'Steps and faults', client: 'Commands and replies', message: 'Messages', job: 'States of jobs', node: 'Nodes',
     queue: 'Queues made and dropped', connection: 'Connections', gossip: 'Gossip',
 };
-const HIDDEN_AT_FIRST = ['queue', 'connection', 'gossip'];
+const HIDDEN_BY_DEFAULT = ['queue', 'connection', 'gossip'];
 const SIGNS = {__proto__: null, passed: '✓ passed', failed: '✗ failed', skipped: '– skipped', found: '✗ found'};
 const VERDICTS = {__proto__: null, duplicate: 'was delivered twice', lost: 'was lost', leftover: 'was left over'};
 const SHOWN_JOBS = 12;
-const SHOWN_CAUSES = 100;
-const READ_MAX = 40000; // events of a log that grows: more wait until the reader goes to its end
-const NEWS_MAX = 30e6; // characters that wait at most
-const NEWS_MS_MAX = 1000; // between two layouts
+const SHOWN_DIAGNOSES = 100;
+const SCROLLBACK_MAX = 40000; // events of a log that grows: more wait until the reader goes to its end
+const PENDING_MAX = 30e6; // characters that wait at most
+const FLUSH_DELAY_MAX_MS = 1000; // between two layouts
 
 const button = (text, onclick) => element('button', {type: 'button', textContent: text, onclick});
 const option = (value, text) => element('option', {value, textContent: text});
@@ -49,7 +49,7 @@ class Page {
     constructor() {
         this.main = document.getElementById('main');
         this.runs = [];
-        this.hidden = new Set(HIDDEN_AT_FIRST); // kinds of events; the choice holds for the next run too
+        this.hidden = new Set(HIDDEN_BY_DEFAULT); // kinds of events; the choice holds for the next run too
         const file = document.getElementById('file');
 
         document.getElementById('open').onclick = () => file.click();
@@ -68,7 +68,7 @@ class Page {
                 find.focus();
             }
         });
-        window.onhashchange = () => this.followAddress();
+        window.onhashchange = () => this.applyHash();
         window.onbeforeprint = () => this.view?.chart.drawForPrint();
         window.onafterprint = () => this.view?.chart.draw();
     }
@@ -78,7 +78,7 @@ class Page {
         return this.main.firstElementChild;
     }
 
-    say(text) {
+    setSummary(text) {
         document.getElementById('summary').textContent = text;
     }
 
@@ -86,7 +86,7 @@ class Page {
         const runs = splitLog(await file.text());
 
         if (runs.length === 0)
-            this.say(`${file.name} is empty.`);
+            this.setSummary(`${file.name} is empty.`);
         else if (runs.length === 1)
             this.showRun({path: file.name, ...runs[0], ...runs[0].path === '' ? {path: file.name} : {}});
         else
@@ -99,20 +99,20 @@ class Page {
 
     /* ---- Several runs ---- */
 
-    showSuite(runs, isCutOff, table) {
+    showSuite(runs, isTruncated, table) {
         const number = (result) => runs.filter((run) => run.result === result).length;
         const sums = ['failed', 'passed', 'skipped', 'found'].filter((result) => number(result) > 0).map((result) => `${number(result)} ${result}`);
 
         this.runs = runs;
         this.table = table;
         this.hasList = runs.length > 1 || table !== undefined;
-        this.say([count(runs.length, 'scenario'), ...sums].join(', ') + (isCutOff ? '. The report is cut off: there were more.' : ''));
-        this.followAddress();
+        this.setSummary([count(runs.length, 'scenario'), ...sums].join(', ') + (isTruncated ? '. The report is cut off: there were more.' : ''));
+        this.applyHash();
     }
 
     /* The address ends with "#RUN", the number of the run that is shown, or with "#RUN/EVENT", so that the browser's own Back works,
      * and the address can be sent to somebody. */
-    followAddress() {
+    applyHash() {
         const number = location.hash.slice(1).split('/')[0];
         const run = this.runs[Number(number) - 1] ?? (this.hasList ? undefined : this.runs[0]);
 
@@ -120,11 +120,11 @@ class Page {
             this.showList();
         else if (run !== undefined && run !== this.view?.run)
             this.showRun(run);
-        this.followAddressOfEvent();
+        this.selectEventFromHash();
     }
 
     /* An event's is its time, and its number among those of that time. */
-    followAddressOfEvent() {
+    selectEventFromHash() {
         const [, us, number] = /\/(\d+)\.(\d+)$/.exec(location.hash) ?? [];
         const first = this.view?.log.events.findIndex((event) => event.us === Number(us)) ?? -1;
 
@@ -132,7 +132,7 @@ class Page {
             this.view.select(this.view.log, this.view.log.events[first + Number(number)]);
     }
 
-    writeAddressOfEvent(log, event) {
+    writeEventHash(log, event) {
         const run = location.hash.split('/')[0] || '#1', first = log.events.findIndex((each) => each.us === event.us);
 
         history.replaceState(null, '', `${run}/${event.us}.${event.index - first}`);
@@ -152,7 +152,7 @@ class Page {
         this.view = undefined;
         root.querySelector('.survived').hidden = this.table === undefined;
         if (this.table !== undefined)
-            drawFates(root.querySelector('.map'), this.table, this.runs);
+            drawOutcomes(root.querySelector('.map'), this.table, this.runs);
         root.querySelector('.tools').hidden = root.querySelector('.list').hidden = rows.length === 0;
         onlyFailed.parentElement.hidden = this.table !== undefined;
         find.oninput = onlyFailed.onchange = filter;
@@ -164,7 +164,7 @@ class Page {
     showRun(run) {
         this.view = new RunView(this.fill('run'), run, this.runs, this.hidden);
         this.view.find('.back').hidden = !this.hasList;
-        this.view.onChoice = (log, event) => log === this.view.log && this.writeAddressOfEvent(log, event);
+        this.view.onSelect = (log, event) => log === this.view.log && this.writeEventHash(log, event);
     }
 
     /* Adds to the log that is shown; without one, begins one. */
@@ -175,16 +175,16 @@ class Page {
     }
 }
 
-const whyFailed = (run) => run.why ?? `expected ${run.expected ?? 'no error'}${run.got === undefined ? '' : `, got ${cut(run.got, 80)}`}`;
+const failureMessage = (run) => run.why ?? `expected ${run.expected ?? 'no error'}${run.got === undefined ? '' : `, got ${truncate(run.got, 80)}`}`;
 
 /* What the end of the log says, for a list: there, jobs have no numbers. */
-function verdictsOf({log}) {
-    return [...(log ?? '').slice(-4000).matchAll(/^\S+ why (\S+) (\S+): (.*)$/gm)].map(([, kind, subject, cause]) =>
-        `${kind === 'note' ? subject : `A job ${VERDICTS[kind]}`}: ${cause}.`);
+function summarizeDiagnoses({log}) {
+    return [...(log ?? '').slice(-4000).matchAll(/^\S+ why (\S+) (\S+): (.*)$/gm)].map(([, kind, subject, diagnosis]) =>
+        `${kind === 'note' ? subject : `A job ${VERDICTS[kind]}`}: ${diagnosis}.`);
 }
 
 /* The table of `scn survive`. A cell links to its case if the report contains it. */
-function drawFates(map, {fates, rows}, runs) {
+function drawOutcomes(map, {fates, rows}, runs) {
     drawMap(map, fates.map(({name, title}) => ({name, title})), rows.map(({title, counts, files}) => ({name: title, note: counts.reduce((a, b) => a + b),
         isClean: counts.every((number, i) => number === 0 || !fates[i].isBad), cells: counts.map((number, i) => {
             const run = runs.findIndex((each) => each.path.endsWith(`/${files[i]}`)) + 1;
@@ -198,10 +198,10 @@ function suiteRow(run, number) {
     const link = element('a', {href: `#${number}`, textContent: run.title || run.path});
     const about = element('td', {}, link, element('div', {className: 'path', textContent: run.title ? run.path : ''}));
 
-    const reasons = run.result === 'failed' ? [`${run.line ? `line ${run.line}: ` : ''}${whyFailed(run)}`] : [];
+    const reasons = run.result === 'failed' ? [`${run.line ? `line ${run.line}: ` : ''}${failureMessage(run)}`] : [];
 
     if (run.result === 'failed' || run.result === 'found')
-        about.append(...[...reasons, ...verdictsOf(run)].map((textContent) => element('div', {className: 'reason', textContent})));
+        about.append(...[...reasons, ...summarizeDiagnoses(run)].map((textContent) => element('div', {className: 'reason', textContent})));
     return element('tr', {}, element('td', {className: `result ${run.result}`, textContent: SIGNS[run.result] ?? ''}), about,
         element('td', {className: 'number', textContent: run.cluster_us === undefined ? '' : formatDuration(Math.round(run.cluster_us / 1000) * 1000)}),
         element('td', {className: 'number', textContent: run.real_us === undefined ? '' : `${(run.real_us / 1e6).toFixed(2)} s`}));
@@ -211,31 +211,31 @@ class RunView {
     constructor(root, run, runs, hidden) {
         this.root = root;
         this.run = run;
-        this.log = readLog(run);
-        this.news = ''; // was added to the log, but is not shown yet
-        this.onNews = () => {}; // called when it is
-        this.onChoice = () => {}; // called with each event that is chosen
-        this.tookMs = 0;
+        this.log = parseLog(run);
+        this.pendingText = ''; // was added to the log, but is not shown yet
+        this.onFlush = () => {}; // called when it is
+        this.onSelect = () => {}; // called with each event that is chosen
+        this.layoutMs = 0;
         this.eventsMax = Infinity; // of a longer log the first half leaves
         this.hidden = hidden;
         this.chart = new Chart(this.find('.chart'), (log, event) => this.showEvent(log, event));
         this.chart.onFollow = () => {
-            this.shownCause = undefined;
+            this.shownDiagnosis = undefined;
             this.refresh();
         };
-        this.chart.onWidth = () => this.refresh();
+        this.chart.onWidthChange = () => this.refresh();
         this.chart.onUnfold = (events) => {
-            events.forEach((event) => this.shownCause.events.add(event));
+            events.forEach((event) => this.shownDiagnosis.events.add(event));
             this.refresh();
         };
         this.chart.isAtEnd = run.result === 'failed' || run.log === '';
-        this.showAbout(run);
-        this.fillTools(runs);
+        this.showRunInfo(run);
+        this.initToolbar(runs);
         this.refresh();
-        this.showStart();
-        this.showCauses();
+        this.showHint();
+        this.listDiagnoses();
         this.find('.why').classList.toggle('passed', run.result === 'passed');
-        this.showFirstCause();
+        this.showInitialDiagnosis();
     }
 
     find(selector) {
@@ -245,32 +245,32 @@ class RunView {
     /* All is laid out again, which takes a while if the log is long. Text that comes too soon after the last waits, so that
      * the page has most of its time for the reader. */
     append(text) {
-        this.news += text;
-        this.timer ??= setTimeout(() => this.showNews(), Math.min(3 * this.tookMs, NEWS_MS_MAX));
+        this.pendingText += text;
+        this.timer ??= setTimeout(() => this.flush(), Math.min(3 * this.layoutMs, FLUSH_DELAY_MAX_MS));
     }
 
-    showNews() {
+    flush() {
         const beginMs = performance.now(), {isAtEnd} = this.chart;
-        const waits = this.isPaused || !document.getSelection().isCollapsed || !isAtEnd && this.log.events.length > READ_MAX;
+        const shouldDefer = this.isPaused || !document.getSelection().isCollapsed || !isAtEnd && this.log.events.length > SCROLLBACK_MAX;
 
         this.timer = undefined;
-        if (waits && this.news.length < NEWS_MAX) {
-            this.timer = setTimeout(() => this.showNews(), 100);
+        if (shouldDefer && this.pendingText.length < PENDING_MAX) {
+            this.timer = setTimeout(() => this.flush(), 100);
             return;
         }
-        this.log.append(this.news);
-        this.news = '';
-        if ((isAtEnd || waits) && this.log.events.length > this.eventsMax)
-            this.log.forget(this.log.events.length - this.eventsMax / 2);
-        this.fillChoices();
+        this.log.append(this.pendingText);
+        this.pendingText = '';
+        if ((isAtEnd || shouldDefer) && this.log.events.length > this.eventsMax)
+            this.log.dropOldest(this.log.events.length - this.eventsMax / 2);
+        this.updateFilterOptions();
         this.refresh();
-        this.onNews();
-        this.tookMs = performance.now() - beginMs;
+        this.onFlush();
+        this.layoutMs = performance.now() - beginMs;
     }
 
     /* ---- What is known of the run ---- */
 
-    showAbout(run) {
+    showRunInfo(run) {
         const facts = [run.title ? run.path : '', run.cluster_us !== undefined ? `${formatDuration(Math.round(run.cluster_us / 1000) * 1000)} of cluster time` : '',
             run.seed !== undefined ? `seed ${run.seed}` : ''];
 
@@ -306,94 +306,94 @@ class RunView {
         return text.split(/(\$\w+|D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4})/).flatMap((part) => {
             const job = this.log.jobsById.get(this.run[part] ?? part);
 
-            return job === undefined ? [part] : part === job.id ? [this.nameJob(job)] : [part, ' ', this.nameJob(job)];
+            return job === undefined ? [part] : part === job.id ? [this.jobLink(job)] : [part, ' ', this.jobLink(job)];
         });
     }
 
     /* ---- Notes about clients, and each job that was delivered twice, lost or left over: the sentences that the log ends with ---- */
 
-    showCauses() {
+    listDiagnoses() {
         const groups = new Map(); // many jobs may have the same cause, at other nodes
 
-        for (const cause of this.log.causes) {
-            const key = cause.job ? `${cause.kind} ${cause.text.replace(JOB_ID, '').replace(/\b[A-Z]{1,2}\b(\.\w+)?|\d+(\.\d+)?/g, '')}` : cause;
+        for (const diagnosis of this.log.diagnoses) {
+            const key = diagnosis.job ? `${diagnosis.kind} ${diagnosis.text.replace(JOB_ID, '').replace(/\b[A-Z]{1,2}\b(\.\w+)?|\d+(\.\d+)?/g, '')}` : diagnosis;
 
             if (!groups.has(key))
                 groups.set(key, []);
-            groups.get(key).push(cause);
+            groups.get(key).push(diagnosis);
         }
         const all = [...groups.values()], notes = all.filter(([{job}]) => job === undefined), others = all.filter(([{job}]) => job !== undefined);
-        const more = others.length - SHOWN_CAUSES;
+        const more = others.length - SHOWN_DIAGNOSES;
 
-        this.find('.why').replaceChildren(...[...notes, ...others.slice(0, SHOWN_CAUSES)].map((causes) => this.describeCauses(causes)),
+        this.find('.why').replaceChildren(...[...notes, ...others.slice(0, SHOWN_DIAGNOSES)].map((diagnoses) => this.describeDiagnoses(diagnoses)),
             ...more > 0 ? [element('li', {textContent: `and ${count(more, 'other cause')}`})] : []);
-        this.markCause();
+        this.highlightDiagnosis();
     }
 
     /* Of the job that the test got, if there is one. Jobs that are left over are no surprise if the run passed. */
-    showFirstCause() {
-        const {causes} = this.log, {result, got} = this.run;
-        const cause = causes.find(({job}) => job && got?.includes(job.id)) ?? causes.find(({kind}) => ['duplicate', 'lost'].includes(kind)) ??
-            (result === 'failed' ? causes[0] : undefined);
+    showInitialDiagnosis() {
+        const {diagnoses} = this.log, {result, got} = this.run;
+        const diagnosis = diagnoses.find(({job}) => job && got?.includes(job.id)) ?? diagnoses.find(({kind}) => ['duplicate', 'lost'].includes(kind)) ??
+            (result === 'failed' ? diagnoses[0] : undefined);
 
-        if (cause !== undefined)
-            this.showCause(cause);
+        if (diagnosis !== undefined)
+            this.showDiagnosis(diagnosis);
     }
 
     /* Of several, the sentence is that of the first. */
-    describeCauses(causes) {
-        const [{kind, job, text, topic}] = causes, more = causes.length - SHOWN_JOBS, isSame = causes.every((each) => each.text === text);
-        const show = (cause) => {
-            this.showCause(cause);
+    describeDiagnoses(diagnoses) {
+        const [{kind, job, text, topic}] = diagnoses, more = diagnoses.length - SHOWN_JOBS, isSame = diagnoses.every((each) => each.text === text);
+        const show = (diagnosis) => {
+            this.showDiagnosis(diagnosis);
             this.find('.scene').scrollIntoView({block: 'nearest'}); // on a phone it is below
         };
-        const sentence = link('', () => show(causes[0])), advice = adviceOn(topic).map((textContent) => element('p', {textContent}));
+        const heading = link('', () => show(diagnoses[0])), advice = adviceFor(topic).map((textContent) => element('p', {textContent}));
 
-        if (causes.length > 1)
-            sentence.append(element('strong', {textContent: `Each of ${causes.length} jobs ${VERDICTS[kind]}`}), isSame ? ': ' : `, like ${job.name}: `);
+        if (diagnoses.length > 1)
+            heading.append(element('strong', {textContent: `Each of ${diagnoses.length} jobs ${VERDICTS[kind]}`}), isSame ? ': ' : `, like ${job.name}: `);
         else if (job !== undefined)
-            sentence.append(element('strong', {textContent: `Job ${job.number} ${VERDICTS[kind]}`}), ': ');
-        sentence.append(`${this.log.shorten(text)}.`);
-        return element('li', {causes}, sentence,
-            ...causes.length > 1 ? causes.slice(0, SHOWN_JOBS).flatMap((each) => [' ', this.nameJob(each.job, () => show(each))]) : [],
+            heading.append(element('strong', {textContent: `Job ${job.number} ${VERDICTS[kind]}`}), ': ');
+        heading.append(`${this.log.shorten(text)}.`);
+        return element('li', {diagnoses}, heading,
+            ...diagnoses.length > 1 ? diagnoses.slice(0, SHOWN_JOBS).flatMap((each) => [' ', this.jobLink(each.job, () => show(each))]) : [],
             more > 0 ? ` and ${more} more` : '',
             ...advice.length > 0 ? [element('details', {}, element('summary', {textContent: 'What to do'}), ...advice)] : []);
     }
 
     /* Shows only what the sentence speaks of, and what led to that. Logs of earlier versions do not say what it is. */
-    showCause(cause) {
-        const traced = traceCause(this.log, cause);
+    showDiagnosis(diagnosis) {
+        const traced = traceDiagnosis(this.log, diagnosis);
 
         if (traced.decisive === undefined || this.other !== undefined) {
-            if (cause.job !== undefined)
-                this.followTo(cause.job);
+            if (diagnosis.job !== undefined)
+                this.jumpToJob(diagnosis.job);
             return;
         }
-        this.chart.followed = cause.job;
-        this.shownCause = traced;
+        this.chart.followed = diagnosis.job;
+        this.shownDiagnosis = traced;
         this.refresh();
         this.select(this.log, traced.decisive);
     }
 
-    nameJob(job, onclick = () => this.followTo(job)) {
+    jobLink(job, onclick = () => this.jumpToJob(job)) {
         return element('span', {className: 'job-name', title: job.id}, link(job.name, onclick));
     }
 
     /* Follows the job, to where it was delivered or lost at last. */
-    followTo(job) {
-        const turns = this.log.life(job).filter(isTurnOfJob);
+    jumpToJob(job) {
+        const entries = this.log.history(job).filter(isHistoryEvent);
 
         this.chart.follow(job);
-        this.select(this.log, turns.findLast((event) => turningPointOf(event) !== undefined) ?? last(turns));
+        this.select(this.log, entries.findLast((event) => keyEventType(event) !== undefined) ?? last(entries));
     }
 
     /* ---- Filters ---- */
 
-    fillTools(runs) {
+    initToolbar(runs) {
         const others = runs.filter((run) => run !== this.run && run.log);
         const compare = this.find('.compare');
 
-        this.find('.kinds div').append(...Object.entries(KINDS).map(([kind, name]) => this.kindBox(kind, name)));
+        this.find('.kinds div').append(...Object.entries(KINDS).map(([kind, name]) => this.kindCheckbox(kind, name)));
         for (const selector of ['.job', '.queue', '.node'])
             this.find(selector).onchange = () => this.refresh();
         this.find('.find').oninput = () => this.refresh();
@@ -401,10 +401,10 @@ class RunView {
         compare.append(option('', 'Compare with…'), option('file', 'another log…'),
             ...others.slice(0, 1000).map((run, i) => option(i, run.title || run.path)));
         compare.onchange = () => this.compare(compare.value, others);
-        this.fillChoices();
+        this.updateFilterOptions();
     }
 
-    kindBox(kind, name) {
+    kindCheckbox(kind, name) {
         const box = element('input', {type: 'checkbox', checked: !this.hidden.has(kind), onchange: () => {
             this.hidden[box.checked ? 'delete' : 'add'](kind);
             this.refresh();
@@ -414,7 +414,7 @@ class RunView {
     }
 
     /* Adds what is new: a list may be open while the log grows. */
-    fillChoices() {
+    updateFilterOptions() {
         const choose = (selector, choices) => {
             const select = this.find(selector), known = new Set([...select.options].map((each) => each.value));
 
@@ -431,30 +431,30 @@ class RunView {
     refresh() {
         const job = this.find('.job').value, queue = this.find('.queue').value, node = this.find('.node').value;
         const words = this.find('.find').value.toLowerCase();
-        const {followed} = this.chart, cause = this.other === undefined ? this.shownCause : undefined;
-        const jobs = this.other !== undefined ? undefined : cause?.jobs ?? (followed && new Set([followed])); // of two runs, the rest fades
-        const holders = new Set(this.log.copies.filter((copy) => jobs?.has(copy.job)).map((copy) => copy.node));
+        const {followed} = this.chart, diagnosis = this.other === undefined ? this.shownDiagnosis : undefined;
+        const jobs = this.other !== undefined ? undefined : diagnosis?.jobs ?? (followed && new Set([followed])); // of two runs, the rest fades
+        const holders = new Set(this.log.replicas.filter((replica) => jobs?.has(replica.job)).map((replica) => replica.node));
         const isJobShown = (each) => (job === '' || each.id === job) && (queue === '' || each.queue === queue);
-        const isOfFollowed = (event) => jobs === undefined || event.kind === 'step' || event.jobs.some((each) => jobs.has(each)) ||
-            event.kind === 'node' && holders.has(event.node) || cause?.events.has(event);
-        const isShown = (event) => (!this.hidden.has(event.kind) || cause?.events.has(event)) && isOfFollowed(event) &&
+        const isRelated = (event) => jobs === undefined || event.kind === 'step' || event.jobs.some((each) => jobs.has(each)) ||
+            event.kind === 'node' && holders.has(event.node) || diagnosis?.events.has(event);
+        const isShown = (event) => (!this.hidden.has(event.kind) || diagnosis?.events.has(event)) && isRelated(event) &&
             (job === '' && queue === '' || event.kind === 'step' || event.jobs.some(isJobShown)) &&
             (node === '' || event.kind === 'step' || event.node?.name === node || event.message?.to.name === node) &&
             (words === '' || event.text.toLowerCase().includes(words) || event.jobs.some((each) => each.name === words));
 
         this.chart.show(this.other === undefined ? [this.log] : [this.log, this.other], {isShown,
-            isFolded: (event) => cause !== undefined && words === '' && !cause.events.has(event), decisive: cause?.decisive,
-            isCopyShown: (copy) => isJobShown(copy.job) && (jobs === undefined || jobs.has(copy.job)) && (node === '' || copy.node.name === node),
-            isNodeNeeded: (each) => node === '' && cause === undefined && (jobs === undefined || holders.has(each)) || each.name === node});
-        this.note();
-        this.markCause();
+            isFolded: (event) => diagnosis !== undefined && words === '' && !diagnosis.events.has(event), decisive: diagnosis?.decisive,
+            isReplicaShown: (replica) => isJobShown(replica.job) && (jobs === undefined || jobs.has(replica.job)) && (node === '' || replica.node.name === node),
+            isNodeNeeded: (each) => node === '' && diagnosis === undefined && (jobs === undefined || holders.has(each)) || each.name === node});
+        this.updateStatus();
+        this.highlightDiagnosis();
     }
 
     /* The sentence whose events are shown. */
-    markCause() {
-        const {kind, job, text} = this.shownCause?.cause ?? {}, before = this.find('.why .shown');
-        const isShown = (cause) => cause.kind === kind && cause.job === job && (job !== undefined || cause.text === text); // it may be read anew
-        const item = [...this.find('.why').children].find(({causes}) => causes?.some(isShown));
+    highlightDiagnosis() {
+        const {kind, job, text} = this.shownDiagnosis?.diagnosis ?? {}, before = this.find('.why .shown');
+        const isShown = (diagnosis) => diagnosis.kind === kind && diagnosis.job === job && (job !== undefined || diagnosis.text === text); // it may be read anew
+        const item = [...this.find('.why').children].find(({diagnoses}) => diagnoses?.some(isShown));
 
         if (item === before)
             return;
@@ -463,9 +463,9 @@ class RunView {
         item?.scrollIntoView({block: 'nearest'});
     }
 
-    note() {
-        const shown = this.chart.panes[0].place.rows.length, all = this.log.events.length;
-        const bars = this.chart.panes.reduce((sum, {diagram}) => sum + diagram.crowds.reduce((size, crowd) => size + crowd.count, 0), 0);
+    updateStatus() {
+        const shown = this.chart.panes[0].placement.rows.length, all = this.log.events.length;
+        const bars = this.chart.panes.reduce((sum, {diagram}) => sum + diagram.overflows.reduce((size, overflow) => size + overflow.count, 0), 0);
         const {followed} = this.chart, notes = [], links = [];
 
         if (all === 0)
@@ -473,9 +473,9 @@ class RunView {
                 'There are no events: only clusters in process tell theirs.');
         else if (shown < all)
             notes.push(`${shown} of ${count(all, 'event')}.`);
-        if (this.shownCause !== undefined && followed !== undefined && this.other === undefined)
+        if (this.shownDiagnosis !== undefined && followed !== undefined && this.other === undefined)
             links.push(link(`Show all of ${followed.name}`, () => this.chart.follow(followed)), ' ');
-        if ((this.shownCause ?? followed) !== undefined && this.other === undefined)
+        if ((this.shownDiagnosis ?? followed) !== undefined && this.other === undefined)
             links.push(link('Show everything', () => this.chart.follow(undefined)));
         if (bars > 0)
             notes.push(`There is no room for ${count(bars, 'bar')}: choose a job or a queue.`);
@@ -494,11 +494,11 @@ class RunView {
         if (value === 'file')
             this.compareWithFile();
         else
-            this.compareWith(value === '' ? undefined : readLog(others[Number(value)]));
+            this.compareWith(value === '' ? undefined : parseLog(others[Number(value)]));
     }
 
     compareWithFile() {
-        const input = element('input', {type: 'file', onchange: async () => this.compareWith(readLog(splitLog(await input.files[0].text())[0] ?? {}))});
+        const input = element('input', {type: 'file', onchange: async () => this.compareWith(parseLog(splitLog(await input.files[0].text())[0] ?? {}))});
 
         input.click();
     }
@@ -517,12 +517,12 @@ class RunView {
         }
         this.refresh();
         if (this.difference !== undefined && this.log.marks.length > 0)
-            this.chart.scrollTo(this.chart.panes[0].place.tops[last(this.log.marks).index] - 100);
+            this.chart.scrollTo(this.chart.panes[0].placement.tops[last(this.log.marks).index] - 100);
     }
 
     /* ---- The event that was chosen ---- */
 
-    showStart() {
+    showHint() {
         this.find('.details').replaceChildren(element('p', {className: 'hint', textContent:
             'Time goes down. Each column is a node or one of its clients, each arrow a message. Click an event to see what it ' +
             'did, or the bar of a job to follow it. With the diagram in focus, ↑ ↓ step through events, ← → through those of one job.'}));
@@ -542,7 +542,7 @@ class RunView {
         if (job !== undefined)
             details.push(...this.describeJob(log, event, job));
         this.find('.details').replaceChildren(...details, ...describeState(log, event.index, (each) => this.follow(log, each)));
-        this.onChoice(log, event);
+        this.onSelect(log, event);
     }
 
     follow(log, job) {
@@ -554,15 +554,15 @@ class RunView {
     /* Its life, with the event that was chosen among it. */
     describeJob(log, event, job) {
         const isFollowed = this.chart.followed === job;
-        const turns = new Rows(log.life(job).filter(isTurnOfJob));
-        const items = turns.events.map((turn) => element('li', {className: turn === event ? 'selected' : ''},
-            element('span', {className: 'time', textContent: formatClock(turn.us - log.startUs)}),
-            link(turns.times(turn) + explain(log, turn), () => this.select(log, turn))));
+        const entries = new Rows(log.history(job).filter(isHistoryEvent));
+        const items = entries.events.map((entry) => element('li', {className: entry === event ? 'selected' : ''},
+            element('span', {className: 'time', textContent: formatClock(entry.us - log.startUs)}),
+            link(entries.repeatPrefix(entry) + explain(log, entry), () => this.select(log, entry))));
 
         return [element('p', {className: 'steps'}, button('← Previous', () => this.chart.step(-1, job)), button('Next →', () => this.chart.step(1, job)),
             button(isFollowed ? 'Stop following' : `Follow ${job.name}`, () => this.follow(log, isFollowed ? undefined : job))),
-            element('h3', {textContent: `The life of ${job.name}${job.queue ? ` of queue ${job.queue}` : ''}`}),
-            element('p', {className: 'facts id', textContent: job.id}), element('ol', {className: 'life'}, ...items)];
+            element('h3', {textContent: `The history of ${job.name}${job.queue ? ` of queue ${job.queue}` : ''}`}),
+            element('p', {className: 'facts id', textContent: job.id}), element('ol', {className: 'history'}, ...items)];
     }
 
     save() {
@@ -574,12 +574,12 @@ class RunView {
 }
 
 /* Not the messages that arrived, nor what a client asked and got, unless that was the job. */
-function isTurnOfJob(event) {
-    return event.kind === 'job' || turningPointOf(event) !== undefined || ['held', 'late'].includes(event.fate) ||
+function isHistoryEvent(event) {
+    return event.kind === 'job' || keyEventType(event) !== undefined || ['held', 'late'].includes(event.outcome) ||
         ['fault', 'reset', 'closed'].includes(event.word);
 }
 
-function readLog(run) {
+function parseLog(run) {
     const log = new Log();
 
     log.append(run.log ?? '');
@@ -610,21 +610,21 @@ function describeState(log, index, follow) {
 }
 
 function describeNode(log, node, index, follow) {
-    const troubles = log.troublesAt(node, index).map((trouble) => trouble.what === 'fault' ? trouble.text : trouble.what);
-    const copies = log.copies.filter((copy) => copy.node === node && lasts(copy, index))
-        .map((copy) => ({job: copy.job, state: copy.states.findLast((each) => each.begin <= index).state}));
-    const queues = log.queues.filter((queue) => queue.node === node && lasts(queue, index));
-    const parts = troubles.map((text) => element('p', {className: 'trouble', textContent: text}));
+    const incidents = log.incidentsAt(node, index).map((incident) => incident.what === 'fault' ? incident.text : incident.what);
+    const replicas = log.replicas.filter((replica) => replica.node === node && isActiveAt(replica, index))
+        .map((replica) => ({job: replica.job, state: replica.states.findLast((each) => each.begin <= index).state}));
+    const queues = log.queues.filter((queue) => queue.node === node && isActiveAt(queue, index));
+    const parts = incidents.map((text) => element('p', {className: 'incident', textContent: text}));
 
     for (const queue of queues) {
-        const size = copies.filter(({job, state}) => job.queue === queue.name && state === 'queued').length;
+        const size = replicas.filter(({job, state}) => job.queue === queue.name && state === 'queued').length;
 
         parts.push(element('p', {textContent: `queue ${queue.name}: ${size === 0 ? 'empty' : count(size, 'job')}`}));
     }
-    if (copies.length > 0)
-        parts.push(element('p', {className: 'jobs'}, ...copies.slice(0, SHOWN_JOBS).map(({job, state}) => element('button', {type: 'button',
+    if (replicas.length > 0)
+        parts.push(element('p', {className: 'jobs'}, ...replicas.slice(0, SHOWN_JOBS).map(({job, state}) => element('button', {type: 'button',
             className: `key ${state}`, textContent: `${job.name} ${STATE_NAMES[state]}`, onclick: () => follow(job)})),
-            copies.length > SHOWN_JOBS ? `and ${copies.length - SHOWN_JOBS} more` : ''));
+            replicas.length > SHOWN_JOBS ? `and ${replicas.length - SHOWN_JOBS} more` : ''));
     return parts.length > 0 ? parts : [element('p', {className: 'nothing', textContent: 'no jobs'})];
 }
 
@@ -647,13 +647,13 @@ function readReport() {
 const page = new Page();
 
 document.addEventListener('DOMContentLoaded', () => {
-    const runs = readReport(), isWhole = runs.length > 0 && last(runs).end === true;
-    const {table} = isWhole ? runs.pop() : {};
+    const runs = readReport(), isComplete = runs.length > 0 && last(runs).end === true;
+    const {table} = isComplete ? runs.pop() : {};
 
     if (table !== undefined) // each case passes if its job is lost or doubled, as it says
         runs.filter((run) => run.result === 'passed').forEach((run) => run.result = 'found');
-    if (runs.length === 0 && !isWhole)
+    if (runs.length === 0 && !isComplete)
         page.showWelcome();
     else
-        page.showSuite(runs, !isWhole, table);
+        page.showSuite(runs, !isComplete, table);
 });

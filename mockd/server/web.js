@@ -52,10 +52,10 @@ class NodePanel {
 
     show(view) {
         const {log} = view, node = log.node(this.name);
-        const has = (trouble) => node.troubles.get(trouble)?.end === Infinity;
+        const has = (trouble) => node.incidents.get(trouble)?.end === Infinity;
 
-        if (this.stateAtFirst !== 'up' && !node.troubles.has(this.stateAtFirst)) // since before the events that mockd keeps
-            beginTrouble(log, log.events[0], node, this.stateAtFirst);
+        if (this.stateAtFirst !== 'up' && !node.incidents.has(this.stateAtFirst)) // since before the events that mockd keeps
+            startIncident(log, log.events[0], node, this.stateAtFirst);
 
         const parts = describeNode(log, node, log.events.length - 1, (job) => view.follow(log, job));
 
@@ -127,11 +127,11 @@ class Cluster {
             element('code', {textContent: `redis-cli -p ${nodes[0].port} ADDJOB mail hello 0`})),
             element('ul', {className: 'nodes'}, ...this.panels.map((panel) => panel.root)));
         page.view.eventsMax = EVENTS_MAX;
-        page.view.onNews = () => {
+        page.view.onFlush = () => {
             this.panels.forEach((panel) => panel.show(page.view));
             this.whyTimer ??= setTimeout(() => this.askWhy(), WHY_MS);
             if (page.view.chart.selected === undefined)
-                page.followAddressOfEvent();
+                page.selectEventFromHash();
         };
     }
 
@@ -147,7 +147,7 @@ class Cluster {
 
     async followAll() {
         for (;;) {
-            await this.follow().catch(() => page.say('The connection to mockd is lost. Trying again…'));
+            await this.follow().catch(() => page.setSummary('The connection to mockd is lost. Trying again…'));
             history.replaceState(null, '', location.pathname); // without an event of the cluster that is gone
             await new Promise((done) => setTimeout(done, RETRY_MS));
         }
@@ -161,11 +161,11 @@ class Cluster {
         if (reply === view.why) // else a link could go while it is pressed
             return;
         view.why = reply;
-        view.log.causes = [];
+        view.log.diagnoses = [];
         for (const line of parseList(reply) ?? [])
-            view.log.readWhy(line);
-        view.log.causes = view.log.causes.filter(({kind}) => ['duplicate', 'lost'].includes(kind));
-        view.showCauses();
+            view.log.parseDiagnosis(line);
+        view.log.diagnoses = view.log.diagnoses.filter(({kind}) => ['duplicate', 'lost'].includes(kind));
+        view.listDiagnoses();
     }
 
     /* What has happened meanwhile waits, and is shown afterwards. */
@@ -178,7 +178,7 @@ class Cluster {
         const {isPaused} = page.view;
 
         this.pause.textContent = isPaused ? 'Go on' : 'Pause';
-        page.say(isPaused ? 'Paused. The cluster goes on.' : 'Live. Add a job, crash a node, and watch what the others do.');
+        page.setSummary(isPaused ? 'Paused. The cluster goes on.' : 'Live. Add a job, crash a node, and watch what the others do.');
     }
 }
 

@@ -63,7 +63,7 @@ class PageTest(BrowserTest):
     def test_sides_of_a_partition_differ_in_color_and_are_separated(self):
         for step, sides, lines in (("partition A B | C D", "0011", 1), ("partition cut = A C | B | D for 1s", "0102", 3)):
             self.open_scenario(f"cluster 4\n{step}\nwait 2s\n")
-            colors = self.browser.run("[...document.querySelectorAll('.chart .trouble')]"
+            colors = self.browser.run("[...document.querySelectorAll('.chart .incident')]"
                                       ".sort((a, b) => a.getBBox().x - b.getBBox().x).map((each) => getComputedStyle(each).fill)")
 
             self.assertEqual([colors.index(color) for color in colors], [sides.index(side) for side in sides])
@@ -164,13 +164,13 @@ class PageTest(BrowserTest):
     def test_a_job_is_followed_through_a_requeue(self):
         self.open_report(COPY)
         self.select("queued by RETRY")
-        count = "page.view.chart.panes[0].place.rows.length"
+        count = "page.view.chart.panes[0].placement.rows.length"
         everything = self.browser.run(count)
 
         self.assertEqual(self.text(".details h3"), "B queued job 1: RETRY 10 s was over.")
         self.browser.run("[...document.querySelectorAll('.details button')].find((each) => each.textContent.startsWith('Follow')).click()")
         self.assertLess(self.browser.run(count), everything)
-        self.assertIn("B took job 1 out of its queue for B.worker.", self.text(".life"))
+        self.assertIn("B took job 1 out of its queue for B.worker.", self.text(".history"))
 
     def show_log(self, *lines, **run):
         """Shows a run with these events, a second each."""
@@ -188,7 +188,7 @@ class PageTest(BrowserTest):
         self.assertNotIn("why", self.text(".rows"))
         self.assertEqual(self.browser.run("page.view.chart.followed.name"), "job 2")  # a failed run opens there
         self.browser.run("document.querySelector('.why li:last-child a').click()")
-        self.assertIn("The life of job 1", self.text(".details"))
+        self.assertIn("The history of job 1", self.text(".details"))
 
     def rows(self):
         return self.text(".rows").splitlines()
@@ -218,7 +218,7 @@ class PageTest(BrowserTest):
         self.assertIn("Job 1 was lost", self.text(".why"))
 
         log = "".join(f"1700000000.000000 {node} job {JOB} queued by {node}.1 ADDJOB\n" for node in "ABC")
-        self.browser.run(f"page.showRun({json.dumps({'log': log})}); page.view.log.forget(1)")
+        self.browser.run(f"page.showRun({json.dumps({'log': log})}); page.view.log.dropOldest(1)")
         self.assertEqual(self.browser.run("""['', '+1', '+2'].map((nth) =>
             findEvent(page.view.log, `1700000000.000000${nth}`)?.node.name ?? 'gone')"""), ["gone", "B", "C"])
 
@@ -242,9 +242,9 @@ class PageTest(BrowserTest):
         """Each node and client that the sentence names outside of brackets."""
         self.open_report("scenarios/why")
         missing = self.browser.run(r"""page.runs.flatMap((run) => {
-            const log = readLog(run);
-            return log.causes.flatMap((cause) => {
-                const {events, decisive} = traceCause(log, cause), shown = [...events].map((event) => explain(log, event)).join(' ');
+            const log = parseLog(run);
+            return log.diagnoses.flatMap((cause) => {
+                const {events, decisive} = traceDiagnosis(log, cause), shown = [...events].map((event) => explain(log, event)).join(' ');
                 const names = cause.text.replace(JOB_ID, '').replace(/\(.*?\)|"[^"]*"/g, '').match(/\b[A-Z]\b(\.\w+)?/g) ?? [];
                 return [...names.filter((name) => !new RegExp(`\\b${name}\\b`).test(shown)), ...events.has(decisive) ? [] : ['decisive']]
                     .map((name) => `${run.path}: ${name}`);
@@ -273,8 +273,8 @@ class PageTest(BrowserTest):
         self.open_report(COPY)
         topics = re.findall(r"^<!-- advice: (\S+) -->$", pathlib.Path("docs/troubleshooting.md").read_text(encoding="utf-8"), re.M)
 
-        self.assertEqual(self.browser.run(f"{json.dumps(topics)}.map((topic) => adviceOn(topic).length)"), [topics.count(topic) for topic in topics])
-        self.assertIn("longer RETRY", self.browser.run("adviceOn('slow-worker')")[0])
+        self.assertEqual(self.browser.run(f"{json.dumps(topics)}.map((topic) => adviceFor(topic).length)"), [topics.count(topic) for topic in topics])
+        self.assertIn("longer RETRY", self.browser.run("adviceFor('slow-worker')")[0])
 
     def test_a_filter_leaves_no_arrows_of_other_jobs(self):
         self.open_scenario("cluster 2\n" + "A> ADDJOB q body 5000 REPLICATE 2\n  _\nwait 1s\n" * 3)
@@ -311,7 +311,7 @@ class PageTest(BrowserTest):
         self.open_scenario("cluster 1\nrepeat 20 as i\nA> ADDJOB q body 0\n  _\nend\n")
 
         self.assertIn("There is no room for 13 bars", self.text(".note"))
-        self.assertEqual(self.browser.run("document.querySelectorAll('rect.crowd').length"), 1)
+        self.assertEqual(self.browser.run("document.querySelectorAll('rect.overflow').length"), 1)
         self.assertEqual(self.browser.run("document.querySelector('text.number').textContent"), "1")
 
     def test_a_body_keeps_its_quotes(self):
@@ -323,7 +323,7 @@ class PageTest(BrowserTest):
     def test_a_message_that_is_lost_again_and_again_is_one_row(self):
         self.open_scenario("cluster 2\nlink A->B loss=100%\nA> ADDJOB q body 1000 REPLICATE 2\n  _\n")
 
-        self.assertIn("11 × A tells B REPLJOB: keep a copy of job 1.", self.text(".rows"))
+        self.assertIn("11 × A tells B REPLJOB: keep a replica of job 1.", self.text(".rows"))
         self.assertIn("11 × REPLJOB of job 1 from A to B is lost: link A->B loss=100%.", self.text(".rows"))
 
     def test_the_node_filter_takes_columns_away(self):
@@ -338,7 +338,7 @@ class PageTest(BrowserTest):
         self.assertIn("$two job 2", self.text(".scenario"))
         self.assertIn('[["q", "job 1", "one"]]', self.text(".failure"))
         self.browser.run("document.querySelector('.scenario a').click()")
-        self.assertIn("The life of job 1", self.text(".details"))
+        self.assertIn("The history of job 1", self.text(".details"))
 
     def test_a_failed_report_keeps_its_place(self):
         self.open_scenario("cluster 1\nrepeat 100 as i\nA> PING\n  _\nend\nA> PING\n  +PANG\n")
@@ -400,9 +400,9 @@ class PageTest(BrowserTest):
         self.browser.press("Home", "ArrowDown")
         self.assertIn("A.1 asks: ADDJOB q body", self.text(".details h3"))
         self.browser.press("ArrowRight", "ArrowRight")
-        self.assertIn("A tells B REPLJOB: keep a copy of job 1.", self.text(".details h3"))
+        self.assertIn("A tells B REPLJOB: keep a replica of job 1.", self.text(".details h3"))
         self.browser.press("ArrowLeft")
-        self.assertIn("which waits for copies", self.text(".details h3"))
+        self.assertIn("which waits for replicas", self.text(".details h3"))
         self.assertIn("job 1 waits for copies", self.text(".state"))
 
     def test_the_state_panel_tells_of_that_instant(self):
@@ -414,7 +414,7 @@ class PageTest(BrowserTest):
 
     def test_filters_and_search_leave_fewer_events(self):
         self.open_report(PARTITION)
-        count = "page.view.chart.panes[0].place.rows.length"
+        count = "page.view.chart.panes[0].placement.rows.length"
         everything = self.browser.run(count)
         self.choose(".picture .find", "SETACK")
         self.assertLess(self.browser.run(count), everything)
@@ -502,7 +502,7 @@ class PageTest(BrowserTest):
         self.browser.run("page.showRun({log: ''})")
         self.browser.run(r"page.append('1700000000.000000 cluster 2\n1700000001.0000')")
         self.browser.run(r"page.append('00 A down\n')")
-        self.browser.wait("page.view.news === ''")
+        self.browser.wait("page.view.pendingText === ''")
 
         self.assertEqual(self.browser.run("page.view.log.events.length"), 2)
         self.assertIn("A goes down.", self.text(".rows"))

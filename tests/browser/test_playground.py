@@ -55,12 +55,12 @@ class PlaygroundTest(BrowserTest):
 
     def event_times(self, pattern):
         """Returns the times, in milliseconds, of the diagram rows whose events start with the regular expression."""
-        events = self.browser.run("page.view.chart.panes[0].place.rows.map(({us, text}) => [us, text])")
+        events = self.browser.run("page.view.chart.panes[0].placement.rows.map(({us, text}) => [us, text])")
         return [us / 1000 for us, text in events if re.match(pattern, text)]
 
     def assert_events(self, *patterns):
         """Asserts that the diagram shows matching events in this order."""
-        events = iter(self.browser.run("page.view.chart.panes[0].place.rows.map(({text}) => text)"))
+        events = iter(self.browser.run("page.view.chart.panes[0].placement.rows.map(({text}) => text)"))
         for pattern in patterns:
             self.assertTrue(any(re.match(pattern, text) for text in events), f"missing or out of order: {pattern}")
 

@@ -51,7 +51,7 @@ class WebTest(BrowserTest):
 
         self.wait_for_text(".rows", "B goes down.")
         self.wait_for_text(".nodes li:nth-child(2)", "down")
-        self.assertEqual(self.browser.run("document.querySelectorAll('.chart .trouble.down').length"), 1)
+        self.assertEqual(self.browser.run("document.querySelectorAll('.chart .incident.down').length"), 1)
         self.assertEqual(self.browser.run("[...document.querySelectorAll('.nodes li:nth-child(2) button:enabled')]"
                                           ".map((each) => each.textContent)"), ["Restart", "Cut off"])
         self.click(".nodes li:nth-child(2)", "Restart")

@@ -172,8 +172,8 @@ class Playground {
         page.showRun(run);
         if (this.stage() >= 0 && run.result === 'passed')
             page.view.chart.follow(undefined); // a lesson describes the whole run, not just the cause of a redelivery
-        page.followAddressOfEvent();
-        this.mark(run.result === 'failed' && run.line !== undefined ? [{line: run.line, what: whyFailed(run)}] : []);
+        page.selectEventFromHash();
+        this.mark(run.result === 'failed' && run.line !== undefined ? [{line: run.line, what: failureMessage(run)}] : []);
     }
 
     /* ---- The editor: the text lies over a copy of itself, which has the colours and the lines' numbers ---- */
