@@ -3,8 +3,8 @@
 
 #include <assert.h>
 
-int disq_call_begin_one(struct disq *client, const struct disq_command *command, struct disq_call **call,
-                        struct disq_writer **writer)
+int disq_call_begin_single(struct disq *client, const struct disq_command *command, struct disq_call **call,
+                           struct disq_writer **writer)
 {
     struct disq_request *request;
     int rc = disq_call_begin(client, command, call);
@@ -30,14 +30,14 @@ int disq_call_start(struct disq *client, const struct disq_command *command, con
         if (args[i].data == NULL && args[i].size > 0)
             return disq_explain(disq_refusal(client), DISQ_INVALID, "argument %zu of %s is NULL", i + 1,
                                 command->name[0] != '\0' ? command->name : "the command");
-    if ((rc = disq_call_begin_one(client, command, &call, &writer)) != 0)
+    if ((rc = disq_call_begin_single(client, command, &call, &writer)) != 0)
         return rc;
     for (size_t i = 0; i < count; i++)
         disq_writer_add(writer, args[i].data, args[i].size);
     return disq_call_send(call, 0);
 }
 
-/* For NULL, returns bytes that disq_call_start refuses. */
+/* A NULL name is given a nonzero size so that disq_call_start rejects it. */
 struct disq_bytes disq_queue_arg(const char *queue, size_t size)
 {
     if (queue == NULL)
@@ -50,7 +50,7 @@ struct disq_bytes disq_text_arg(const char *text)
     return disq_queue_arg(text, 0);
 }
 
-/* ---- Replies ---- */
+/* ---- Reply handlers ---- */
 
 int disq_on_ok(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {

@@ -17,38 +17,38 @@ static int start_with_ids(struct disq *client, const struct disq_command *comman
         if (ids == NULL || ids[i] == NULL)
             rc = disq_explain(client->refusal, DISQ_INVALID, "job ID %zu is NULL", i + 1);
         else if (!disq_is_job_id(ids[i], strnlen(ids[i], DISQ_ID_SIZE + 1)))
-            rc = disq_explain(client->refusal, DISQ_BADID, "this is not a job ID: \"%.60s\"", ids[i]);
+            rc = disq_explain(client->refusal, DISQ_BADID, "expected a job ID, got \"%.60s\"", ids[i]);
         else
             rc = disq_routes_add(call, ids[i]);
     }
     return disq_call_send(call, rc);
 }
 
-/* ---- The commands ---- */
+/* ---- Commands ---- */
 
-/* A node cannot have changed more jobs than it was sent. */
+/* Handles a reply that counts affected jobs. Rejects a count greater than the number of IDs sent. */
 static int on_count(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    int64_t sent = (int64_t)request->writer.arg_count - 1; /* without the command's name */
+    int64_t sent = (int64_t)request->writer.arg_count - 1; /* exclude the command name */
 
     return disq_is_within(reply->integer, 0, sent) ? disq_on_number(request, conn, reply) : DISQ_PROTOCOL;
 }
 
 /* clang-format off */
-/* Defines disq_NAME_start for a command that takes job IDs and replies with a number. */
-#define START_IDS(name, word, flags)                                                                          \
-    int disq_##name##_start(struct disq *client, const char *const *ids, size_t count)                        \
-    {                                                                                                         \
-        static const struct disq_command command = {word, flags, DISQ_RESULT_NUMBER, on_count};               \
-                                                                                                              \
-        return start_with_ids(client, &command, ids, count);                                                  \
+/* Defines disq_NAME_start for a command that takes job IDs and returns an integer. */
+#define START_IDS(name, verb, flags)                                                                         \
+    int disq_##name##_start(struct disq *client, const char *const *ids, size_t count)                       \
+    {                                                                                                        \
+        static const struct disq_command command = {verb, flags, DISQ_RESULT_NUMBER, on_count};              \
+                                                                                                             \
+        return start_with_ids(client, &command, ids, count);                                                 \
     }
 
 START_IDS(ackjob, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS)
 START_IDS(ackjob_again, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS | DISQ_ACKS_AGAIN)
 START_IDS(fastack, "FASTACK", DISQ_IDEMPOTENT | DISQ_ACKS)
 START_IDS(deljob, "DELJOB", DISQ_IDEMPOTENT)
-/* Not idempotent: the job may have been delivered or moved since the first time. */
+/* These commands are not idempotent, because the job may be delivered or moved between two attempts. */
 START_IDS(nack, "NACK", 0)
 START_IDS(enqueue, "ENQUEUE", 0)
 START_IDS(dequeue, "DEQUEUE", 0)

@@ -4,9 +4,9 @@
 
 #include "client/state/client.h"
 
-/* ACKJOB for jobs that came again after their acknowledgement. Another node has a copy that neither the
- * deliverer nor the creator knows of. So this goes to the deliverer and to a third node, which tells all
- * nodes if it does not know the job (S-05). */
+/* Starts an ACKJOB for jobs that were redelivered after being acknowledged. Such a job has a replica that
+ * neither the delivering node nor the origin knows about. The ACKJOB is therefore also sent to a third node,
+ * which broadcasts the acknowledgment if it has no record of the job (S-05). */
 int disq_ackjob_again_start(struct disq *client, const char *const *ids, size_t count);
 
 #endif

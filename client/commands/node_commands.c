@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands to the home node that are not about a job or a queue. */
+/* Commands that operate on the home node itself rather than on a job or queue. */
 #include "client/commands/command.h"
 #include "client/dispatch/conn_manager.h"
 #include "client/state/pool.h"
 
-/* ---- PING, TIME, INFO, HELLO, and any command ---- */
+/* ---- PING, TIME, INFO, HELLO and arbitrary commands ---- */
 
 static int on_ping(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     return disq_reply_is_word(reply, "PONG") ? 0 : DISQ_PROTOCOL;
 }
 
-/* [seconds, microseconds] */
+/* Converts a TIME reply of the form [seconds, microseconds] to a single value in microseconds. */
 static int on_time(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     int64_t seconds, micros;
@@ -37,7 +37,7 @@ static const struct disq_command ping = {"PING", DISQ_IDEMPOTENT, DISQ_RESULT_NO
 static const struct disq_command node_time = {"TIME", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_time};
 static const struct disq_command info = {"INFO", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, disq_on_string};
 static const struct disq_command hello = {"HELLO", DISQ_IDEMPOTENT, DISQ_RESULT_HELLO, on_hello};
-static const struct disq_command any = {"", DISQ_RETURNS_ERRORS, DISQ_RESULT_REPLY, disq_on_any};
+static const struct disq_command raw_command = {"", DISQ_RETURNS_ERRORS, DISQ_RESULT_REPLY, disq_on_any};
 
 int disq_ping_start(struct disq *client)
 {
@@ -62,23 +62,23 @@ int disq_hello_start(struct disq *client)
 int disq_command_start(struct disq *client, const struct disq_bytes *args, size_t count)
 {
     if (args == NULL || count == 0)
-        return disq_explain(disq_refusal(client), DISQ_INVALID, "a command needs at least its name");
-    return disq_call_start(client, &any, args, count);
+        return disq_explain(disq_refusal(client), DISQ_INVALID, "args must contain a command name");
+    return disq_call_start(client, &raw_command, args, count);
 }
 
 /* ---- AUTH ---- */
 
 static const struct disq_command auth = {"AUTH", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, disq_on_ok};
 
-/* Only the home node gets the AUTH command. Other idle connections are closed; new ones send the new
- * password. */
+/* Sends AUTH to the home node only. Idle connections to other nodes are closed, so that they authenticate
+ * with the new password when they are reopened. */
 int disq_auth_start(struct disq *client, const char *password)
 {
     struct disq_conn *next;
     int rc;
 
     if (client == NULL || password == NULL)
-        return disq_explain(disq_refusal(client), DISQ_INVALID, "the password is NULL");
+        return disq_explain(disq_refusal(client), DISQ_INVALID, "password is NULL");
     if ((rc = disq_set_password(client, password)) != 0)
         return rc;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that take the name of a queue: ADDJOB, GETJOB, QPEEK, QLEN, QSTAT and PAUSE. */
+/* Commands that take a queue name: ADDJOB, GETJOB, QPEEK, QLEN, QSTAT and PAUSE. */
 #include "client/commands/queue_commands.h"
 #include "client/commands/command.h"
 #include "client/state/job.h"
@@ -21,21 +21,22 @@ static int on_addjob(struct disq_request *request, struct disq_conn *conn, const
 
 static const struct disq_command addjob = {"ADDJOB", DISQ_CREATES, DISQ_RESULT_ID, on_addjob};
 
-/* The server silently truncates longer times to 32 bits (S-04). */
-bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *why)
+/* Durations are limited to UINT32_MAX because Disque silently truncates them to 32 bits (S-04). */
+bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *error)
 {
     if (options->at_most_once && options->retry_s > 0)
-        return disq_explain(why, DISQ_INVALID, "at_most_once is RETRY 0, so retry_s must be 0") == 0;
+        return disq_explain(error, DISQ_INVALID, "at_most_once cannot be used with retry_s") == 0;
     if (options->at_most_once && options->replicate > 1)
-        return disq_explain(why, DISQ_INVALID, "with at_most_once, replicate must be 1, got %" PRId64,
+        return disq_explain(error, DISQ_INVALID, "at_most_once requires replicate to be 1, got %" PRId64,
                             options->replicate) == 0;
-    return DISQ_CHECK_RESERVED(why, options) &&
-           disq_check_number(why, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT, DISQ_TIMEOUT_MAX_MS) &&
-           disq_check_number(why, "replicate", options->replicate, 0, UINT16_MAX) &&
-           disq_check_number(why, "ttl_s", options->ttl_s, 0, UINT32_MAX) &&
-           disq_check_number(why, "retry_s", options->retry_s, 0, UINT32_MAX) &&
-           disq_check_number(why, "delay_s", options->delay_s, 0, UINT32_MAX) &&
-           disq_check_number(why, "maxlen", options->maxlen, 0, INT64_MAX);
+    return DISQ_CHECK_RESERVED(error, options) &&
+           disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT,
+                             DISQ_TIMEOUT_MAX_MS) &&
+           disq_check_number(error, "replicate", options->replicate, 0, UINT16_MAX) &&
+           disq_check_number(error, "ttl_s", options->ttl_s, 0, UINT32_MAX) &&
+           disq_check_number(error, "retry_s", options->retry_s, 0, UINT32_MAX) &&
+           disq_check_number(error, "delay_s", options->delay_s, 0, UINT32_MAX) &&
+           disq_check_number(error, "maxlen", options->maxlen, 0, INT64_MAX);
 }
 
 int disq_addjob_start(struct disq *client, const char *queue, const void *body, size_t body_size,
@@ -52,7 +53,7 @@ int disq_addjob_start(struct disq *client, const char *queue, const void *body, 
                             queue == NULL ? "queue" : "body");
     if (!disq_addjob_is_valid(options, disq_refusal(client)))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_one(client, &addjob, &call, &writer)) != 0)
+    if ((rc = disq_call_begin_single(client, &addjob, &call, &writer)) != 0)
         return rc;
     timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : call->timeout_ms;
     call->timeout_ms = timeout_ms < 0 ? DISQ_NO_TIMEOUT : timeout_ms + DISQ_GRACE_US / 1000;
@@ -75,9 +76,9 @@ int disq_addjob_start(struct disq *client, const char *queue, const void *body, 
 
 /* ---- GETJOB ---- */
 
-/* A node that is cut off gets no new jobs. But most nodes without a job are just idle: the others are asked
- * no more often than the home node. */
-static void on_no_job(struct disq *client, struct disq_node *node)
+/* Handles an empty GETJOB reply, which can mean that the node is partitioned. The queue is far more likely to
+ * be idle, so the client checks for a partition at most once per hello_interval_ms. */
+static void on_empty_getjob(struct disq *client, struct disq_node *node)
 {
     int64_t *job_at_us = &client->suspicion.job_at_us;
 
@@ -95,7 +96,7 @@ static int on_getjob(struct disq_request *request, struct disq_conn *conn, const
     if (rc != 0)
         return rc;
     if (call->jobs == NULL) {
-        on_no_job(call->client, conn->node);
+        on_empty_getjob(call->client, conn->node);
         return 0;
     }
     call->client->suspicion.job_at_us = call->client->now_us;
@@ -105,16 +106,16 @@ static int on_getjob(struct disq_request *request, struct disq_conn *conn, const
 
 static const struct disq_command getjob = {"GETJOB", DISQ_READS, DISQ_RESULT_JOBS, on_getjob};
 
-bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *options, char *why)
+bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *options, char *error)
 {
     if (queue == NULL && options->queue_count == 0)
-        return disq_explain(why, DISQ_INVALID, "there is no queue") == 0;
+        return disq_explain(error, DISQ_INVALID, "at least one queue is required") == 0;
     for (size_t i = 0; i < options->queue_count; i++)
         if (options->queues == NULL || (options->queues[i].data == NULL && options->queues[i].size > 0))
-            return disq_explain(why, DISQ_INVALID, "queue %zu of .queues is NULL", i + 1) == 0;
-    return DISQ_CHECK_RESERVED(why, options) &&
-           disq_check_number(why, "timeout_ms", options->timeout_ms, 0, DISQ_TIMEOUT_MAX_MS) &&
-           disq_check_number(why, "count", options->count, 0, INT32_MAX);
+            return disq_explain(error, DISQ_INVALID, "entry %zu of .queues is NULL", i + 1) == 0;
+    return DISQ_CHECK_RESERVED(error, options) &&
+           disq_check_number(error, "timeout_ms", options->timeout_ms, 0, DISQ_TIMEOUT_MAX_MS) &&
+           disq_check_number(error, "count", options->count, 0, INT32_MAX);
 }
 
 int disq_getjob_start(struct disq *client, const char *queue, const struct disq_getjob_options *options)
@@ -126,7 +127,7 @@ int disq_getjob_start(struct disq *client, const char *queue, const struct disq_
     options = options != NULL ? options : &(struct disq_getjob_options){0};
     if (!disq_getjob_is_valid(queue, options, disq_refusal(client)))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_one(client, &getjob, &call, &writer)) != 0)
+    if ((rc = disq_call_begin_single(client, &getjob, &call, &writer)) != 0)
         return rc;
     if (client->origins.counter != NULL)
         disq_origins_choose(client);
@@ -187,7 +188,7 @@ int disq_qstat_start(struct disq *client, const char *queue, size_t queue_size)
 
 /* ---- PAUSE ---- */
 
-static const char *const pause_words[] = {
+static const char *const pause_state_names[] = {
     [DISQ_PAUSE_NONE] = "none", [DISQ_PAUSE_IN] = "in",     [DISQ_PAUSE_OUT] = "out",
     [DISQ_PAUSE_ALL] = "all",   [DISQ_PAUSE_ASK] = "state",
 };
@@ -195,7 +196,7 @@ static const char *const pause_words[] = {
 static int on_pause(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     for (unsigned state = DISQ_PAUSE_NONE; state <= DISQ_PAUSE_ALL; state++) {
-        if (disq_reply_is_word(reply, pause_words[state])) {
+        if (disq_reply_is_word(reply, pause_state_names[state])) {
             request->number = state;
             return 0;
         }
@@ -203,9 +204,9 @@ static int on_pause(struct disq_request *request, struct disq_conn *conn, const 
     return DISQ_PROTOCOL;
 }
 
-/* A request that changes one node must not be sent again: it could reach another node. */
-static const struct disq_command pause_here = {"PAUSE", 0, DISQ_RESULT_NUMBER, on_pause};
-static const struct disq_command pause_everywhere = {"PAUSE", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_pause};
+/* A PAUSE that affects only one node is never resent, because the retry might go to a different node. */
+static const struct disq_command pause_local = {"PAUSE", 0, DISQ_RESULT_NUMBER, on_pause};
+static const struct disq_command pause_idempotent = {"PAUSE", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_pause};
 
 int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, unsigned state,
                      bool broadcast)
@@ -214,8 +215,9 @@ int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, 
 
     if (!disq_check_number(disq_refusal(client), "state", state, 0, DISQ_PAUSE_ASK))
         return DISQ_INVALID;
-    return disq_call_start(client, is_idempotent ? &pause_everywhere : &pause_here,
+    return disq_call_start(client, is_idempotent ? &pause_idempotent : &pause_local,
                            (struct disq_bytes[]){disq_queue_arg(queue, queue_size),
-                                                 disq_text_arg(pause_words[state]), disq_text_arg("bcast")},
+                                                 disq_text_arg(pause_state_names[state]),
+                                                 disq_text_arg("bcast")},
                            broadcast ? 3 : 2);
 }

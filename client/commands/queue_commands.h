@@ -2,12 +2,12 @@
 #ifndef DISQ_COMMANDS_QUEUE_COMMANDS_H
 #define DISQ_COMMANDS_QUEUE_COMMANDS_H
 
-/* Checks the options of ADDJOB and GETJOB, also for a worker, which uses them later. */
+/* Validation of ADDJOB and GETJOB options, exposed so that a worker can check its options up front. */
 
 #include "client/disq.h"
 
-/* True if the options, and for GETJOB the queue, are valid. Otherwise `why` says what is wrong. */
-bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *why);
-bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *options, char *why);
+/* Returns true if the arguments are valid. Otherwise, writes a message to `error` and returns false. */
+bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *error);
+bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *options, char *error);
 
 #endif

@@ -4,11 +4,11 @@
 
 #include <assert.h>
 
-/* Where a call has its result. */
+/* Offset and size of the struct disq_call field that holds each type of result. */
 static const struct {
     size_t offset;
     size_t size;
-} places[] = {
+} result_fields[] = {
     [DISQ_RESULT_NUMBER] = {offsetof(struct disq_call, number), sizeof(int64_t)},
     [DISQ_RESULT_ID] = {offsetof(struct disq_call, id), DISQ_ID_SIZE + 1},
     [DISQ_RESULT_JOBS] = {offsetof(struct disq_call, jobs), sizeof(struct disq_job *)},
@@ -16,30 +16,30 @@ static const struct {
     [DISQ_RESULT_HELLO] = {offsetof(struct disq_call, hello), sizeof(struct disq_hello)},
 };
 
-static int finish_call(struct disq *client, struct disq_call *call, enum disq_result result, void *to)
+static int finish_call(struct disq *client, struct disq_call *call, enum disq_result result, void *out)
 {
     int rc;
 
     if (call == NULL)
-        return disq_explain(disq_refusal(client), DISQ_INVALID, "no call was started that could be finished");
+        return disq_explain(disq_refusal(client), DISQ_INVALID, "no pending call to finish");
     if (result != DISQ_RESULT_NONE && call->command->result != result)
-        return disq_explain(client->refusal, DISQ_INVALID,
-                            "%s needs another disq_finish function for its result", call->command->name);
+        return disq_explain(client->refusal, DISQ_INVALID, "wrong disq_finish function for the result of %s",
+                            call->command->name);
     if (!call->is_done)
         return DISQ_AGAIN;
     rc = disq_call_finish(call);
-    if (rc != 0 || to == NULL)
+    if (rc != 0 || out == NULL)
         return rc;
     assert(result != DISQ_RESULT_NONE);
-    memcpy(to, (const char *)call + places[result].offset, places[result].size);
-    if (result == DISQ_RESULT_JOBS) /* the user owns them now */
+    memcpy(out, (const char *)call + result_fields[result].offset, result_fields[result].size);
+    if (result == DISQ_RESULT_JOBS) /* ownership passes to the caller */
         call->jobs = NULL;
     return 0;
 }
 
-static int finish_oldest(struct disq *client, enum disq_result result, void *to)
+static int finish_oldest(struct disq *client, enum disq_result result, void *out)
 {
-    return finish_call(client, client != NULL ? client->calls : NULL, result, to);
+    return finish_call(client, client != NULL ? client->calls : NULL, result, out);
 }
 
 int disq_finish(struct disq *client)
@@ -55,11 +55,11 @@ int disq_finish_jobs(struct disq *client, struct disq_job **jobs)
 }
 
 /* clang-format off */
-/* Defines disq_finish_NAME for the other types of results. */
-#define FINISH(name, type, result)                                                                            \
-    int disq_finish_##name(struct disq *client, type to)                                                      \
-    {                                                                                                         \
-        return finish_oldest(client, DISQ_RESULT_##result, to);                                               \
+/* Defines disq_finish_NAME for the remaining result types. */
+#define FINISH(name, type, result)                                                                           \
+    int disq_finish_##name(struct disq *client, type out)                                                    \
+    {                                                                                                        \
+        return finish_oldest(client, DISQ_RESULT_##result, out);                                             \
     }
 
 FINISH(number, int64_t *, NUMBER)
@@ -68,46 +68,46 @@ FINISH(reply, const struct disq_reply **, REPLY)
 FINISH(hello, struct disq_hello *, HELLO)
 /* clang-format on */
 
-int disq_finished_error(struct disq *client, int rc)
+int disq_set_last_error(struct disq *client, int rc)
 {
     if (rc != 0)
         disq_call_set_text(client->finished, disq_strerror(rc));
     return rc;
 }
 
-/* ---- Calls that block ---- */
+/* ---- Blocking calls ---- */
 
-int disq_call_wait(struct disq *client, int rc, enum disq_result result, void *to)
+int disq_call_wait(struct disq *client, int rc, enum disq_result result, void *out)
 {
-    if (result == DISQ_RESULT_JOBS && to != NULL)
-        *(struct disq_job **)to = NULL; /* in case the call fails */
+    if (result == DISQ_RESULT_JOBS && out != NULL)
+        *(struct disq_job **)out = NULL; /* in case the call fails */
     if (rc != 0)
         return rc;
     assert(client->calls_last != NULL);
     disq_scheduler_wait(client, client->calls_last);
-    return finish_call(client, client->calls_last, result, to);
+    return finish_call(client, client->calls_last, result, out);
 }
 
 /* clang-format off */
 
-/* Defines disq_NAME: starts the call with disq_NAME_start, waits, and writes the result to `to`. */
-#define BLOCKING(name, parameters, start_arguments, result, to)                                              \
+/* Defines the blocking function disq_NAME, which wraps disq_NAME_start and stores the result in `out`. */
+#define BLOCKING(name, parameters, start_arguments, result, out)                                             \
     int disq_##name parameters                                                                               \
     {                                                                                                        \
-        return disq_call_wait(client, disq_##name##_start start_arguments, DISQ_RESULT_##result, to);        \
+        return disq_call_wait(client, disq_##name##_start start_arguments, DISQ_RESULT_##result, out);       \
     }
 
-/* The same for commands that take job IDs. */
-#define BLOCKING_IDS(name)                                                                                   \
-    BLOCKING(name, (struct disq *client, const char *const *ids, size_t count, int64_t *changed),           \
-             (client, ids, count), NUMBER, changed)
+/* Defines the blocking function for a command that takes job IDs. */
+#define BLOCKING_IDS(name, out)                                                                              \
+    BLOCKING(name, (struct disq *client, const char *const *ids, size_t count, int64_t *out),                \
+             (client, ids, count), NUMBER, out)
 
-BLOCKING_IDS(ackjob)
-BLOCKING_IDS(fastack)
-BLOCKING_IDS(nack)
-BLOCKING_IDS(enqueue)
-BLOCKING_IDS(dequeue)
-BLOCKING_IDS(deljob)
+BLOCKING_IDS(ackjob, acked)
+BLOCKING_IDS(fastack, acked)
+BLOCKING_IDS(nack, queued)
+BLOCKING_IDS(enqueue, queued)
+BLOCKING_IDS(dequeue, dequeued)
+BLOCKING_IDS(deljob, deleted)
 BLOCKING(working, (struct disq *client, const char *id, int64_t *retry_s), (client, id), NUMBER, retry_s)
 BLOCKING(addjob, (struct disq *client, const char *queue, const void *body, size_t body_size,
                   const struct disq_addjob_options *options, char *id_out),
@@ -121,8 +121,8 @@ BLOCKING(qpeek, (struct disq *client, const char *queue, size_t queue_size, int6
 BLOCKING(qlen, (struct disq *client, const char *queue, size_t queue_size, int64_t *length),
          (client, queue, queue_size), NUMBER, length)
 BLOCKING(pause, (struct disq *client, const char *queue, size_t queue_size, unsigned state, bool broadcast,
-                 int64_t *now),
-         (client, queue, queue_size, state, broadcast), NUMBER, now)
+                 int64_t *new_state),
+         (client, queue, queue_size, state, broadcast), NUMBER, new_state)
 BLOCKING(ping, (struct disq *client), (client), NONE, NULL)
 BLOCKING(time, (struct disq *client, int64_t *unix_us), (client), NUMBER, unix_us)
 BLOCKING(hello, (struct disq *client, struct disq_hello *hello), (client), HELLO, hello)
@@ -134,7 +134,7 @@ BLOCKING(info, (struct disq *client, const char *section, const struct disq_repl
 BLOCKING(auth, (struct disq *client, const char *password), (client, password), NONE, NULL)
 /* clang-format on */
 
-/* The results of these two need a conversion. */
+/* SHOW and QSTAT cannot use the BLOCKING macro, because their replies must be parsed into structs. */
 
 int disq_show(struct disq *client, const char *id, struct disq_show *show)
 {
@@ -143,7 +143,7 @@ int disq_show(struct disq *client, const char *id, struct disq_show *show)
 
     if (rc != 0)
         return rc;
-    return disq_finished_error(client, disq_show_parse(reply, show != NULL ? show : &(struct disq_show){0}));
+    return disq_set_last_error(client, disq_show_parse(reply, show != NULL ? show : &(struct disq_show){0}));
 }
 
 int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat *qstat)

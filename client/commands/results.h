@@ -2,15 +2,15 @@
 #ifndef DISQ_COMMANDS_RESULTS_H
 #define DISQ_COMMANDS_RESULTS_H
 
-/* Fetches the results of calls. Blocking calls are defined in results.c. */
+/* Retrieval of call results, and the blocking wrappers for all commands. */
 
 #include "client/state/call.h"
 
-/* The blocking half of a call: rc is the result of its disq_…_start. If that is 0, waits until the call is
- * done and writes its result to `to`, unless that is NULL. */
-int disq_call_wait(struct disq *client, int rc, enum disq_result result, void *to);
+/* Waits for the call that was just started and stores its result in `out`, which may be NULL. `rc` is the
+ * return value of the disq_*_start function. If `rc` is an error, it is returned immediately. */
+int disq_call_wait(struct disq *client, int rc, enum disq_result result, void *out);
 
-/* For an error that is found in the result of the call that finished last: sets its text. Returns rc. */
-int disq_finished_error(struct disq *client, int rc);
+/* Sets the error message of the most recently finished call to describe `rc`, if nonzero. Returns `rc`. */
+int disq_set_last_error(struct disq *client, int rc);
 
 #endif

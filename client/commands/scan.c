@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* QSCAN and JSCAN. A cursor is only valid on the node that returned it, so a scan fails when the home node
- * changes. */
+/* QSCAN and JSCAN. Cursors are specific to a node, so a scan fails if the home node changes. */
 #include "client/commands/command.h"
 #include "client/commands/results.h"
 #include "client/state/pool.h"
@@ -13,14 +12,14 @@ static bool is_cursor(const char *cursor)
     return cursor != NULL && cursor[0] != '\0' && cursor[strspn(cursor, "0123456789")] == '\0';
 }
 
-static bool check_cursor(const char *cursor, char *why)
+static bool check_cursor(const char *cursor, char *error)
 {
     return is_cursor(cursor) ||
-           disq_explain(why, DISQ_INVALID, "the cursor must be \"0\" or that of a reply") == 0;
+           disq_explain(error, DISQ_INVALID, "cursor must be \"0\" or a value from a previous reply") == 0;
 }
 
-/* [cursor, [item, ...]] */
-static bool is_page(const struct disq_reply *reply)
+/* Returns true if the reply has the form [cursor, [item, ...]]. */
+static bool is_scan_reply(const struct disq_reply *reply)
 {
     const struct disq_reply *cursor = reply->first;
 
@@ -29,32 +28,32 @@ static bool is_page(const struct disq_reply *reply)
            cursor->next->type == DISQ_REPLY_ARRAY;
 }
 
-static int on_page(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+static int on_scan_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    if (!is_page(reply))
+    if (!is_scan_reply(reply))
         return DISQ_PROTOCOL;
     strcpy(request->call->id, conn->node->id);
     return disq_on_any(request, conn, reply);
 }
 
-static const struct disq_command qscan = {"QSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_page};
-static const struct disq_command jscan = {"JSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_page};
+static const struct disq_command qscan = {"QSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_scan_reply};
+static const struct disq_command jscan = {"JSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_scan_reply};
 
 int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_qscan_options *options)
 {
-    char *why = disq_refusal(client);
+    char *error = disq_refusal(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
 
     options = options != NULL ? options : &(struct disq_qscan_options){0};
-    if (!check_cursor(cursor, why) || !DISQ_CHECK_RESERVED(why, options) ||
-        !disq_check_number(why, "count", options->count, 0, INT64_MAX) ||
-        !disq_check_number(why, "min_length", options->min_length, 0, INT64_MAX) ||
-        !disq_check_number(why, "max_length", options->max_length, 0, INT64_MAX) ||
-        !disq_check_number(why, "import_rate", options->import_rate, 0, INT64_MAX))
+    if (!check_cursor(cursor, error) || !DISQ_CHECK_RESERVED(error, options) ||
+        !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
+        !disq_check_number(error, "min_length", options->min_length, 0, INT64_MAX) ||
+        !disq_check_number(error, "max_length", options->max_length, 0, INT64_MAX) ||
+        !disq_check_number(error, "import_rate", options->import_rate, 0, INT64_MAX))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_one(client, &qscan, &call, &writer)) != 0)
+    if ((rc = disq_call_begin_single(client, &qscan, &call, &writer)) != 0)
         return rc;
     disq_writer_add_word(writer, cursor);
     disq_writer_add_option(writer, "COUNT", options->count);
@@ -67,7 +66,8 @@ int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_
 
 static void add_states(struct disq_writer *writer, unsigned states)
 {
-    static const char *const names[] = {"wait-repl", "active", "queued", "acked"}; /* bit 0, 1, 2, 3 */
+    static const char *const names[] = {"wait-repl", "active", "queued",
+                                        "acked"}; /* indexed by bit position */
 
     for (size_t i = 0; i < DISQ_ARRAY_LEN(names); i++) {
         if (states & 1U << i) {
@@ -79,17 +79,17 @@ static void add_states(struct disq_writer *writer, unsigned states)
 
 int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_jscan_options *options)
 {
-    char *why = disq_refusal(client);
+    char *error = disq_refusal(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
 
     options = options != NULL ? options : &(struct disq_jscan_options){0};
-    if (!check_cursor(cursor, why) || !DISQ_CHECK_RESERVED(why, options) ||
-        !disq_check_number(why, "count", options->count, 0, INT64_MAX) ||
-        !disq_check_number(why, "states", options->states, 0, DISQ_STATE_ALL))
+    if (!check_cursor(cursor, error) || !DISQ_CHECK_RESERVED(error, options) ||
+        !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
+        !disq_check_number(error, "states", options->states, 0, DISQ_STATE_ALL))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_one(client, &jscan, &call, &writer)) != 0)
+    if ((rc = disq_call_begin_single(client, &jscan, &call, &writer)) != 0)
         return rc;
     disq_writer_add_word(writer, cursor);
     disq_writer_add_option(writer, "COUNT", options->count);
@@ -106,18 +106,18 @@ int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_
     return disq_call_send(call, 0);
 }
 
-/* ---- Iterating ---- */
+/* ---- Iterators ---- */
 
 struct disq_scan {
     struct disq *client;
-    bool is_of_jobs;
+    bool is_jscan;
     struct disq_qscan_options queues;
     struct disq_jscan_options jobs;
     char cursor[DISQ_NUMBER_SIZE];
-    char node[DISQ_ID_SIZE + 1]; /* the ID of the node that returned the cursor, or "" */
+    char node[DISQ_ID_SIZE + 1]; /* ID of the node that returned the cursor, or "" initially */
     struct disq_arena page;
-    const struct disq_reply *next; /* item in the page */
-    char queue[];                  /* a copy, for jobs.queue */
+    const struct disq_reply *next; /* next item in the current page, or NULL */
+    char queue[];                  /* storage for the queue name in jobs.queue */
 };
 
 static struct disq_scan *scan_new(struct disq *client, size_t queue_size)
@@ -148,28 +148,28 @@ struct disq_scan *disq_jscan(struct disq *client, const struct disq_jscan_option
         return NULL;
     if (jobs.queue != NULL)
         jobs.queue = memcpy(scan->queue, queue.data, queue.size);
-    scan->is_of_jobs = true;
+    scan->is_jscan = true;
     scan->jobs = jobs;
     return scan;
 }
 
-/* Requests the next page and takes its memory from the call, so that the user can make other calls in
- * between. */
-static int fetch(struct disq_scan *scan)
+/* Fetches the next page. The scan takes over the reply's arena, so that the page remains valid if the user
+ * makes other calls during the scan. */
+static int fetch_page(struct disq_scan *scan)
 {
     struct disq *client = scan->client;
     const struct disq_reply *reply = NULL;
     struct disq_arena spare = scan->page;
-    int rc = scan->is_of_jobs ? disq_jscan_start(client, scan->cursor, &scan->jobs)
-                              : disq_qscan_start(client, scan->cursor, &scan->queues);
+    int rc = scan->is_jscan ? disq_jscan_start(client, scan->cursor, &scan->jobs)
+                            : disq_qscan_start(client, scan->cursor, &scan->queues);
 
     rc = disq_call_wait(client, rc, DISQ_RESULT_REPLY, &reply);
     if (rc != 0)
         return rc;
     if (scan->node[0] != '\0' && strcmp(scan->node, client->finished->id) != 0)
-        return disq_finished_error(client, DISQ_CLOSED);
+        return disq_set_last_error(client, DISQ_CLOSED);
     strcpy(scan->node, client->finished->id);
-    assert(is_page(reply));
+    assert(is_scan_reply(reply));
     scan->page = client->finished->arena;
     client->finished->arena = spare;
     strcpy(scan->cursor, reply->first->text);
@@ -186,7 +186,7 @@ int disq_scan_next(struct disq_scan *scan, const struct disq_reply **item)
     if (scan == NULL || item == NULL)
         return DISQ_INVALID;
     while (scan->next == NULL && (scan->node[0] == '\0' || strcmp(scan->cursor, "0") != 0))
-        if ((rc = fetch(scan)) != 0)
+        if ((rc = fetch_page(scan)) != 0)
             return rc;
     *item = scan->next;
     if (scan->next != NULL)

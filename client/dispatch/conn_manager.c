@@ -7,20 +7,20 @@
 #include <assert.h>
 #include <stdio.h>
 
-/* A connection that was idle for this long is checked before it is used. */
-#define IDLE_US INT64_C(1000000)
+/* Idle time after which a connection is checked for liveness before reuse. */
+#define IDLE_CHECK_US INT64_C(1000000)
 
-/* While a search fails because nodes refuse our password, other errors must not hide that. */
+/* Records a connection error, unless doing so would hide an authentication failure during discovery. */
 static void set_connect_error(struct disq *client, const char *text)
 {
     if (!client->discovery.is_on || client->discovery.failure != DISQ_NOAUTH)
         snprintf(client->connect_error, sizeof(client->connect_error), "%s", text);
 }
 
-/* ---- AUTH and HELLO ----
+/* ---- Handshake ----
  *
- * Each connection begins with AUTH if there is a password, CLIENT SETNAME if there is a name, and HELLO. The
- * reply to HELLO contains the node's ID and the list of all nodes. The reply to CLIENT SETNAME is ignored. */
+ * Every connection starts with AUTH (if a password is set), CLIENT SETNAME (if a name is set) and HELLO. The
+ * HELLO reply provides the node's ID and the node list. The CLIENT SETNAME reply is ignored. */
 
 int disq_set_password(struct disq *client, const char *password)
 {
@@ -38,7 +38,7 @@ int disq_set_password(struct disq *client, const char *password)
     return 0;
 }
 
-static int greet(const struct disq *client, struct disq_conn *conn, int64_t deadline_us)
+static int send_handshake(const struct disq *client, struct disq_conn *conn, int64_t deadline_us)
 {
     static const char hello[] = "*1\r\n$5\r\nHELLO\r\n";
     const struct disq_writer *auth = &client->auth, *name = &client->setname;
@@ -55,19 +55,18 @@ static int greet(const struct disq *client, struct disq_conn *conn, int64_t dead
     return 0;
 }
 
-/* Sends HELLO when the list of nodes is old, and AUTH when the node began to require a password. If there is
- * no memory for them now, they are sent before a later request. They have no deadline, as the request behind
- * them has one. */
+/* Sends HELLO if the node list is stale, and AUTH if the node now requires a password. The next request's
+ * deadline covers both commands. If memory runs out, they are retried before a later request. */
 void disq_conns_refresh(struct disq *client, struct disq_conn *conn)
 {
     int64_t age_us = client->now_us - conn->hello_at_us;
-    bool is_old = age_us >= client->settings.options.hello_interval_ms * 1000;
+    bool is_stale = age_us >= client->settings.options.hello_interval_ms * 1000;
 
-    if ((is_old || conn->needs_auth) && conn->setup_replies == 0)
-        greet(client, conn, DISQ_NEVER);
+    if ((is_stale || conn->needs_auth) && conn->setup_replies == 0)
+        send_handshake(client, conn, DISQ_NEVER);
 }
 
-/* ---- Dialling ---- */
+/* ---- Connecting ---- */
 
 static int open_conn(struct disq *client, struct disq_node *node, const char *address, const char *host,
                      int64_t deadline_us)
@@ -78,7 +77,7 @@ static int open_conn(struct disq *client, struct disq_node *node, const char *ad
     int rc;
 
     assert(node->conn == NULL);
-    /* Here, since disq_wait cannot report that memory ran out. */
+    /* Grow the poll array now, because disq_wait has no way to report an allocation failure. */
     ready = disq_grow(client->ready, &client->ready_size, (client->conn_count + 1) * sizeof(*ready));
     if (ready == NULL)
         return DISQ_NO_MEMORY;
@@ -87,7 +86,7 @@ static int open_conn(struct disq *client, struct disq_node *node, const char *ad
     if (rc != 0)
         return rc;
     conn->needs_auth = disq_has_password(client);
-    if ((rc = greet(client, conn, deadline_us)) != 0 || (rc = disq_conn_write(conn, env)) != 0) {
+    if ((rc = send_handshake(client, conn, deadline_us)) != 0 || (rc = disq_conn_write(conn, env)) != 0) {
         disq_conn_close(conn, env);
         return rc;
     }
@@ -101,8 +100,8 @@ static int open_conn(struct disq *client, struct disq_node *node, const char *ad
     return 0;
 }
 
-/* Connecting to the node failed: do not dial it for a while. */
-static void give_up(struct disq *client, struct disq_node *node)
+/* Records a failed connection attempt and delays the next attempt using exponential backoff. */
+static void start_backoff(struct disq *client, struct disq_node *node)
 {
     node->failures++;
     node->retry_at_us = client->now_us + disq_settings_backoff_us(&client->settings, node->failures);
@@ -116,7 +115,7 @@ static void on_unreachable(struct disq *client, const char *address, int rc)
     disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, address, rc);
 }
 
-/* Fills in node->hosts. */
+/* Resolves `address` into node->hosts. Returns 0, DISQ_AGAIN if the lookup is in progress, or an error. */
 static int resolve_node(struct disq *client, struct disq_node *node, const char *address)
 {
     const struct disq_env *env = disq_env_of(client);
@@ -140,9 +139,10 @@ static int resolve_node(struct disq *client, struct disq_node *node, const char 
     return rc;
 }
 
-/* Dials what is left until a connection can be opened: further hosts of the current address, then the node's
- * other address. They share the remaining time, so that a silent one does not use it up. */
-static int dial_rest(struct disq *client, struct disq_node *node)
+/* Tries the node's remaining hosts until a connection opens, starting with the current address and then
+ * moving to the alternate one. The time left is split evenly so that an unresponsive host cannot use it
+ * all. */
+static int connect_next_host(struct disq *client, struct disq_node *node)
 {
     const char *address = disq_node_address(node, node->tries_other);
     int rc = DISQ_REFUSED;
@@ -153,11 +153,11 @@ static int dial_rest(struct disq *client, struct disq_node *node)
         if (node->host_count == 0)
             rc = resolve_node(client, node, address);
         while (node->hosts_tried < node->host_count && rc != DISQ_NO_MEMORY) {
-            int64_t left_us = node->dial_until_us - client->now_us;
+            int64_t remaining_us = node->dial_until_us - client->now_us;
             int tries = node->host_count - node->hosts_tried + (other != NULL);
 
             rc = open_conn(client, node, address, node->hosts[node->hosts_tried++],
-                           client->now_us + left_us / tries);
+                           client->now_us + remaining_us / tries);
             if (rc == 0)
                 return 0;
             on_unreachable(client, address, rc);
@@ -166,111 +166,111 @@ static int dial_rest(struct disq *client, struct disq_node *node)
         node->tries_other = true;
         node->host_count = 0;
     }
-    give_up(client, node);
+    start_backoff(client, node);
     return rc;
 }
 
-int disq_conns_dial(struct disq *client, struct disq_node *node, int64_t deadline_us)
+int disq_conns_connect(struct disq *client, struct disq_node *node, int64_t deadline_us)
 {
     node->tries_other = false;
     node->host_count = 0;
     node->dial_until_us = deadline_us;
-    return dial_rest(client, node);
+    return connect_next_host(client, node);
 }
 
-int disq_conns_ask(struct disq *client, struct disq_node *node, int64_t deadline_us)
+int disq_conns_probe(struct disq *client, struct disq_node *node, int64_t deadline_us)
 {
     if (!disq_conns_check_ready(client, node))
-        return disq_conns_dial(client, node, deadline_us);
+        return disq_conns_connect(client, node, deadline_us);
     assert(node->conn->expected == NULL);
-    return greet(client, node->conn, deadline_us);
+    return send_handshake(client, node->conn, deadline_us);
 }
 
 /* ---- Closing ---- */
 
-/* Tells the requests without a reply why their connection was closed. If one of them was late, only that one
- * gets DISQ_TIMEOUT and the others DISQ_CLOSED. The request with a malformed reply was told before. */
-static void notify_requests(struct disq_conn *conn, int why)
+/* Notifies outstanding requests that the connection closed. A timeout or protocol error is reported only to
+ * the request that caused it, and the other requests get DISQ_CLOSED. */
+static void notify_requests(struct disq_conn *conn, int reason)
 {
     struct disq_expected *next;
 
     for (struct disq_expected *expected = conn->expected; expected != NULL; expected = next) {
-        bool is_cause = why != DISQ_PROTOCOL && (why != DISQ_TIMEOUT || expected == conn->due);
+        bool is_cause = reason != DISQ_PROTOCOL && (reason != DISQ_TIMEOUT || expected == conn->due);
 
         next = expected->next;
         if (expected->request != NULL)
             disq_request_on_loss(expected->request, conn->sent > expected->begins_at,
-                                 is_cause ? why : DISQ_CLOSED);
+                                 is_cause ? reason : DISQ_CLOSED);
     }
 }
 
-/* The connection was lost before the reply to HELLO: dials the node's next address. An error reply came from
- * the node itself, so its other address is not tried. */
-static void on_failed_handshake(struct disq *client, struct disq_conn *conn, int why)
+/* Handles a connection that closed during the handshake by trying the node's next address. If the node sent
+ * an error reply, it is reachable, so its alternate address is skipped. */
+static void on_failed_handshake(struct disq *client, struct disq_conn *conn, int reason)
 {
     struct disq_node *node = conn->node;
 
     if (client->connect_error[0] == '\0')
-        set_connect_error(client, disq_strerror(why));
-    disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, conn->address, why);
-    if (node->conn != NULL) /* the node has another connection */
+        set_connect_error(client, disq_strerror(reason));
+    disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, conn->address, reason);
+    if (node->conn != NULL) /* the node already has another connection */
         return;
-    if (disq_error_is_reply(why) && node->hosts_tried == node->host_count)
-        give_up(client, node);
+    if (disq_error_is_reply(reason) && node->hosts_tried == node->host_count)
+        start_backoff(client, node);
     else
-        dial_rest(client, node);
+        connect_next_host(client, node);
 }
 
-void disq_conns_drop(struct disq *client, struct disq_conn *conn, int why)
+void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
 {
-    bool is_in_use = conn->node->conn == conn; /* false for a second connection to the same node */
-    struct disq_conn **at = &client->conns;
+    bool is_in_use = conn->node->conn == conn; /* false for a duplicate connection to the node */
+    struct disq_conn **link = &client->conns;
 
-    assert(why != 0);
-    while (*at != conn)
-        at = &(*at)->next;
-    *at = conn->next;
+    assert(reason != 0);
+    while (*link != conn)
+        link = &(*link)->next;
+    *link = conn->next;
     client->conn_count--;
     if (is_in_use)
         conn->node->conn = NULL;
     if (conn->is_ready) {
-        disq_emit_event(client, DISQ_EVENT_DISCONNECTED, conn->address, NULL, why);
+        disq_emit_event(client, DISQ_EVENT_DISCONNECTED, conn->address, NULL, reason);
         if (is_in_use)
-            disq_pool_leave(client, conn->node, why);
+            disq_pool_leave(client, conn->node, reason);
     } else {
-        on_failed_handshake(client, conn, why);
+        on_failed_handshake(client, conn, reason);
     }
-    notify_requests(conn, why);
+    notify_requests(conn, reason);
     disq_conn_close(conn, disq_env_of(client));
 }
 
-/* ---- The reply to HELLO ---- */
+/* ---- HELLO replies ---- */
 
-/* The reply to HELLO came from another node than the one dialled: gives the connection to that node. */
-static void change_node(struct disq *client, struct disq_conn *conn, struct disq_node *node)
+/* Reassigns a connection to `node` after HELLO reveals that the address belongs to a different node. */
+static void reassign_conn(struct disq *client, struct disq_conn *conn, struct disq_node *node)
 {
-    struct disq_node *dialled = conn->node;
+    struct disq_node *previous = conn->node;
 
-    assert(node != dialled);
-    disq_pool_leave(client, dialled, DISQ_CLOSED);
-    dialled->conn = NULL;
-    if (dialled->id[0] != '\0') /* else it was another name of this node */
-        give_up(client, dialled);
-    if (client->discovery.node == dialled)
+    assert(node != previous);
+    disq_pool_leave(client, previous, DISQ_CLOSED);
+    previous->conn = NULL;
+    if (previous->id[0] != '\0') /* an entry with no ID was just an alias for `node` */
+        start_backoff(client, previous);
+    if (client->discovery.node == previous)
         client->discovery.node = node;
     conn->node = node;
     if (node->conn == NULL)
         node->conn = conn;
 }
 
-static int on_table(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
+static int apply_hello_reply(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
 {
     struct disq_hello hello;
     struct disq_node *node;
     int rc;
 
-    /* With unexpected bytes after the reply, the connection would be closed before its first use and dialled
-     * again. */
+    /* Fail the handshake if unsolicited data follows the reply. Otherwise, the connection would be closed
+     * before its first use and reopened in a loop. */
     if (conn->expected == NULL && disq_reader_has_bytes(&conn->reader))
         return DISQ_PROTOCOL;
     rc = disq_hello_parse(reply, conn->address, &client->settings.options, &conn->reader.arena, &hello);
@@ -280,7 +280,7 @@ static int on_table(struct disq *client, struct disq_conn *conn, const struct di
     if (node == NULL)
         return DISQ_NO_MEMORY;
     if (node != conn->node)
-        change_node(client, conn, node);
+        reassign_conn(client, conn, node);
     rc = disq_pool_update(client, &hello);
     if (rc != 0)
         return rc;
@@ -290,18 +290,18 @@ static int on_table(struct disq *client, struct disq_conn *conn, const struct di
     if (!conn->is_ready)
         disq_emit_event(client, DISQ_EVENT_CONNECTED, NULL, conn->address, DISQ_OK);
     conn->is_ready = true;
-    return node->conn == conn ? 0 : DISQ_CLOSED; /* the node already has another connection */
+    return node->conn == conn ? 0 : DISQ_CLOSED; /* close a duplicate connection */
 }
 
-static int on_greeted(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
+static int on_hello_reply(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
 {
     int rc;
 
-    if (conn->is_ready && conn->node == client->discovery.from) /* we search for a better node than it */
+    if (conn->is_ready && conn->node == client->discovery.from) /* ignore the node we are moving away from */
         return 0;
     if (reply->type != DISQ_REPLY_ERROR)
-        return on_table(client, conn, reply);
-    if (conn->is_ready) /* only the list of nodes was to be renewed */
+        return apply_hello_reply(client, conn, reply);
+    if (conn->is_ready) /* a failed refresh of the node list is harmless */
         return 0;
     rc = disq_error_of_reply(reply->text, reply->size);
     if (!disq_has_password(client) || rc != DISQ_NOAUTH)
@@ -311,7 +311,7 @@ static int on_greeted(struct disq *client, struct disq_conn *conn, const struct 
     return rc;
 }
 
-/* ---- Serving ---- */
+/* ---- Reading and writing ---- */
 
 static int handle_replies(struct disq *client, struct disq_conn *conn)
 {
@@ -324,9 +324,9 @@ static int handle_replies(struct disq *client, struct disq_conn *conn)
         if (expected->request != NULL)
             rc = disq_request_on_reply(expected->request, conn, reply);
         else if (expected == &conn->hello)
-            rc = on_greeted(client, conn, reply);
+            rc = on_hello_reply(client, conn, reply);
         else if (expected == &conn->auth && reply->type == DISQ_REPLY_ERROR)
-            set_connect_error(client, reply->text); /* not fatal: a node without a password rejects AUTH */
+            set_connect_error(client, reply->text); /* not fatal, since the node may not need a password */
         if (rc != 0)
             return rc;
     }
@@ -335,13 +335,13 @@ static int handle_replies(struct disq *client, struct disq_conn *conn)
     return rc == DISQ_AGAIN ? 0 : rc;
 }
 
-/* Handles replies even if reading fails: the node may have said why it closes the connection.
+/* Replies are processed even if the read fails, because the node may have sent an error before closing.
  *
- * Parses after every read, because hiredis moves all of its unparsed input after each KiB that it consumes.
- */
-void disq_conns_serve(struct disq *client, struct disq_conn *conn)
+ * The input is parsed after every read to keep the buffer small, because hiredis shifts all unparsed input
+ * each time it consumes 1 KiB. */
+void disq_conns_process(struct disq *client, struct disq_conn *conn)
 {
-    enum { READS_MAX = 64 }; /* a fast server must not keep the caller from checking deadlines */
+    enum { READS_MAX = 64 }; /* keeps a fast server from starving the timeout checks */
     const struct disq_expected *due;
     int read, rc, reads = 0;
 
@@ -355,7 +355,7 @@ void disq_conns_serve(struct disq *client, struct disq_conn *conn)
         rc = read;
     due = conn->due;
     if (due != NULL && due->request != NULL && conn->used_at_us == client->now_us)
-        disq_request_begin(due->request); /* the node has replied to the one before it */
+        disq_request_start_timeout(due->request); /* the previous request just got its reply */
     if (rc == 0 && due != NULL && due->deadline_us <= client->now_us)
         rc = DISQ_TIMEOUT;
     if (rc != 0)
@@ -364,7 +364,7 @@ void disq_conns_serve(struct disq *client, struct disq_conn *conn)
 
 bool disq_conns_flush(struct disq *client)
 {
-    bool is_complete = true;
+    bool ok = true;
     struct disq_conn *next;
 
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
@@ -373,10 +373,10 @@ bool disq_conns_flush(struct disq *client)
         next = conn->next;
         if (rc != 0) {
             disq_conns_drop(client, conn, rc);
-            is_complete = false;
+            ok = false;
         }
     }
-    return is_complete;
+    return ok;
 }
 
 bool disq_conns_check_ready(struct disq *client, struct disq_node *node)
@@ -386,13 +386,13 @@ bool disq_conns_check_ready(struct disq *client, struct disq_node *node)
 
     if (conn == NULL || !conn->is_ready)
         return false;
-    if (conn->expected == NULL && client->now_us - conn->used_at_us >= IDLE_US) {
+    if (conn->expected == NULL && client->now_us - conn->used_at_us >= IDLE_CHECK_US) {
         rc = disq_conn_read(conn, disq_env_of(client));
         rc = rc == DISQ_AGAIN ? 0 : rc;
         conn->used_at_us = client->now_us;
     }
     if (rc == 0 && conn->expected == NULL && disq_reader_has_bytes(&conn->reader))
-        rc = DISQ_PROTOCOL; /* unexpected bytes came */
+        rc = DISQ_PROTOCOL; /* the node sent unsolicited data */
     if (rc != 0)
         disq_conns_drop(client, conn, rc);
     return rc == 0;

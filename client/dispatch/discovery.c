@@ -7,50 +7,49 @@
 #include <assert.h>
 #include <limits.h>
 
-/* True if the node refused one of the calls under way because it is leaving. */
-static bool has_refused(const struct disq *client, const struct disq_node *node)
+/* Returns true if the node rejected one of the calls in progress because it is leaving the cluster. */
+static bool is_leaving(const struct disq *client, const struct disq_node *node)
 {
     return node->leaving_since >= disq_calls_oldest(client);
 }
 
-/* True if this round may still dial the node. The first round only tries nodes that are healthy as far as we
- * know. */
-static bool is_untried(const struct disq *client, const struct disq_node *node)
+/* Returns true if the node can still be tried in this round. The first round skips unhealthy nodes. */
+static bool is_candidate(const struct disq *client, const struct disq_node *node)
 {
-    if (node->tried_round == client->discovery.round || has_refused(client, node) ||
+    if (node->tried_round == client->discovery.round || is_leaving(client, node) ||
         (!node->is_listed && node->given_address[0] == '\0'))
         return false;
     return client->discovery.rounds > 0 || node->id[0] == '\0' ||
            (node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY);
 }
 
-/* The node to try next: one of those with the best priority. Counts those that are left in this round. */
+/* Picks a random best-priority node, or returns NULL. Sets *candidates to the number of nodes left to try. */
 static struct disq_node *pick_node(const struct disq *client, size_t *candidates)
 {
-    size_t equals = 0, skip;
+    size_t ties = 0, skip;
     int best = INT_MAX;
 
     *candidates = 0;
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
-        if (!is_untried(client, node))
+        if (!is_candidate(client, node))
             continue;
         (*candidates)++;
         if (node->priority < best) {
             best = node->priority;
-            equals = 0;
+            ties = 0;
         }
-        equals += node->priority == best;
+        ties += node->priority == best;
     }
     if (*candidates == 0)
         return NULL;
-    skip = (size_t)(client->discovery.choice % equals);
+    skip = (size_t)(client->discovery.choice % ties);
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
-        if (is_untried(client, node) && node->priority == best && skip-- == 0)
+        if (is_candidate(client, node) && node->priority == best && skip-- == 0)
             return node;
     return NULL;
 }
 
-static void begin_round(struct disq *client)
+static void start_round(struct disq *client)
 {
     const struct disq_env *env = disq_env_of(client);
 
@@ -60,7 +59,7 @@ static void begin_round(struct disq *client)
     client->discovery.choice = env->random(env->ctx);
 }
 
-static int search_found(struct disq *client, struct disq_node *node)
+static int set_home_node(struct disq *client, struct disq_node *node)
 {
     const struct disq_node *from = client->discovery.from;
 
@@ -74,8 +73,8 @@ static int search_found(struct disq *client, struct disq_node *node)
     return 0;
 }
 
-/* Called when no node of this round could be reached: begins the next round, now or after a pause. 0, or the
- * error of the search. */
+/* Ends a round in which no node was reachable, and starts or schedules the next one. Returns 0, or an error
+ * if discovery should stop. */
 static int end_round(struct disq *client)
 {
     struct disq_discovery *discovery = &client->discovery;
@@ -83,8 +82,8 @@ static int end_round(struct disq *client)
     bool was_empty = discovery->tried == 0;
 
     discovery->rounds++;
-    if (was_empty && discovery->rounds == 1) { /* no healthy node is known: try the others */
-        begin_round(client);
+    if (was_empty && discovery->rounds == 1) { /* no known healthy nodes, so try the rest */
+        start_round(client);
         return 0;
     }
     if (was_empty || discovery->failure == DISQ_NOAUTH || (attempts > 0 && discovery->rounds >= attempts))
@@ -94,11 +93,11 @@ static int end_round(struct disq *client)
     return 0;
 }
 
-/* Dials the next node, which becomes search->node if that is possible. 0, or the error of the search. */
-static int dial_next(struct disq *client)
+/* Starts connecting to the next candidate node. Returns 0, or an error if discovery should stop. */
+static int try_next_node(struct disq *client)
 {
     struct disq_discovery *discovery = &client->discovery;
-    int64_t left_us = discovery->deadline_us - client->now_us;
+    int64_t remaining_us = discovery->deadline_us - client->now_us;
     size_t candidates;
     struct disq_node *node = pick_node(client, &candidates);
     int rc = 0;
@@ -108,10 +107,10 @@ static int dial_next(struct disq *client)
     node->tried_round = discovery->round;
     discovery->tried++;
     if (!disq_conns_check_ready(client, node) && node->conn == NULL)
-        rc = disq_conns_dial(client, node, client->now_us + left_us / (int64_t)candidates);
+        rc = disq_conns_connect(client, node, client->now_us + remaining_us / (int64_t)candidates);
     if (rc == 0)
         discovery->node = node;
-    else if (rc == DISQ_AGAIN) /* its name is being resolved: begins the round again a little later */
+    else if (rc == DISQ_AGAIN) /* the host name lookup is pending, so restart the round shortly */
         discovery->pause_until_us = client->now_us + disq_settings_backoff_us(&client->settings, 1);
     return rc == DISQ_NO_MEMORY ? rc : 0;
 }
@@ -128,15 +127,15 @@ int disq_discovery_step(struct disq *client)
         discovery->rounds = 0;
         discovery->failure = DISQ_CANNOT_CONNECT;
         discovery->node = NULL;
-        begin_round(client);
+        start_round(client);
     }
     for (;;) {
         const struct disq_conn *conn = discovery->node != NULL ? discovery->node->conn : NULL;
 
         if (conn != NULL && !conn->is_ready)
             return DISQ_AGAIN;
-        if (conn != NULL && !has_refused(client, discovery->node)) /* else an address led back to it */
-            return search_found(client, discovery->node);
+        if (conn != NULL && !is_leaving(client, discovery->node)) /* aliases can lead to a leaving node */
+            return set_home_node(client, discovery->node);
         discovery->node = NULL;
         if (rc == 0 && client->now_us >= discovery->deadline_us)
             rc = discovery->failure;
@@ -149,8 +148,8 @@ int disq_discovery_step(struct disq *client)
         if (client->now_us < discovery->pause_until_us)
             return DISQ_AGAIN;
         if (discovery->pause_until_us > 0)
-            begin_round(client);
-        rc = dial_next(client);
+            start_round(client);
+        rc = try_next_node(client);
     }
 }
 

@@ -6,16 +6,17 @@
 
 #include <assert.h>
 
-/* True if a reply to HELLO is expected from the node. */
-static bool is_asked(const struct disq_node *node)
+/* Returns true if a HELLO reply from the node is outstanding. */
+static bool has_pending_hello(const struct disq_node *node)
 {
     const struct disq_conn *conn = node->conn;
 
     return conn != NULL && conn->expected != NULL && conn->expected->request == NULL;
 }
 
-/* True if the node can be asked now. On a busy connection the reply could come late. */
-static bool can_be_asked(const struct disq *client, const struct disq_node *node)
+/* Returns true if the node can be probed now. Busy connections are skipped because the reply could be
+ * slow. */
+static bool can_probe(const struct disq *client, const struct disq_node *node)
 {
     if (node == client->suspicion.node)
         return false;
@@ -24,7 +25,7 @@ static bool can_be_asked(const struct disq *client, const struct disq_node *node
     return node->retry_at_us <= client->now_us && (node->is_listed || node->given_address[0] != '\0');
 }
 
-/* One of the nodes that can be asked, by chance: some of them may be cut off as well. NULL: there is none. */
+/* Picks a node to probe, or returns NULL. The choice is random because other nodes may be partitioned too. */
 static struct disq_node *pick_witness(const struct disq *client)
 {
     const struct disq_env *env = disq_env_of(client);
@@ -32,7 +33,7 @@ static struct disq_node *pick_witness(const struct disq *client)
     uint64_t count = 0;
 
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
-        if (can_be_asked(client, node) && env->random(env->ctx) % ++count == 0)
+        if (can_probe(client, node) && env->random(env->ctx) % ++count == 0)
             witness = node;
     return witness;
 }
@@ -48,10 +49,10 @@ bool disq_isolation_probe(struct disq *client)
             client->now_us + disq_min(DISQ_GRACE_US, client->settings.options.connect_timeout_ms * 1000);
     while (client->now_us < suspicion->until_us) {
         for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
-            if (node != suspicion->node && is_asked(node))
+            if (node != suspicion->node && has_pending_hello(node))
                 return true;
         witness = pick_witness(client);
-        if (witness == NULL || disq_conns_ask(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
+        if (witness == NULL || disq_conns_probe(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
             break;
     }
     suspicion->node = NULL;
@@ -62,16 +63,16 @@ int64_t disq_isolation_deadline(const struct disq *client)
 {
     const struct disq_suspicion *suspicion = &client->suspicion;
 
-    /* If that is over, no call waits for it: one of them would have ended the suspicion. */
+    /* An expired deadline can be ignored, because any call waiting on the probe would have cleared it. */
     return suspicion->node != NULL && suspicion->until_us > client->now_us ? suspicion->until_us : DISQ_NEVER;
 }
 
 void disq_move(struct disq *client)
 {
-    struct disq_node *left;
+    struct disq_node *node;
 
-    while (client != NULL && (left = client->home != NULL ? client->home : client->reading_node) != NULL) {
-        left->priority = DISQ_PRIORITY_LEAVING; /* the next search tries the others first */
-        disq_pool_leave(client, left, DISQ_CANCELLED);
+    while (client != NULL && (node = client->home != NULL ? client->home : client->reading_node) != NULL) {
+        node->priority = DISQ_PRIORITY_LEAVING; /* make discovery prefer the other nodes */
+        disq_pool_leave(client, node, DISQ_CANCELLED);
     }
 }

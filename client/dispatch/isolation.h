@@ -2,19 +2,19 @@
 #ifndef DISQ_DISPATCH_ISOLATION_H
 #define DISQ_DISPATCH_ISOLATION_H
 
-/* Leaves a node that is cut off from the others. Such a node does not know that: it rates itself best,
- * refuses jobs with -NOREPL, and has no new jobs for GETJOB. So after -NOREPL, or when GETJOB has returned
- * nothing for a long time, the next request to that node waits until another node was asked by HELLO. If that
- * one calls the suspected node failed, disq_pool_update leaves it. A node is called failed only if most nodes
- * agree (§7.6), so the client never moves to the smaller side. */
+/* Detects a node that is partitioned from the cluster. Such a node still reports itself as healthy, but
+ * rejects ADDJOB with -NOREPL and receives no new jobs. After a -NOREPL or a long run of empty GETJOB
+ * replies, the client delays its next request to the node and sends HELLO to a peer. If the peer reports the
+ * node as failed, disq_pool_update switches away from it. Marking a node as failed requires a majority
+ * (§7.6), so the client never moves to the minority side of a partition. */
 
 #include "client/state/client.h"
 
-/* Asks another node about the suspected one. Returns true while the reply is awaited, which takes at most
- * DISQ_GRACE_US. Then there is no suspicion any more. */
+/* Queries a peer about the suspected node. Returns true while the reply is outstanding, for at most
+ * DISQ_GRACE_US. After that, clears the suspicion and returns false. */
 bool disq_isolation_probe(struct disq *client);
 
-/* When to call disq_isolation_probe again although no connection is ready, or DISQ_NEVER. */
+/* Returns the time at which disq_isolation_probe must run even without I/O, or DISQ_NEVER. */
 int64_t disq_isolation_deadline(const struct disq *client);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-/* After this many resends the request fails: a node may accept each one and then close the connection. */
+/* Resend limit, which prevents an infinite loop if a node closes the connection after every request. */
 enum { RESENDS_MAX = 3 };
 
 void disq_request_done(struct disq_request *request, int rc)
@@ -29,77 +29,77 @@ void disq_request_done(struct disq_request *request, int rc)
     disq_call_done(call, call_rc);
 }
 
-void disq_request_begin(struct disq_request *request)
+void disq_request_start_timeout(struct disq_request *request)
 {
     const struct disq_call *call = request->call;
     int64_t deadline_us = disq_after_ms(call->client, call->timeout_ms);
 
-    if (request->is_copy) /* not important enough to wait for the whole call timeout */
+    if (request->is_copy) /* a redundant acknowledgment gets a shorter timeout */
         deadline_us = disq_min(deadline_us, call->client->now_us + DISQ_GRACE_US);
     request->reply.deadline_us = deadline_us;
 }
 
 /* ---- Failures ---- */
 
-/* The error if the command may have been executed: never one that suggests a retry, unless the command is
- * idempotent. */
-static int error_after_loss(const struct disq_request *request, int why)
+/* Returns the error for a command that may have been executed. The error is retriable only if the command
+ * is idempotent. */
+static int error_after_loss(const struct disq_request *request, int reason)
 {
     unsigned flags = request->call->command->flags;
 
     if (flags & DISQ_CREATES)
         return DISQ_MAYBE_SENT;
-    if (why == DISQ_NO_MEMORY && !(flags & DISQ_IDEMPOTENT))
+    if (reason == DISQ_NO_MEMORY && !(flags & DISQ_IDEMPOTENT))
         return DISQ_CLOSED;
-    return why == DISQ_REFUSED ? DISQ_CLOSED : why;
+    return reason == DISQ_REFUSED ? DISQ_CLOSED : reason;
 }
 
-int disq_request_failure(const struct disq_request *request, int why)
+int disq_request_abort_error(const struct disq_request *request, int reason)
 {
     bool may_be_executed = request->was_lost || request->state == DISQ_REQUEST_SENT;
 
-    return may_be_executed ? error_after_loss(request, why) : why;
+    return may_be_executed ? error_after_loss(request, reason) : reason;
 }
 
-void disq_request_on_loss(struct disq_request *request, bool was_sent, int why)
+void disq_request_on_loss(struct disq_request *request, bool was_sent, int reason)
 {
     struct disq_call *call = request->call;
-    bool is_repeatable = (call->command->flags & DISQ_IDEMPOTENT) || call->allow_resend;
+    bool can_resend = (call->command->flags & DISQ_IDEMPOTENT) || call->allow_resend;
 
     if (call->is_done)
         return;
-    assert(request->state == DISQ_REQUEST_SENT && why != 0);
-    disq_call_set_text(call, disq_strerror(why));
+    assert(request->state == DISQ_REQUEST_SENT && reason != 0);
+    disq_call_set_text(call, disq_strerror(reason));
     request->was_lost = request->was_lost || was_sent;
     request->state = DISQ_REQUEST_WAITING;
-    if ((was_sent && !is_repeatable) || (why != DISQ_CLOSED && why != DISQ_REFUSED))
-        disq_request_done(request, disq_request_failure(request, why));
+    if ((was_sent && !can_resend) || (reason != DISQ_CLOSED && reason != DISQ_REFUSED))
+        disq_request_done(request, disq_request_abort_error(request, reason));
     else if (request->resends++ == RESENDS_MAX)
-        disq_request_done(request, disq_request_failure(request, DISQ_CLOSED));
+        disq_request_done(request, disq_request_abort_error(request, DISQ_CLOSED));
     else
         disq_request_schedule(request);
 }
 
 /* ---- Replies ---- */
 
-static bool says_leaving(int code, const struct disq_reply *reply)
+static bool is_leaving_error(int code, const struct disq_reply *reply)
 {
     return code == DISQ_LEAVING ||
            (code == DISQ_NOREPL && strstr(reply->text, "I'm leaving the cluster") != NULL);
 }
 
-/* The node refused the request because it is leaving. Another node may take it, unless the job may exist
- * already: after -NOREPL it does not, after -LEAVING it may. */
+/* Handles a rejection from a node that is leaving the cluster, resending the request elsewhere if that is
+ * safe. ADDJOB is safe to resend after -NOREPL, but after -LEAVING the job may already exist. */
 static void on_leaving(struct disq_request *request, struct disq_conn *conn, int code)
 {
     const struct disq_call *call = request->call;
-    bool may_move =
+    bool can_resend =
         (call->command->flags & (DISQ_IDEMPOTENT | DISQ_READS)) || call->allow_resend || code == DISQ_NOREPL;
 
     conn->node->priority = DISQ_PRIORITY_LEAVING;
     conn->node->leaving_since = call->serial;
     disq_pool_leave(call->client, conn->node, code);
-    if (!may_move) {
+    if (!can_resend) {
         disq_request_done(request, error_after_loss(request, code));
         return;
     }
@@ -109,15 +109,15 @@ static void on_leaving(struct disq_request *request, struct disq_conn *conn, int
     disq_request_schedule(request);
 }
 
-/* True if the call returns the error of this request: the first one that has failed so far. Errors of copies
- * do not count. */
-static bool decides_error(const struct disq_request *request)
+/* Returns true if no earlier request in the call has failed, so that this request determines the call's
+ * error. Redundant acknowledgments are ignored. */
+static bool is_first_failure(const struct disq_request *request)
 {
-    const struct disq_request *before = request->call->requests;
+    const struct disq_request *earlier = request->call->requests;
 
-    while (before != request && (before->is_copy || before->rc == 0))
-        before = before->next;
-    return before == request && !request->is_copy;
+    while (earlier != request && (earlier->is_copy || earlier->rc == 0))
+        earlier = earlier->next;
+    return earlier == request && !request->is_copy;
 }
 
 static void on_error_reply(struct disq_request *request, struct disq_conn *conn,
@@ -126,13 +126,13 @@ static void on_error_reply(struct disq_request *request, struct disq_conn *conn,
     struct disq_call *call = request->call;
     int code = disq_error_of_reply(reply->text, reply->size);
 
-    if (decides_error(request)) {
-        call->error_text[0] = '\0'; /* the text of an earlier attempt */
+    if (is_first_failure(request)) {
+        call->error_text[0] = '\0'; /* discard the message from an earlier attempt */
         disq_call_set_text(call, reply->text);
     }
     if (code == DISQ_NOAUTH)
         conn->needs_auth = disq_has_password(call->client);
-    if (says_leaving(code, reply) && request->node == NULL)
+    if (is_leaving_error(code, reply) && request->node == NULL)
         on_leaving(request, conn, code);
     else
         disq_request_done(request, code);

@@ -7,19 +7,19 @@
 
 #include <assert.h>
 
-/* An ID as an argument: "$40\r\n", the ID, and "\r\n". */
-enum { ID_ARG_HEAD = 5, ID_ARG_SIZE = ID_ARG_HEAD + DISQ_ID_SIZE + 2 };
+/* Sizes for a job ID encoded as a RESP bulk string: "$40\r\n", the ID, and "\r\n". */
+enum { ID_ARG_OFFSET = 5, ID_ARG_SIZE = ID_ARG_OFFSET + DISQ_ID_SIZE + 2 };
 
-/* Keeps the pool from freeing the node, which may be NULL, before the call is finished. */
+/* Prevents the pool from freeing `node` until the call is finished. Does nothing if `node` is NULL. */
 static void retain_node(struct disq_node *node, const struct disq_call *call)
 {
     if (node != NULL && node->last_call < call->serial)
         node->last_call = call->serial;
 }
 
-/* Finds the call's request for `node` and `other`, or adds it. `other` gets a copy of an acknowledgement; for
- * other commands, it is the node to try if `node` cannot be reached. NULL: out of memory. */
-static struct disq_request *request_for(struct disq_call *call, struct disq_node *node,
+/* Finds or creates the call's request for `node` and `other`. Returns NULL if out of memory. `other` receives
+ * a copy of an acknowledgment, and is the fallback node for any other command. */
+static struct disq_request *get_request(struct disq_call *call, struct disq_node *node,
                                         struct disq_node *other)
 {
     struct disq_request *request = call->requests;
@@ -41,9 +41,9 @@ static struct disq_request *request_for(struct disq_call *call, struct disq_node
     return request;
 }
 
-/* A healthy node other than these two, or `creator` if there is none. */
-static struct disq_node *third_node(const struct disq *client, const struct disq_node *deliverer,
-                                    struct disq_node *creator)
+/* Returns a healthy node other than `deliverer` and `creator`, or `creator` if there is none. */
+static struct disq_node *pick_third_node(const struct disq *client, const struct disq_node *deliverer,
+                                         struct disq_node *creator)
 {
     struct disq_node *node = client->nodes;
 
@@ -53,9 +53,9 @@ static struct disq_node *third_node(const struct disq *client, const struct disq
     return node != NULL ? node : creator;
 }
 
-/* If we do not remember who delivered the job, we guess: for acknowledgements the reading node, since the
- * creator gets a copy anyway; for other commands the creator. */
-static struct disq_request *route(struct disq_call *call, const char *id)
+/* Returns the request that should carry this job ID. If the delivering node is unknown, acknowledgments go to
+ * the reading node, since the origin gets a copy anyway. Other commands go to the origin. */
+static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 {
     const struct disq *client = call->client;
     bool is_ack = (call->command->flags & DISQ_ACKS) != 0;
@@ -69,10 +69,10 @@ static struct disq_request *route(struct disq_call *call, const char *id)
     if (node == NULL)
         node = client->reading_node != NULL ? client->reading_node : client->home;
     if (call->command->flags & DISQ_ACKS_AGAIN)
-        return request_for(call, node, third_node(client, node, creator != node ? creator : NULL));
+        return get_request(call, node, pick_third_node(client, node, creator != node ? creator : NULL));
     if (node == creator || (is_ack && client->settings.options.no_ack_origin))
         creator = NULL;
-    return request_for(call, node, creator);
+    return get_request(call, node, creator);
 }
 
 int disq_routes_add(struct disq_call *call, const char *id)
@@ -82,7 +82,7 @@ int disq_routes_add(struct disq_call *call, const char *id)
 
     assert(disq_is_job_id(id, DISQ_ID_SIZE));
     if (!is_undecided)
-        request = route(call, id);
+        request = route_job_id(call, id);
     else if (request == NULL)
         request = disq_call_add(call, NULL);
     if (request == NULL)
@@ -97,8 +97,8 @@ int disq_routes_add(struct disq_call *call, const char *id)
 void disq_routes_decide(struct disq_request *undecided)
 {
     const struct disq_writer *writer = &undecided->writer;
-    size_t count = writer->arg_count - 1; /* without the command's name */
-    const char *id = writer->buffer + writer->end - count * ID_ARG_SIZE + ID_ARG_HEAD;
+    size_t count = writer->arg_count - 1; /* exclude the command name */
+    const char *id = writer->buffer + writer->end - count * ID_ARG_SIZE + ID_ARG_OFFSET;
     struct disq_request *request;
     int rc = 0;
 

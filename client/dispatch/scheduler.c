@@ -24,16 +24,16 @@ int64_t disq_now_us(const struct disq *client)
     return client != NULL ? disq_env_of(client)->now_us(disq_env_of(client)->ctx) : 0;
 }
 
-/* True if all calls are done. Like all functions that the user calls, accepts NULL: a client that disq_new
- * could not create has no calls. */
+/* Returns true if no call is in progress. Accepts a NULL client so that the public functions can be called
+ * safely after disq_new fails. */
 static bool is_idle(const struct disq *client)
 {
     return client == NULL || client->oldest_active == NULL;
 }
 
-/* ---- Making progress ---- */
+/* ---- Processing ---- */
 
-/* If a connection is lost during the flush, its requests may be waiting again: then repeat everything. */
+/* Loops until the flush succeeds, because losing a connection can make its requests runnable again. */
 void disq_scheduler_step(struct disq *client)
 {
     do {
@@ -56,27 +56,27 @@ int disq_process(struct disq *client)
     disq_read_clock(client);
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
         next = conn->next;
-        disq_conns_serve(client, conn);
+        disq_conns_process(client, conn);
     }
     disq_scheduler_step(client);
     return disq_is_done(client) ? 0 : DISQ_AGAIN;
 }
 
-/* ---- Cancelling ---- */
+/* ---- Cancellation ---- */
 
-/* The error of a call that ends early: says whether the command may have been executed. */
-static int failure_of_call(const struct disq_call *call, int why)
+/* Returns the error for an aborted call, taking into account whether the command may have been executed. */
+static int call_abort_error(const struct disq_call *call, int reason)
 {
-    int rc = why;
+    int rc = reason;
 
-    for (const struct disq_request *request = call->requests; request != NULL && rc == why;
+    for (const struct disq_request *request = call->requests; request != NULL && rc == reason;
          request = request->next)
         if (request->state != DISQ_REQUEST_DONE)
-            rc = disq_request_failure(request, why);
+            rc = disq_request_abort_error(request, reason);
     return rc;
 }
 
-/* Ends all calls with this error, and closes the connections on which their replies are expected. */
+/* Fails all calls in progress with `rc` and closes the connections that are awaiting their replies. */
 static void fail_calls(struct disq *client, int rc)
 {
     struct disq_call *call;
@@ -85,7 +85,7 @@ static void fail_calls(struct disq *client, int rc)
     while ((call = client->oldest_active) != NULL) {
         for (struct disq_request *request = call->requests; request != NULL; request = request->next)
             disq_heap_remove(&request->unsent);
-        disq_call_done(call, rc == DISQ_CANCELLED ? rc : failure_of_call(call, rc));
+        disq_call_done(call, rc == DISQ_CANCELLED ? rc : call_abort_error(call, rc));
     }
     client->discovery.is_on = false;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
@@ -126,14 +126,14 @@ size_t disq_poll_handles(const struct disq *client, struct disq_ready *ready, si
 
 int disq_use_event_loop(struct disq *client)
 {
-    struct disq_env standard;
+    struct disq_env default_env;
     const struct disq_env *env;
 
     if (client == NULL || client->is_invalid)
         return client == NULL ? DISQ_INVALID : disq_call_refuse(client);
     env = disq_env_of(client);
-    disq_env_default(&standard);
-    client->is_in_loop = env->resolve == standard.resolve;
+    disq_env_default(&default_env);
+    client->is_in_loop = env->resolve == default_env.resolve;
     return env->no_loop != NULL ? disq_explain(client->refusal, DISQ_INVALID, "%s", env->no_loop) : 0;
 }
 
@@ -152,7 +152,7 @@ int64_t disq_next_deadline(const struct disq *client)
     return deadline_us;
 }
 
-/* Waits for a single connection and receives from it in the same system call, if there is nothing to send. */
+/* If only one connection is active and it has no output, waits and reads in a single system call. */
 int disq_scheduler_poll(struct disq *client, int64_t deadline_us)
 {
     const struct disq_env *env = disq_env_of(client);

@@ -2,27 +2,27 @@
 #ifndef DISQ_DISPATCH_SCHEDULER_H
 #define DISQ_DISPATCH_SCHEDULER_H
 
-/* All calls of a client: sends their requests, receives the replies, and waits or cancels. The user drives
- * them with disq_process, or blocks in disq_wait.
+/* The scheduler sends requests, receives replies, and waits for or cancels calls. The user drives it with
+ * disq_process or blocks in disq_wait.
  *
- * A step never visits all pending calls. Each unfinished request is in exactly one place:
+ * To avoid scanning all pending calls on each step, it keeps every unfinished request in exactly one place:
  *
- * - client->runnable, if it is new or has to be resent. Every step empties this heap.
- * - The blocked heap of its destination (the home node, the reading node or a specific node), if that has no
- *   usable connection yet. These requests all wait for the same thing, so a step retries only the oldest one,
- *   and the next one whenever that succeeds or fails.
- * - The expected replies of a connection, of which only the first with a deadline can time out. */
+ * - client->runnable holds requests that are new or must be resent. Every step drains this heap.
+ * - Each destination (the home node, the reading node or a specific node) has a heap of requests that are
+ *   blocked on its connection. A step retries only the oldest, and continues with the next one only if the
+ *   oldest is sent or fails.
+ * - Each connection has a list of requests awaiting replies. Only the first with a deadline can time out. */
 
 #include "client/state/client.h"
 
 /* Sends all requests that can be sent, oldest first. */
 void disq_scheduler_step(struct disq *client);
 
-/* Blocks until a connection is ready or the deadline is over. Call disq_process afterwards. 0 or more; or an
- * error of the environment itself. */
+/* Blocks until a connection is ready or the deadline expires. Call disq_process afterward. Returns a
+ * non-negative value on success, or the error from the environment's wait callback. */
 int disq_scheduler_poll(struct disq *client, int64_t deadline_us);
 
-/* Blocks until this call is done. */
+/* Blocks until `call` completes. */
 void disq_scheduler_wait(struct disq *client, const struct disq_call *call);
 
 #endif

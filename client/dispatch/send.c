@@ -10,9 +10,9 @@
 
 #include <assert.h>
 
-/* Tries the other node, then any. An acknowledgement is left to its twin, or goes to any node if that has
- * failed. */
-static void try_elsewhere(struct disq_request *request)
+/* Redirects a request to its fallback node, or to any node if there is no fallback. An acknowledgment instead
+ * relies on its twin request, unless the twin has also failed. */
+static void use_fallback_node(struct disq_request *request)
 {
     struct disq_request *twin = request->twin;
 
@@ -26,21 +26,21 @@ static void try_elsewhere(struct disq_request *request)
     request->other = NULL;
 }
 
-/* When a GETJOB is sent again, its TIMEOUT is reduced to the time that is left. */
+/* Reduces the TIMEOUT argument of a resent GETJOB to the remaining time. */
 static int update_timeout(struct disq_request *request)
 {
     struct disq_call *call = request->call;
-    int64_t left_ms;
+    int64_t remaining_ms;
 
-    if (call->server_timeout_at == 0 || request->reply.deadline_us == 0) /* it was not sent before */
+    if (call->server_timeout_at == 0 || request->reply.deadline_us == 0) /* no TIMEOUT, or first attempt */
         return 0;
-    left_ms = (request->reply.deadline_us - DISQ_GRACE_US - call->client->now_us) / 1000;
-    left_ms = left_ms > 0 ? left_ms : 1;
-    call->timeout_ms = left_ms + DISQ_GRACE_US / 1000;
-    return disq_writer_set_number(&request->writer, call->server_timeout_at, left_ms);
+    remaining_ms = (request->reply.deadline_us - DISQ_GRACE_US - call->client->now_us) / 1000;
+    remaining_ms = remaining_ms > 0 ? remaining_ms : 1;
+    call->timeout_ms = remaining_ms + DISQ_GRACE_US / 1000;
+    return disq_writer_set_number(&request->writer, call->server_timeout_at, remaining_ms);
 }
 
-/* Adds the request to the connection's buffer. disq_conns_flush sends all that is in there with one write. */
+/* Appends the request to the connection's output buffer, which disq_conns_flush later sends in one write. */
 static void send_request(struct disq_request *request, struct disq_conn *conn)
 {
     struct disq *client = request->call->client;
@@ -49,12 +49,12 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
 
     assert(conn->is_ready && !request->is_undecided);
     disq_conns_refresh(client, conn);
-    disq_request_begin(request);
+    disq_request_start_timeout(request);
     if (rc == 0)
         rc = disq_conn_push(conn, &request->reply, writer->buffer + writer->begin,
                             writer->end - writer->begin);
     if (rc != 0) {
-        disq_request_done(request, disq_request_failure(request, rc));
+        disq_request_done(request, disq_request_abort_error(request, rc));
         return;
     }
     request->state = DISQ_REQUEST_SENT;
@@ -63,23 +63,23 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
                         request->refusal != 0 ? request->refusal : DISQ_CLOSED);
 }
 
-static bool goes_to_reading_node(const struct disq_request *request)
+static bool targets_reading_node(const struct disq_request *request)
 {
     return request->node == NULL && (request->call->command->flags & DISQ_READS);
 }
 
-/* The node to send the request to. NULL: the client has to search for a home node first. */
-static struct disq_node *node_of(const struct disq_request *request)
+/* Returns the request's destination node, or NULL if a home node must be discovered first. */
+static struct disq_node *get_destination(const struct disq_request *request)
 {
     const struct disq *client = request->call->client;
 
-    if (goes_to_reading_node(request))
+    if (targets_reading_node(request))
         return disq_origins_reading_node(client);
     return request->node != NULL ? request->node : client->home;
 }
 
-/* If a search fails, it fails for all calls that were started before its end. Later calls start a new one. */
-static void search_home(struct disq_request *request)
+/* Runs discovery for a request. A discovery failure applies to every call that was pending at the time. */
+static void discover_home_node(struct disq_request *request)
 {
     struct disq *client = request->call->client;
     bool has_failed = request->call->serial <= client->discovery.failed_in;
@@ -88,19 +88,19 @@ static void search_home(struct disq_request *request)
     if (rc == DISQ_CANNOT_CONNECT && request->refusal != 0)
         rc = request->refusal;
     if (rc != 0 && rc != DISQ_AGAIN)
-        disq_request_done(request, disq_request_failure(request, rc));
+        disq_request_done(request, disq_request_abort_error(request, rc));
 }
 
-/* Does the next step for a waiting request. Returns false if it has to wait. */
-static bool send_step(struct disq_request *request)
+/* Advances an unsent request by one step. Returns false if the request is blocked. */
+static bool advance_request(struct disq_request *request)
 {
     struct disq *client = request->call->client;
-    struct disq_node *node = node_of(request);
+    struct disq_node *node = get_destination(request);
     int64_t limit_us;
 
     assert(request->state == DISQ_REQUEST_WAITING && !request->call->is_done);
     if (node == NULL) {
-        search_home(request);
+        discover_home_node(request);
         return client->home != NULL && request->state == DISQ_REQUEST_WAITING;
     }
     if (request->is_undecided) {
@@ -110,33 +110,33 @@ static bool send_step(struct disq_request *request)
     if (node == client->suspicion.node && request->node == NULL && disq_isolation_probe(client))
         return false;
     if (disq_conns_check_ready(client, node)) {
-        if (node == client->origins.target && goes_to_reading_node(request))
+        if (node == client->origins.target && targets_reading_node(request))
             disq_origins_move(client);
         send_request(request, node->conn);
         return true;
     }
     if (node->conn != NULL)
         return false;
-    if (node_of(request) != node) /* disq_conns_check_ready closed a dead connection and left the node */
+    if (get_destination(request) != node) /* the connection was dead, so the destination has changed */
         return true;
     limit_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
-    if (node->retry_at_us <= client->now_us && /* else it could not be reached a short while ago */
-        disq_conns_dial(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
+    if (node->retry_at_us <= client->now_us && /* skip a node that is still in backoff */
+        disq_conns_connect(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
         return true;
-    if (goes_to_reading_node(request))
+    if (targets_reading_node(request))
         client->origins.target = NULL;
     else
-        try_elsewhere(request);
+        use_fallback_node(request);
     return true;
 }
 
-static struct disq_heap **blocked_heap_of(const struct disq_request *request)
+static struct disq_heap **get_blocked_heap(const struct disq_request *request)
 {
     struct disq *client = request->call->client;
 
     if (request->node != NULL)
         return &request->node->blocked;
-    return goes_to_reading_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
+    return targets_reading_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
 }
 
 static void unblock_oldest(struct disq *client, struct disq_heap *blocked)
@@ -156,15 +156,15 @@ void disq_send_requests(struct disq *client)
     }
     while (client->runnable != NULL) {
         struct disq_request *request = DISQ_HEAP_ENTRY(client->runnable, struct disq_request, unsent);
-        struct disq_heap **blocked = blocked_heap_of(request);
+        struct disq_heap **blocked = get_blocked_heap(request);
 
         disq_heap_remove(&request->unsent);
-        while (send_step(request) && request->state == DISQ_REQUEST_WAITING)
+        while (advance_request(request) && request->state == DISQ_REQUEST_WAITING)
             continue;
-        if (request->state != DISQ_REQUEST_WAITING || blocked_heap_of(request) != blocked)
+        if (request->state != DISQ_REQUEST_WAITING || get_blocked_heap(request) != blocked)
             unblock_oldest(client, *blocked);
         if (request->state == DISQ_REQUEST_WAITING) {
-            disq_heap_insert(blocked_heap_of(request), &request->unsent, request->unsent.key);
+            disq_heap_insert(get_blocked_heap(request), &request->unsent, request->unsent.key);
             client->has_blocked = true;
         }
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Adds, receives and acknowledges a job in a libevent loop, while a timer goes on ticking.
- * usage: events NODES QUEUE */
+/* Adds, fetches and acknowledges a job in a libevent loop, without blocking a periodic timer.
+ * Usage: events NODES QUEUE */
 #include "client/adapters/libevent.h"
 
 #include <stdio.h>
@@ -9,8 +9,8 @@
 struct app {
     struct event_base *base;
     const char *queue;
-    char *body; /* the body of the job, or NULL */
-    int rc;     /* the result of the last call */
+    char *body; /* body of the received job, or NULL */
+    int rc;     /* result of the most recent call */
 };
 
 static void on_acked(void *ctx, struct disq *client)
@@ -67,7 +67,7 @@ int main(int argc, char **argv)
     disq_libevent_update(adapter);
     if (app.rc == 0)
         event_base_dispatch(app.base);
-    puts(app.rc != 0 ? disq_error_text(client) : app.body != NULL ? app.body : "no job came in time");
+    puts(app.rc != 0 ? disq_error_text(client) : app.body != NULL ? app.body : "no job received");
     disq_libevent_free(adapter);
     disq_free(client);
     free(app.body);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Adds a job, takes it, acknowledges it. usage: hello NODES */
+/* Adds a job, then fetches and acknowledges it. Usage: hello NODES */
 #include "client/disq.h"
 
 #include <stdio.h>
@@ -14,7 +14,7 @@ int main(int argc, char **argv)
         rc = disq_getjob(client, "mail", NULL, &job);
     if (job != NULL)
         rc = disq_ackjob(client, &job->id, 1, NULL);
-    puts(rc != 0 ? disq_error_text(client) : job != NULL ? job->body : "no job came in time");
+    puts(rc != 0 ? disq_error_text(client) : job != NULL ? job->body : "no job received");
     disq_job_free(client, job);
     disq_free(client);
     return rc != 0;

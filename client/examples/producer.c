@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Adds a job for each line of its input. Starts 100 calls before it collects their results, so that they
- * share a write. usage: producer NODES QUEUE <LINES */
+/* Adds a job for each line of standard input, pipelining the requests in batches of 100.
+ * Usage: producer NODES QUEUE <LINES */
 #include "client/disq.h"
 
 #include <stdio.h>
 #include <string.h>
 
-enum { AT_A_TIME = 100 };
+enum { BATCH_SIZE = 100 };
 
-/* Does not add a job again if the reply was lost: it may exist already. */
-static int collect(struct disq *client, int *added)
+/* Finishes all pending calls and returns the number that failed. Never retries, to avoid duplicates. */
+static int collect_results(struct disq *client, int *added)
 {
     char id[DISQ_ID_SIZE + 1];
     int failures = 0;
@@ -38,10 +38,10 @@ int main(int argc, char **argv)
         rc = disq_addjob_start(client, queue, line, strcspn(line, "\n"), NULL);
         if (rc != 0)
             fprintf(stderr, "producer: %s\n", disq_error_text(client));
-        if (disq_pending(client) == AT_A_TIME)
-            failures += collect(client, &added);
+        if (disq_pending(client) == BATCH_SIZE)
+            failures += collect_results(client, &added);
     }
-    failures += collect(client, &added);
+    failures += collect_results(client, &added);
     printf("%d jobs added to %s\n", added, queue);
     disq_free(client);
     return rc != 0 || failures > 0;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests a service in one process: disq, libevent and a cluster of three nodes share one loop and one virtual
- * clock. The service submits orders and packs them. In the second test, the node that gets the sixth order
- * crashes, and comes back after 30 s.
- * usage: test_shop [PORT]: the first node listens there, the others at the next ports; or all at any port. */
+/* Tests a service in a single process. The service submits and packs orders, sharing one libevent loop and
+ * one virtual clock with a three-node cluster. In the second test, the node that receives the sixth order
+ * crashes and restarts 30 s later.
+ * Usage: test_shop [PORT]. The nodes use consecutive ports from PORT, or any free ports by default. */
 #include "client/adapters/libevent.h"
 #include "mockd/clock.h"
 
@@ -24,7 +24,7 @@ struct order {
 struct shop {
     struct event_base *base;
     struct disq *producer, *consumer;
-    struct disq_libevent *submitting, *packing;
+    struct disq_libevent *producer_adapter, *consumer_adapter;
     struct disq_worker *worker;
     struct order orders[ORDERS];
     int packed;
@@ -42,24 +42,24 @@ static void submit(struct order *order)
     disq_on_done(order->shop->producer, rc, on_submitted, order);
 }
 
-static void submit_again(evutil_socket_t fd, short events, void *ctx)
+static void resubmit(evutil_socket_t fd, short events, void *ctx)
 {
     struct order *order = ctx;
 
     (void)fd, (void)events;
     submit(order);
-    disq_libevent_update(order->shop->submitting);
+    disq_libevent_update(order->shop->producer_adapter);
 }
 
-/* Submits an order each second until a node has accepted it, so it can come twice. */
+/* Retries a failed submission after one second. If only the reply was lost, this adds the order twice. */
 static void on_submitted(void *ctx, struct disq *producer)
 {
     const struct order *order = ctx;
     const struct timeval second = {.tv_sec = 1};
     int rc = disq_finish(producer);
 
-    if (rc != 0 && rc != DISQ_CANCELLED) /* by disq_free */
-        event_base_once(order->shop->base, -1, EV_TIMEOUT, submit_again, ctx, &second);
+    if (rc != 0 && rc != DISQ_CANCELLED) /* disq_free cancels pending calls */
+        event_base_once(order->shop->base, -1, EV_TIMEOUT, resubmit, ctx, &second);
 }
 
 static enum disq_outcome pack(void *ctx, struct disq_worker *worker, const struct disq_job *job)
@@ -73,47 +73,47 @@ static enum disq_outcome pack(void *ctx, struct disq_worker *worker, const struc
     return DISQ_JOB_DONE;
 }
 
-static void on_worker_end(void *ctx, int rc)
+static void on_stopped(void *ctx, int rc)
 {
     (void)ctx;
-    printf("the worker has ended: %s\n", disq_strerror(rc));
+    printf("worker stopped: %s\n", disq_strerror(rc));
 }
 
 static void shop_open(struct shop *shop, struct event_base *base, const char *nodes)
 {
     const struct disq_options options = {.nodes = nodes, .call_timeout_ms = 2000};
-    const struct disq_worker_options work = {.queue = "orders", .handle = pack, .ctx = shop};
+    const struct disq_worker_options worker_options = {.queue = "orders", .handle = pack, .ctx = shop};
 
     *shop = (struct shop){.base = base, .producer = disq_new(&options), .consumer = disq_new(&options)};
-    shop->submitting = disq_libevent_new(base, shop->producer, NULL, NULL);
-    shop->worker = disq_worker_new(shop->consumer, &work);
-    shop->packing = disq_libevent_new_worker(base, shop->consumer, shop->worker, on_worker_end, shop);
-    if (shop->packing == NULL)
-        printf("the worker cannot start: %s\n", disq_error_text(shop->consumer));
+    shop->producer_adapter = disq_libevent_new(base, shop->producer, NULL, NULL);
+    shop->worker = disq_worker_new(shop->consumer, &worker_options);
+    shop->consumer_adapter = disq_libevent_new_worker(base, shop->consumer, shop->worker, on_stopped, shop);
+    if (shop->consumer_adapter == NULL)
+        printf("cannot start worker: %s\n", disq_error_text(shop->consumer));
     for (int i = 0; i < ORDERS; i++) {
         shop->orders[i] = (struct order){.shop = shop, .number = i};
         submit(&shop->orders[i]);
     }
-    disq_libevent_update(shop->submitting);
+    disq_libevent_update(shop->producer_adapter);
 }
 
 static void shop_close(struct shop *shop)
 {
-    disq_libevent_free(shop->submitting);
-    disq_libevent_free(shop->packing);
+    disq_libevent_free(shop->producer_adapter);
+    disq_libevent_free(shop->consumer_adapter);
     disq_worker_free(shop->worker);
     disq_free(shop->producer);
     disq_free(shop->consumer);
 }
 
-/* ---- Its tests ---- */
+/* ---- Tests ---- */
 
-static bool is_all_packed(void *ctx)
+static bool all_orders_packed(void *ctx)
 {
     return ((struct shop *)ctx)->packed == ORDERS;
 }
 
-/* Returns false if not all orders are packed within 10 minutes, which take no time, and says why. */
+/* Returns true if all orders are packed within 10 minutes of virtual time. Otherwise, prints a report. */
 static bool packs_all_orders(int base_port, const char *fault)
 {
     struct event_base *base = event_base_new();
@@ -123,7 +123,7 @@ static bool packs_all_orders(int base_port, const char *fault)
     struct mockd_server *server = mockd_serve(&options, error, sizeof(error));
     struct mockd_outcome outcome;
     struct shop shop;
-    bool is_good;
+    bool passed;
 
     if (server == NULL) {
         puts(error);
@@ -136,25 +136,25 @@ static bool packs_all_orders(int base_port, const char *fault)
         exit(1);
     }
     shop_open(&shop, base, nodes);
-    is_good = mockd_server_run(server, 10 * MINUTE_US, is_all_packed, &shop) == 0;
-    if (!is_good) {
+    passed = mockd_server_run(server, 10 * MINUTE_US, all_orders_packed, &shop) == 0;
+    if (!passed) {
         char *report = mockd_server_report(server);
 
         puts(report);
         free(report);
     }
     shop_close(&shop);
-    is_good &= mockd_server_free(server) == 0; /* else a fault was never hit */
+    passed &= mockd_server_free(server) == 0; /* fails if a fault was never triggered */
     event_base_free(base);
-    return is_good;
+    return passed;
 }
 
 int main(int argc, char **argv)
 {
     int base_port = argc > 1 ? atoi(argv[1]) : 0;
-    bool is_good = packs_all_orders(base_port, "heal"); /* no fault */
+    bool passed = packs_all_orders(base_port, "heal"); /* baseline run with no fault */
 
-    is_good &= packs_all_orders(base_port, "fault any on ADDJOB after 5 : crash here for 30s");
-    puts(is_good ? "all orders are packed" : "failed");
-    return !is_good;
+    passed &= packs_all_orders(base_port, "fault any on ADDJOB after 5 : crash here for 30s");
+    puts(passed ? "all orders are packed" : "failed");
+    return !passed;
 }

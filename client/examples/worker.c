@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Prints each job until SIGTERM or SIGINT, and then finishes the jobs that it has. A job "later" is tried
- * again after a second. A job "fail" moves to the queue "dead" at once, and any other after three deliveries.
- * usage: worker NODES QUEUE */
+/* Prints each job it receives. On SIGTERM or SIGINT, finishes its current jobs and exits. A job with the body
+ * "later" is retried after one second. A job moves to the queue "dead" if its body is "fail" or it exceeds
+ * three deliveries. Usage: worker NODES QUEUE */
 #include "client/disq.h"
 
 #include <signal.h>
@@ -10,9 +10,9 @@
 
 static struct disq_worker *worker;
 
-static void on_signal(int number)
+static void on_signal(int signum)
 {
-    (void)number;
+    (void)signum;
     disq_worker_stop(worker);
 }
 
@@ -32,8 +32,8 @@ static void on_event(void *ctx, const struct disq_event *event)
 {
     (void)ctx;
     if (event->kind == DISQ_EVENT_MOVED)
-        fprintf(stderr, "worker: from %s to %s\n", event->from != NULL ? event->from : "nowhere", event->to);
-    else if (event->kind == DISQ_EVENT_UNREACHABLE) /* the worker keeps retrying, so this is the only sign */
+        fprintf(stderr, "worker: moved %s -> %s\n", event->from != NULL ? event->from : "(none)", event->to);
+    else if (event->kind == DISQ_EVENT_UNREACHABLE) /* the worker would otherwise retry silently */
         fprintf(stderr, "worker: cannot connect to %s: %s\n", event->to, disq_strerror(event->error));
 }
 
@@ -42,11 +42,11 @@ int main(int argc, char **argv)
     struct disq_options options = {
         .nodes = argc > 1 ? argv[1] : NULL, .count_origins = true, .on_event = on_event};
     struct disq *client = disq_new(&options);
-    struct disq_worker_options work = {
+    struct disq_worker_options worker_options = {
         .queue = argc > 2 ? argv[2] : "mail", .handle = handle, .deliveries_max = 3, .dead_queue = "dead"};
     int rc;
 
-    worker = disq_worker_new(client, &work);
+    worker = disq_worker_new(client, &worker_options);
     signal(SIGTERM, on_signal);
     signal(SIGINT, on_signal);
     rc = disq_worker_run(worker);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A worker: fetches jobs, hands them to the user's function and acknowledges them. It works in steps that do
- * not block, so that it fits into any event loop. */
+/* The worker loop, which fetches jobs, passes them to the user's handler and acknowledges them. Each step is
+ * non-blocking, so a worker can run in any event loop. */
 #include "client/commands/command.h"
 #include "client/commands/queue_commands.h"
 #include "client/dispatch/scheduler.h"
@@ -14,38 +14,37 @@
 
 enum { IN_FLIGHT_MAX = 1 << 20 };
 
-#define AT(field) #field, offsetof(struct disq_worker_options, field)
+#define FIELD(field) #field, offsetof(struct disq_worker_options, field)
 
-static const struct disq_number numbers[] = {
-    {AT(batch), 0, IN_FLIGHT_MAX, 16},
-    {AT(in_flight), 0, IN_FLIGHT_MAX, 0}, /* the default is `batch` */
-    {AT(poll_ms), 0, DISQ_TIMEOUT_MAX_MS, 1000},
-    {AT(deliveries_max), 0, INT64_MAX, 0},
+static const struct disq_number numeric_options[] = {
+    {FIELD(batch), 0, IN_FLIGHT_MAX, 16},
+    {FIELD(in_flight), 0, IN_FLIGHT_MAX, 0}, /* defaults to `batch` */
+    {FIELD(poll_ms), 0, DISQ_TIMEOUT_MAX_MS, 1000},
+    {FIELD(deliveries_max), 0, INT64_MAX, 0},
 };
 
-/* Fills in the defaults. False if the options are invalid; `why` then says so. */
-static bool complete_options(struct disq_worker_options *options, char *why)
+/* Validates the options and applies defaults. On failure, writes a message to `error` and returns false. */
+static bool normalize_options(struct disq_worker_options *options, char *error)
 {
     const struct disq_getjob_options getjob = {.queues = options->queues,
                                                .queue_count = options->queue_count};
 
-    if (!DISQ_CHECK_RESERVED(why, options))
+    if (!DISQ_CHECK_RESERVED(error, options))
         return false;
-    for (size_t i = 0; i < DISQ_ARRAY_LEN(numbers); i++)
-        if (!disq_number_complete(&numbers[i], options, why))
+    for (size_t i = 0; i < DISQ_ARRAY_LEN(numeric_options); i++)
+        if (!disq_number_complete(&numeric_options[i], options, error))
             return false;
     if (options->in_flight == 0)
         options->in_flight = options->batch;
     if (options->handle == NULL || (options->deliveries_max > 0 && options->dead_queue == NULL))
-        return disq_explain(why, DISQ_INVALID,
-                            options->handle == NULL ? "a worker needs the function handle"
-                                                    : "deliveries_max needs a dead_queue") == 0;
-    return disq_getjob_is_valid(options->queue, &getjob, why) && disq_addjob_is_valid(&options->add, why);
+        return disq_explain(error, DISQ_INVALID,
+                            options->handle == NULL ? "the handle callback is required"
+                                                    : "deliveries_max requires dead_queue") == 0;
+    return disq_getjob_is_valid(options->queue, &getjob, error) && disq_addjob_is_valid(&options->add, error);
 }
 
-/* Makes a list of the queues to read from, and dead_queue behind them, with copies of their names. False: out
- * of memory. */
-static bool copy_names(struct disq_worker *worker)
+/* Copies the input queue names and dead_queue into worker->queues. Returns false if out of memory. */
+static bool copy_queue_names(struct disq_worker *worker)
 {
     const struct disq_worker_options *options = &worker->options;
     struct disq_bytes *queues =
@@ -75,7 +74,7 @@ static bool copy_names(struct disq_worker *worker)
     return true;
 }
 
-/* Such a worker would move the same jobs for ever. */
+/* Returns true and sets an error if dead_queue is also an input queue, which would recycle jobs forever. */
 static bool reads_dead_queue(const struct disq_worker *worker)
 {
     const struct disq_bytes *dead = worker->dead_queue;
@@ -84,7 +83,7 @@ static bool reads_dead_queue(const struct disq_worker *worker)
         if (worker->options.dead_queue != NULL && queue->size == dead->size &&
             memcmp(queue->data, dead->data, dead->size) == 0)
             return disq_explain(worker->client->refusal, DISQ_INVALID,
-                                "dead_queue must not be a queue that the worker reads, got \"%.60s\"",
+                                "dead_queue must differ from the worker's input queues, got \"%.60s\"",
                                 (const char *)dead->data) != 0;
     return false;
 }
@@ -101,17 +100,17 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
         worker->options = *options;
     if (client->is_invalid)
         disq_call_refuse(client);
-    else if (complete_options(&worker->options, client->refusal)) {
+    else if (normalize_options(&worker->options, client->refusal)) {
         worker->held_size = 2 * (size_t)worker->options.in_flight;
         worker->held = calloc(worker->held_size, sizeof(*worker->held));
         worker->buckets = calloc(worker->held_size, sizeof(*worker->buckets));
         worker->ids = disq_arena_take(&worker->memory, worker->held_size * sizeof(*worker->ids));
         worker->finished = calloc(DISQ_FINISHED_IDS, sizeof(*worker->finished));
         if (worker->held != NULL && worker->buckets != NULL && worker->finished != NULL &&
-            worker->ids != NULL && copy_names(worker) && !reads_dead_queue(worker)) {
+            worker->ids != NULL && copy_queue_names(worker) && !reads_dead_queue(worker)) {
             client->refusal[0] = '\0';
-            client->settings.options.max_pending =
-                INT64_MAX; /* a rejected WORKING would cause a redelivery */
+            /* Remove the limit, because a rejected WORKING would cause a redelivery. */
+            client->settings.options.max_pending = INT64_MAX;
             return worker;
         }
     }
@@ -182,36 +181,36 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
     held = *disq_held_find(worker, job);
     if (held == NULL || set_outcome(worker, held, outcome) != 0)
         return disq_explain(worker->client->refusal, DISQ_INVALID,
-                            "the job is not pending, or %d is not its outcome", (int)outcome);
+                            "job is not pending, or outcome %d is invalid", (int)outcome);
     return 0;
 }
 
-static void handle_next(struct disq_worker *worker)
+static void handle_next_job(struct disq_worker *worker)
 {
     const struct disq_worker_options *options = &worker->options;
-    struct held *held = disq_worker_next(worker);
+    struct held *held = disq_worker_next_job(worker);
 
     if (held == NULL)
         return;
     if (disq_worker_is_finished(worker, held->job)) {
         disq_held_set_state(worker, held, HELD_TO_ACK);
-        worker->acks_again = true;
+        worker->needs_reack = true;
         return;
     }
     if (disq_worker_is_dead(worker, held->job)) {
         disq_held_set_state(worker, held, HELD_TO_ADD);
         return;
     }
-    assert(worker->fetch == 0); /* so no other job can take this slot */
+    assert(worker->fetch == 0); /* ensures that the slot is not reused while the handler runs */
     disq_held_set_state(worker, held, HELD_PENDING);
-    /* This changes nothing if the job stays pending, or if the handler has called disq_worker_done itself. */
+    /* set_outcome does nothing if the handler returns DISQ_JOB_PENDING or has called disq_worker_done. */
     set_outcome(worker, held, options->handle(options->ctx, worker, held->job));
 }
 
 /* ---- Running ---- */
 
-/* True if the counters agree with the jobs. For assertions. */
-static __attribute__((unused)) bool is_sound(const struct disq_worker *worker)
+/* Returns true if the worker's counters match the contents of its slots. Used only in assertions. */
+static __attribute__((unused)) bool counters_are_consistent(const struct disq_worker *worker)
 {
     size_t held = 0, sent = 0;
 
@@ -223,8 +222,8 @@ static __attribute__((unused)) bool is_sound(const struct disq_worker *worker)
            worker->call_count <= disq_pending(worker->client);
 }
 
-/* When the worker is stopping, cancels a GETJOB that was not sent to any node yet. */
-static void give_up_fetch(struct disq_worker *worker)
+/* Cancels an unsent GETJOB if that call is the only thing preventing the worker from stopping. */
+static void cancel_unsent_fetch(struct disq_worker *worker)
 {
     const struct disq_call *call = worker->client->calls;
 
@@ -238,41 +237,41 @@ int disq_worker_step(struct disq_worker *worker)
     if (worker == NULL)
         return DISQ_INVALID;
     disq_process(worker->client);
-    give_up_fetch(worker);
+    cancel_unsent_fetch(worker);
     disq_worker_finish_calls(worker);
     if (worker->rc != 0)
         return worker->rc;
-    handle_next(worker);
-    disq_read_clock(worker->client); /* the handler may have taken long */
+    handle_next_job(worker);
+    disq_read_clock(worker->client); /* the handler may have run for a long time */
     disq_worker_start_calls(worker);
     disq_scheduler_step(worker->client);
-    assert(worker->held_end > DISQ_CHECKED_MAX || is_sound(worker));
+    assert(worker->held_end > DISQ_CHECKED_MAX || counters_are_consistent(worker));
     return worker->is_stopping && worker->held_count == 0 && worker->call_count == 0 ? 0 : DISQ_AGAIN;
 }
 
-/* Not later than poll_ms from now, since disq_worker_stop does not wake a worker that is waiting. While a
- * GETJOB is under way, its timeout ensures that. */
+/* Caps the wait at poll_ms, because disq_worker_stop cannot wake a blocked worker. While a GETJOB is in
+ * flight, its TIMEOUT argument enforces the same limit. */
 int64_t disq_worker_next_deadline(struct disq_worker *worker)
 {
     const struct disq *client = worker != NULL ? worker->client : NULL;
     int64_t deadline_us = disq_next_deadline(client);
-    bool pauses, is_waiting;
+    bool is_paused, is_waiting;
 
     if (client == NULL)
         return deadline_us;
     is_waiting = client->discovery.is_on || worker->retrying != NULL;
-    pauses = worker->pause_until_us > client->now_us;
-    if ((worker->call_count > 0 && disq_is_done(client)) || (!pauses && disq_worker_can_fetch(worker)))
+    is_paused = worker->pause_until_us > client->now_us;
+    if ((worker->call_count > 0 && disq_is_done(client)) || (!is_paused && disq_worker_can_fetch(worker)))
         return client->now_us;
-    if (disq_worker_next(worker) != NULL || (!pauses && disq_worker_has_unsent(worker)))
+    if (disq_worker_next_job(worker) != NULL || (!is_paused && disq_worker_has_unsent(worker)))
         return client->now_us;
     if (worker->timers != NULL)
         deadline_us = disq_min(deadline_us, worker->timers->key);
-    if (pauses)
+    if (is_paused)
         deadline_us = disq_min(deadline_us, worker->pause_until_us);
     if (worker->fetch == 0 && worker->fetch_at_us > client->now_us)
         deadline_us = disq_min(deadline_us, worker->fetch_at_us);
-    if (pauses || is_waiting)
+    if (is_paused || is_waiting)
         deadline_us = disq_min(deadline_us, client->now_us + worker->options.poll_ms * 1000);
     return deadline_us;
 }

@@ -10,14 +10,14 @@
 #include <assert.h>
 #include <string.h>
 
-/* A GETJOB that returns at once is not repeated sooner. */
-#define FETCH_PAUSE_US INT64_C(100000)
+/* Minimum interval between GETJOB calls that return no jobs, to avoid busy polling. */
+#define MIN_FETCH_INTERVAL_US INT64_C(100000)
 
-/* When the first WORKING is sent for a job: after half of the shortest retry time. The retry time counts from
- * when the job was queued, and how long ago that was is not known. The reply contains the retry time. */
-#define FIRST_BEAT_US INT64_C(500000)
+/* Delay before a job's first heartbeat. It is half the minimum retry time, because the worker does not know
+ * how long ago the job was queued. Later heartbeats use the retry time from the WORKING reply. */
+#define FIRST_HEARTBEAT_US INT64_C(500000)
 
-/* The slot at the top of a heap of `by_state` nodes, or NULL. */
+/* Returns the slot at the top of a `by_state` heap, or NULL if the heap is empty. */
 static struct held *first_held(struct disq_heap *heap)
 {
     return heap != NULL ? DISQ_HEAP_ENTRY(heap, struct held, by_state) : NULL;
@@ -25,7 +25,7 @@ static struct held *first_held(struct disq_heap *heap)
 
 void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state)
 {
-    int64_t due_us = held->beat == 0 ? held->heartbeat_at_us : DISQ_NEVER;
+    int64_t due_us = held->heartbeat_call == 0 ? held->heartbeat_at_us : DISQ_NEVER;
 
     held->state = state;
     if (held->call != 0) {
@@ -44,11 +44,11 @@ void disq_held_set_state(struct disq_worker *worker, struct held *held, enum hel
 struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *job)
 {
     uint64_t hash = (uintptr_t)job * UINT64_C(0x9e3779b97f4a7c15) >> 32;
-    struct held **at = &worker->buckets[hash % worker->held_size];
+    struct held **link = &worker->buckets[hash % worker->held_size];
 
-    while (*at != NULL && (*at)->job != job)
-        at = &(*at)->next_in_bucket;
-    return at;
+    while (*link != NULL && (*link)->job != job)
+        link = &(*link)->next_in_bucket;
+    return link;
 }
 
 bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job *job)
@@ -57,20 +57,20 @@ bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job
            1 + job->nacks + job->additional_deliveries > worker->options.deliveries_max;
 }
 
-static char *finished_place(const struct disq_worker *worker, const char *id)
+static char *finished_cache_entry(const struct disq_worker *worker, const char *id)
 {
     return worker->finished[(disq_job_id_hash(id) >> 32) % DISQ_FINISHED_IDS];
 }
 
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held)
 {
-    memcpy(finished_place(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
+    memcpy(finished_cache_entry(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
     disq_held_set_state(worker, held, HELD_TO_ACK);
 }
 
 bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq_job *job)
 {
-    return memcmp(finished_place(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
+    return memcmp(finished_cache_entry(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
 }
 
 /* ---- Finishing calls ---- */
@@ -80,13 +80,13 @@ void disq_held_free(struct disq_worker *worker, struct held *held)
     assert(held->state != HELD_FREE && worker->held_count > 0);
     *disq_held_find(worker, held->job) = held->next_in_bucket;
     disq_job_free(worker->client, held->job);
-    held->call = held->beat = 0;
+    held->call = held->heartbeat_call = 0;
     disq_held_set_state(worker, held, HELD_FREE);
     worker->held_count--;
 }
 
-/* After a failure the worker makes no calls for a while. */
-static void on_result(struct disq_worker *worker, int rc)
+/* Updates the backoff state after a call. A failure pauses new calls, and a success ends the pause. */
+static void update_backoff(struct disq_worker *worker, int rc)
 {
     if (rc == 0) {
         worker->failures = 0;
@@ -94,13 +94,13 @@ static void on_result(struct disq_worker *worker, int rc)
         return;
     }
     if (rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_ERR || rc == DISQ_BADID)
-        worker->rc = rc; /* a retry cannot help */
+        worker->rc = rc; /* permanent error, so stop the worker */
     worker->failures++;
     worker->pause_until_us =
         worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, worker->failures);
 }
 
-static void hold(struct disq_worker *worker, struct disq_job *job)
+static void hold_job(struct disq_worker *worker, struct disq_job *job)
 {
     const struct disq_worker_options *options = &worker->options;
     struct held *held = first_held(worker->in_state[HELD_FREE]);
@@ -111,7 +111,7 @@ static void hold(struct disq_worker *worker, struct disq_job *job)
     disq_heap_remove(&held->by_state);
     *held = (struct held){
         .job = job,
-        .heartbeat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_BEAT_US,
+        .heartbeat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_HEARTBEAT_US,
     };
     worker->held_count++;
     *disq_held_find(worker, job) = held;
@@ -124,7 +124,7 @@ static void finish_fetch(struct disq_worker *worker)
     int rc = disq_finish_jobs(worker->client, &jobs);
 
     worker->fetch = 0;
-    on_result(worker, rc);
+    update_backoff(worker, rc);
     if (rc != 0 || jobs != NULL)
         worker->fetch_at_us = 0;
     while (jobs != NULL) {
@@ -133,34 +133,34 @@ static void finish_fetch(struct disq_worker *worker)
         jobs = job->next;
         job->next = NULL;
         if (worker->held_count < worker->held_size)
-            hold(worker, job);
-        else /* the server sent more jobs than we asked for */
+            hold_job(worker, job);
+        else /* the server sent more jobs than requested */
             disq_job_free(worker->client, job);
     }
 }
 
-/* A stopping worker gives up the outcomes that it cannot send, and leaves these jobs to their retry time:
- * once no node can be reached, or after a few other failures. */
-static bool gives_up(const struct disq_worker *worker, int rc)
+/* Returns true if a stopping worker should abandon its unsent outcomes, because no node is reachable or too
+ * many calls have failed. Disque redelivers those jobs after their retry time. */
+static bool should_abandon_outcomes(const struct disq_worker *worker, int rc)
 {
-    enum { STOPPING_TRIES = 3 };
+    enum { MAX_SHUTDOWN_FAILURES = 3 };
 
-    return worker->is_stopping && (rc == DISQ_CANNOT_CONNECT || worker->failures > STOPPING_TRIES);
+    return worker->is_stopping && (rc == DISQ_CANNOT_CONNECT || worker->failures > MAX_SHUTDOWN_FAILURES);
 }
 
-/* The call that adds, acknowledges or puts back this job is done. Only a failed acknowledgement is repeated:
- * otherwise Disque delivers the job again after its retry time. */
-static void finish_job(struct disq_worker *worker, struct held *held, int rc)
+/* Handles the result of a job's ADDJOB, ACKJOB or NACK. Only acknowledgments are retried. After any other
+ * failure, the worker drops the job and lets Disque redeliver it. */
+static void on_outcome_reply(struct disq_worker *worker, struct held *held, int rc)
 {
     assert(held->state >= HELD_TO_ADD && worker->sent_count > 0);
     held->call = 0;
     worker->sent_count--;
-    if (held->state == HELD_TO_ACK && rc != 0 && !gives_up(worker, rc)) {
+    if (held->state == HELD_TO_ACK && rc != 0 && !should_abandon_outcomes(worker, rc)) {
         disq_held_set_state(worker, held, HELD_TO_ACK);
         return;
     }
-    /* The old job is acknowledged only if the new one was certainly added: it may be handled twice, but it is
-     * not lost. */
+    /* Acknowledge the original job only after it was definitely added to dead_queue. The job may be handled
+     * twice, but it is never lost. */
     if (held->state == HELD_TO_ADD && rc == 0) {
         worker->counts.dead++;
         disq_worker_finish_job(worker, held);
@@ -170,12 +170,12 @@ static void finish_job(struct disq_worker *worker, struct held *held, int rc)
     disq_held_free(worker, held);
 }
 
-/* The reply to WORKING is the job's retry time. 0, -TOOLATE and -NOJOB mean that there is nothing left to
- * postpone. */
-static void finish_beat(struct disq_worker *worker, struct held *held, int rc, int64_t retry_s)
+/* Schedules the next heartbeat using the retry time in the WORKING reply. Heartbeats stop after a reply of 0,
+ * -TOOLATE or -NOJOB, because there is no redelivery that can be postponed. */
+static void finish_heartbeat(struct disq_worker *worker, struct held *held, int rc, int64_t retry_s)
 {
     assert(held->state != HELD_FREE);
-    held->beat = 0;
+    held->heartbeat_call = 0;
     if (rc == 0 && retry_s > 0 && retry_s <= INT32_MAX) {
         held->has_retry = true;
         held->heartbeat_at_us = worker->client->now_us + retry_s * 1000000 / 2;
@@ -192,8 +192,8 @@ void disq_worker_finish_calls(struct disq_worker *worker)
     struct disq *client = worker->client;
 
     for (; worker->call_count > 0 && disq_is_done(client); worker->call_count--) {
-        const struct disq_call *call = client->calls; /* valid until another one is finished */
-        struct held *held = call->done_ctx;           /* set for WORKING; the slot may have been reused */
+        const struct disq_call *call = client->calls; /* valid until the next call is finished */
+        struct held *held = call->done_ctx;           /* WORKING only; the slot may have been reused */
         int rc;
 
         if (call->serial == worker->fetch) {
@@ -202,17 +202,17 @@ void disq_worker_finish_calls(struct disq_worker *worker)
         }
         rc = disq_finish(client);
         if (call->command->flags & DISQ_ACKS)
-            on_result(worker, rc);
-        if (held != NULL && held->beat == call->serial)
-            finish_beat(worker, held, rc, call->number);
+            update_backoff(worker, rc);
+        if (held != NULL && held->heartbeat_call == call->serial)
+            finish_heartbeat(worker, held, rc, call->number);
         while ((held = first_held(worker->sent)) != NULL && held->call == call->serial)
-            finish_job(worker, held, rc);
+            on_outcome_reply(worker, held, rc);
     }
 }
 
 /* ---- Starting calls ---- */
 
-struct held *disq_worker_next(struct disq_worker *worker)
+struct held *disq_worker_next_job(struct disq_worker *worker)
 {
     return first_held(worker->in_state[HELD_FETCHED]);
 }
@@ -223,7 +223,7 @@ bool disq_worker_has_unsent(const struct disq_worker *worker)
            worker->in_state[HELD_TO_NACK] != NULL;
 }
 
-static void end_retry_pause(struct disq_worker *worker, struct held *held)
+static void end_retry_delay(struct disq_worker *worker, struct held *held)
 {
     worker->counts.failed++;
     disq_held_set_state(worker, held, HELD_TO_NACK);
@@ -234,20 +234,20 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
     struct disq *client = worker->client;
 
     while (worker->retrying != NULL && worker->is_stopping)
-        end_retry_pause(worker, first_held(worker->retrying));
+        end_retry_delay(worker, first_held(worker->retrying));
     while (worker->timers != NULL && worker->timers->key <= client->now_us) {
         struct held *held = DISQ_HEAP_ENTRY(worker->timers, struct held, by_time);
         int rc;
 
         if (held->nack_at_us > 0 && held->nack_at_us <= client->now_us) {
-            end_retry_pause(worker, held);
+            end_retry_delay(worker, held);
             continue;
         }
         if ((rc = disq_working_start(client, held->job->id)) != 0) {
-            finish_beat(worker, held, rc, 0);
+            finish_heartbeat(worker, held, rc, 0);
             continue;
         }
-        held->beat = client->call_serial;
+        held->heartbeat_call = client->call_serial;
         client->calls_last->done_ctx = held;
         disq_held_set_state(worker, held, held->state);
         worker->call_count++;
@@ -255,21 +255,21 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
     }
 }
 
-/* Returns true if rc, the result of starting a call other than WORKING, is 0. Otherwise the call is started
- * again later, since a job with RETRY 0 would be lost without it. */
-static bool has_started(struct disq_worker *worker, int rc)
+/* Records the result of starting a call other than WORKING, and returns true on success. A call that failed
+ * to start is retried later, because a job with RETRY 0 would otherwise be lost. */
+static bool record_call_start(struct disq_worker *worker, int rc)
 {
     if (rc == 0)
         worker->call_count++;
     else
-        on_result(worker, rc);
+        update_backoff(worker, rc);
     return rc == 0;
 }
 
-typedef int start_ids(struct disq *client, const char *const *ids, size_t count);
+typedef int start_ids_fn(struct disq *client, const char *const *ids, size_t count);
 
-/* Starts one call for all jobs in this state. */
-static void start_batch(struct disq_worker *worker, enum held_state state, start_ids *start)
+/* Starts a single call for all jobs in the given state. */
+static void start_batch(struct disq_worker *worker, enum held_state state, start_ids_fn *start)
 {
     struct disq_heap *batch = NULL;
     struct held *held;
@@ -280,7 +280,7 @@ static void start_batch(struct disq_worker *worker, enum held_state state, start
         worker->ids[count++] = held->job->id;
         disq_heap_move(&batch, &held->by_state, 0);
     }
-    started = count > 0 && has_started(worker, start(worker->client, worker->ids, count));
+    started = count > 0 && record_call_start(worker, start(worker->client, worker->ids, count));
     while ((held = first_held(batch)) != NULL) {
         held->call = started ? worker->client->call_serial : 0;
         worker->sent_count += started;
@@ -288,9 +288,9 @@ static void start_batch(struct disq_worker *worker, enum held_state state, start
     }
 }
 
-/* Moves jobs to dead_queue. By default Disque wants a copy on each of three nodes, and adds nothing while one
- * is down. */
-static void start_adds(struct disq_worker *worker)
+/* Adds dead jobs to dead_queue. Requests at most two replicas by default, because Disque's default of three
+ * makes ADDJOB fail in a three-node cluster while any node is down. */
+static void start_dead_letter_adds(struct disq_worker *worker)
 {
     struct disq_addjob_options options = worker->options.add;
     int64_t nodes = 0;
@@ -302,8 +302,8 @@ static void start_adds(struct disq_worker *worker)
     options.queue_size = worker->dead_queue->size;
     options.delay_s = 0;
     for (struct held *held; (held = first_held(worker->in_state[HELD_TO_ADD])) != NULL;) {
-        if (!has_started(worker, disq_addjob_start(worker->client, worker->dead_queue->data, held->job->body,
-                                                   held->job->body_size, &options)))
+        if (!record_call_start(worker, disq_addjob_start(worker->client, worker->dead_queue->data,
+                                                         held->job->body, held->job->body_size, &options)))
             return;
         held->call = worker->client->call_serial;
         worker->sent_count++;
@@ -311,47 +311,48 @@ static void start_adds(struct disq_worker *worker)
     }
 }
 
-/* Jobs whose acknowledgement is under way are not in hand any more, but still take a slot. */
-static int64_t count_in_hand(const struct disq_worker *worker)
+/* Returns the number of jobs that count toward in_flight, which excludes those whose outcome has been
+ * sent. */
+static int64_t count_in_flight(const struct disq_worker *worker)
 {
     return (int64_t)(worker->held_count - worker->sent_count);
 }
 
-/* How many jobs the worker can take now. */
-static int64_t count_wanted(const struct disq_worker *worker)
+/* Returns the number of jobs to request in the next GETJOB. */
+static int64_t fetch_batch_size(const struct disq_worker *worker)
 {
     int64_t free_slots = (int64_t)(worker->held_size - worker->held_count);
 
     return disq_min(worker->options.batch,
-                    disq_min(worker->options.in_flight - count_in_hand(worker), free_slots));
+                    disq_min(worker->options.in_flight - count_in_flight(worker), free_slots));
 }
 
 bool disq_worker_can_fetch(const struct disq_worker *worker)
 {
     return worker->fetch == 0 && !worker->is_stopping && worker->fetch_at_us <= worker->client->now_us &&
-           count_wanted(worker) > 0;
+           fetch_batch_size(worker) > 0;
 }
 
-/* How long GETJOB may wait. The node reads ACKJOB and WORKING only after it, so it ends when the next WORKING
- * is due: each outcome that the user reports meanwhile arrives before the job is delivered again. */
-static int64_t fetch_ms(const struct disq_worker *worker)
+/* Returns the GETJOB timeout. A blocked GETJOB delays any ACKJOB or WORKING on the same connection, so it
+ * must return by the next heartbeat. Outcomes reported in the meantime then arrive before a redelivery. */
+static int64_t fetch_timeout_ms(const struct disq_worker *worker)
 {
     int64_t now_us = worker->client->now_us, until_us = now_us + worker->options.poll_ms * 1000;
 
     if (worker->timers != NULL)
         until_us = disq_min(until_us, worker->timers->key);
     if (worker->untimed != NULL)
-        until_us = disq_min(until_us, now_us + FIRST_BEAT_US);
+        until_us = disq_min(until_us, now_us + FIRST_HEARTBEAT_US);
     return (until_us - now_us + 999) / 1000;
 }
 
-/* If all places are taken by jobs that wait for another try, leaves the one that has to wait longest.
- * Otherwise no other job would ever be handled: those that are put back are delivered first. */
-static void make_place(struct disq_worker *worker)
+/* Releases the job with the longest remaining delay if delayed retries fill every slot. Otherwise, they would
+ * starve all other jobs, because Disque delivers NACKed jobs first. */
+static void evict_delayed_job(struct disq_worker *worker)
 {
     struct held *last = first_held(worker->retrying);
 
-    if (worker->is_stopping || count_in_hand(worker) < worker->options.in_flight ||
+    if (worker->is_stopping || count_in_flight(worker) < worker->options.in_flight ||
         worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent(worker))
         return;
     if (last != NULL && last->has_retry) {
@@ -366,38 +367,39 @@ static void start_fetch(struct disq_worker *worker)
     struct disq_getjob_options getjob = {
         .queues = worker->queues,
         .queue_count = worker->queue_count,
-        .count = count_wanted(worker),
-        .timeout_ms = fetch_ms(worker),
+        .count = fetch_batch_size(worker),
+        .timeout_ms = fetch_timeout_ms(worker),
         .withcounters = options->deliveries_max > 0,
     };
 
     if (!disq_worker_can_fetch(worker) ||
-        !has_started(worker, disq_getjob_start(worker->client, NULL, &getjob)))
+        !record_call_start(worker, disq_getjob_start(worker->client, NULL, &getjob)))
         return;
     worker->fetch = worker->client->call_serial;
-    worker->fetch_at_us = worker->client->now_us + disq_min(1000 * getjob.timeout_ms, FETCH_PAUSE_US);
+    worker->fetch_at_us = worker->client->now_us + disq_min(1000 * getjob.timeout_ms, MIN_FETCH_INTERVAL_US);
 }
 
-/* While there are jobs to handle only WORKING is sent: the rest follows when the batch is handled. */
+/* Sends only heartbeats until the current batch has been handled, so that the other calls can be
+ * pipelined. */
 void disq_worker_start_calls(struct disq_worker *worker)
 {
-    start_ids *ack = worker->acks_again         ? disq_ackjob_again_start
-                     : worker->options.fast_ack ? disq_fastack_start
-                                                : disq_ackjob_start;
+    start_ids_fn *ack = worker->needs_reack        ? disq_ackjob_again_start
+                        : worker->options.fast_ack ? disq_fastack_start
+                                                   : disq_ackjob_start;
 
     disq_worker_start_heartbeats(worker);
-    if (disq_worker_next(worker) != NULL || worker->pause_until_us > worker->client->now_us)
+    if (disq_worker_next_job(worker) != NULL || worker->pause_until_us > worker->client->now_us)
         return;
     start_batch(worker, HELD_TO_ACK, ack);
-    worker->acks_again = false;
+    worker->needs_reack = false;
     start_batch(worker, HELD_TO_NACK, disq_nack_start);
-    start_adds(worker);
-    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && gives_up(worker, 0); state++) {
-        while (worker->in_state[state] != NULL) { /* the call could not be started */
+    start_dead_letter_adds(worker);
+    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && should_abandon_outcomes(worker, 0); state++) {
+        while (worker->in_state[state] != NULL) { /* abandon jobs whose call failed to start */
             worker->counts.unacked += state != HELD_TO_ACK;
             disq_held_free(worker, first_held(worker->in_state[state]));
         }
     }
-    make_place(worker);
+    evict_delayed_job(worker);
     start_fetch(worker);
 }

@@ -2,9 +2,9 @@
 #ifndef DISQ_WORKER_WORKER_CALLS_H
 #define DISQ_WORKER_WORKER_CALLS_H
 
-/* What a worker holds, and the calls that it makes for that: GETJOB fetches jobs, WORKING postpones their
- * delivery to others, and ACKJOB, NACK or ADDJOB ends them. Calls that start in the same step share one
- * write: the acknowledgements of one batch and the request for the next. */
+/* Worker state and the commands that a worker sends. GETJOB fetches jobs, WORKING postpones their redelivery,
+ * and ACKJOB, NACK or ADDJOB reports their outcome. Calls started in the same step are pipelined, so one
+ * write carries both the acknowledgments for a batch and the request for the next. */
 
 #include "client/state/client.h"
 
@@ -13,100 +13,98 @@
 enum { DISQ_FINISHED_IDS = 8192 };
 
 enum held_state {
-    HELD_FREE,    /* this slot holds no job */
-    HELD_FETCHED, /* not handled yet */
-    HELD_PENDING, /* DISQ_JOB_PENDING: the user will call disq_worker_done */
-    HELD_TO_ADD,  /* to be added to dead_queue, and then acknowledged */
+    HELD_FREE,    /* empty slot */
+    HELD_FETCHED, /* fetched but not yet passed to the handler */
+    HELD_PENDING, /* waiting for the user to report an outcome */
+    HELD_TO_ADD,  /* must be added to dead_queue and then acknowledged */
     HELD_TO_ACK,
     HELD_TO_NACK,
     HELD_STATE_COUNT,
 };
 
-/* A job that the worker holds. Calls are known by their serial numbers; 0: none is under way. */
+/* A slot for a job that the worker holds. Calls are identified by their serial numbers. */
 struct held {
     enum held_state state;
     struct disq_job *job;
-    uint64_t call;           /* adds, acknowledges or puts back the job, as its state says */
-    uint64_t beat;           /* the serial number of its WORKING that is under way, or 0 */
-    int64_t heartbeat_at_us; /* when to send WORKING. DISQ_NEVER: not any more */
-    int64_t nack_at_us;      /* when to put back a pending job, set by disq_worker_retry. 0: never */
-    bool has_retry;          /* it has a retry time: if it is left, it comes again */
+    uint64_t call;           /* serial number of the pending ADDJOB, ACKJOB or NACK, or 0 */
+    uint64_t heartbeat_call; /* serial number of the pending WORKING, or 0 */
+    int64_t heartbeat_at_us; /* time of the next WORKING, or DISQ_NEVER */
+    int64_t nack_at_us;      /* time of the NACK scheduled by disq_worker_retry, or 0 */
+    bool has_retry;          /* true if WORKING confirmed that the job has a nonzero retry time */
 
-    struct disq_heap by_state; /* in worker->in_state, ->sent or ->retrying */
-    struct disq_heap by_time;  /* in worker->timers or ->untimed while HELD_FETCHED or HELD_PENDING */
+    struct disq_heap by_state; /* node in the worker's in_state, sent or retrying heap */
+    struct disq_heap by_time;  /* node in the timers or untimed heap (fetched and pending jobs only) */
     struct held *next_in_bucket;
 };
 
 struct disq_worker {
     struct disq *client;
     struct disq_worker_options options;
-    struct disq_arena memory; /* has the names of queues, and the arrays `queues` and `ids` */
+    struct disq_arena memory; /* storage for the queue names and the `queues` and `ids` arrays */
     struct disq_bytes *queues;
     size_t queue_count;
     struct disq_bytes *dead_queue;
 
     struct held *held;
-    size_t held_size;  /* slots: twice options.in_flight, since new jobs are fetched while old ones are
-                          acknowledged */
-    size_t held_count; /* slots that are not free */
-    size_t held_end;   /* slots from here on have never been used */
+    size_t held_size;  /* number of slots (2 * in_flight, so that fetches can overlap with ACKJOB) */
+    size_t held_count; /* number of slots in use */
+    size_t held_end;   /* index of the first slot that has never been used */
 
-    /* Indexes of `held`, so that no step scans it. disq_held_set_state maintains the heaps, in which equal
-     * keys are in slot order. */
-    struct disq_heap *in_state[HELD_STATE_COUNT]; /* slots that are in neither of the next two heaps */
-    struct disq_heap *sent;                       /* jobs with a `call`, oldest call first */
-    struct disq_heap *retrying; /* pending jobs with a nack_at_us: those with has_retry first, latest first */
-    struct disq_heap *timers;   /* by the time of the next WORKING or NACK */
-    struct disq_heap *untimed;  /* jobs with neither scheduled */
-    struct held **buckets;      /* hash table by job pointer, with held_size buckets */
+    /* Indexes that avoid a linear scan of `held`. The heaps are maintained by disq_held_set_state, and ties
+     * are broken by slot order. */
+    struct disq_heap *in_state[HELD_STATE_COUNT]; /* slots not in `sent` or `retrying`, by state */
+    struct disq_heap *sent;                       /* jobs whose outcome is in flight, oldest first */
+    struct disq_heap *retrying; /* delayed retries, latest first; jobs without has_retry come last */
+    struct disq_heap *timers;   /* jobs ordered by the time of their next WORKING or NACK */
+    struct disq_heap *untimed;  /* jobs with no WORKING or NACK scheduled */
+    struct held **buckets;      /* hash table keyed by job pointer, with held_size buckets */
 
-    /* IDs of the last jobs that were done or moved to dead_queue. Each has one place, by a hash. */
+    /* Direct-mapped cache of the IDs of jobs that were recently completed or moved to dead_queue. */
     char (*finished)[DISQ_ID_SIZE];
-    bool acks_again; /* one of them came again, and is to be acknowledged */
+    bool needs_reack; /* true if a finished job was redelivered and needs another ACKJOB */
 
-    size_t sent_count; /* held jobs with a call under way, other than WORKING */
-    const char **ids;  /* room for the arguments of one call */
+    size_t sent_count; /* number of jobs whose outcome is in flight */
+    const char **ids;  /* scratch array for the job IDs of one call */
 
-    size_t call_count;      /* how many calls are under way */
-    uint64_t fetch;         /* serial number of the GETJOB under way, or 0 */
-    int64_t fetch_at_us;    /* the earliest time for the next GETJOB */
-    unsigned failures;      /* how many calls have failed in a row */
-    int64_t pause_until_us; /* no new calls before, because of failures */
-    int rc;                 /* why the worker ended, or 0 */
+    size_t call_count;      /* number of pending calls */
+    uint64_t fetch;         /* serial number of the pending GETJOB, or 0 */
+    int64_t fetch_at_us;    /* earliest time for the next GETJOB */
+    unsigned failures;      /* number of consecutive failed calls */
+    int64_t pause_until_us; /* end of the backoff period after a failure */
+    int rc;                 /* error that stopped the worker, or 0 */
     atomic_bool is_stopping;
     struct disq_worker_counts counts;
 };
 
-/* Fetches the results of the calls that are done. */
+/* Collects and processes the results of all completed calls. */
 void disq_worker_finish_calls(struct disq_worker *worker);
 
-/* Starts all calls that are due, or only WORKING. Jobs whose pause is over are then to be put back. */
+/* Starts all calls that are due. disq_worker_start_heartbeats starts only the WORKING calls. */
 void disq_worker_start_calls(struct disq_worker *worker);
 void disq_worker_start_heartbeats(struct disq_worker *worker);
 
-/* The next job to handle, or NULL. */
-struct held *disq_worker_next(struct disq_worker *worker);
+/* Returns the next job to pass to the handler, or NULL if there is none. */
+struct held *disq_worker_next_job(struct disq_worker *worker);
 
-/* The job is done: remembers its ID, and acknowledges the job. If it comes again, disq_worker_is_finished is
- * true. */
+/* Marks a job for acknowledgment and records its ID so that a redelivery can be recognized. */
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held);
 bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq_job *job);
 
-/* True if the job is not to be handled but moved to dead_queue. */
+/* Returns true if the job has exceeded deliveries_max and must be moved to dead_queue. */
 bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job *job);
 
-/* Sets the state and updates the worker's heaps. Also call it after changing another field of `held`. */
+/* Sets the slot's state and updates the worker's heaps. Call this after modifying any field of `held`. */
 void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state);
 
-/* Returns the hash table's pointer to the slot of this job. That pointer is NULL if the job is not held. */
+/* Returns the hash table link that points to the job's slot. The link is NULL if the job is not held. */
 struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *job);
 
 void disq_held_free(struct disq_worker *worker, struct held *held);
 
-/* True if the call for some job's outcome has not been started. */
+/* Returns true if any job has an outcome that has not been sent yet. */
 bool disq_worker_has_unsent(const struct disq_worker *worker);
 
-/* True if the worker has room for a job, and asks for none yet. */
+/* Returns true if the worker has room for more jobs and can start a GETJOB now. */
 bool disq_worker_can_fetch(const struct disq_worker *worker);
 
 #endif

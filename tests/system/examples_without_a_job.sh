@@ -7,8 +7,8 @@ export MOCKD=$1
 . fixtures/shell/mockd.sh
 
 disque fault any on GETJOB always : reply 'nil[]'
-"$2/hello" "$DISQUE_NODES" | grep -x 'no job came in time'
-"$2/events" "$DISQUE_NODES" | grep -x 'no job came in time'
+"$2/hello" "$DISQUE_NODES" | grep -x 'no job received'
+"$2/events" "$DISQUE_NODES" | grep -x 'no job received'
 
 for program in hello events producer worker; do
     status=0

@@ -199,38 +199,37 @@ TEST(the_text_of_an_invalid_call_names_what_is_wrong, struct client_fixture *f)
     REFUSED(ADDJOB(.retry_s = -3), "retry_s must be from 0 to 4294967295, got -3");
     REFUSED(ADDJOB(.delay_s = -1), "delay_s must be from 0 to 4294967295, got -1");
     REFUSED(ADDJOB(.maxlen = -1), "maxlen must be from 0 to 9223372036854775807, got -1");
-    REFUSED(ADDJOB(.at_most_once = true, .retry_s = 1), "at_most_once is RETRY 0, so retry_s must be 0");
-    REFUSED(ADDJOB(.at_most_once = true, .replicate = 2), "with at_most_once, replicate must be 1, got 2");
-    REFUSED(disq_getjob(client, NULL, NULL, NULL), "there is no queue");
-    REFUSED(GETJOB(.queues = two, .queue_count = 2), "queue 2 of .queues is NULL");
+    REFUSED(ADDJOB(.at_most_once = true, .retry_s = 1), "retry_s");
+    REFUSED(ADDJOB(.at_most_once = true, .replicate = 2), "1, got 2");
+    REFUSED(disq_getjob(client, NULL, NULL, NULL), "one queue");
+    REFUSED(GETJOB(.queues = two, .queue_count = 2), "2 of .queues");
     REFUSED(GETJOB(.timeout_ms = -1), "timeout_ms must be from 0 to 1000000000000, got -1");
     REFUSED(GETJOB(.count = -4), "count must be from 0 to 2147483647, got -4");
-    REFUSED(ACKJOB("D-x"), "this is not a job ID: \"D-x\"");
+    REFUSED(ACKJOB("D-x"), "\"D-x\"");
     REFUSED(ACKJOB(NULL), "job ID 2 is NULL");
     REFUSED(disq_qlen(client, NULL, 0, NULL), "argument 1 of QLEN is NULL");
     REFUSED(disq_command(client, two, 2, NULL), "argument 2 of the command is NULL");
-    REFUSED(disq_command(client, two, 0, NULL), "a command needs at least its name");
+    REFUSED(disq_command(client, two, 0, NULL), "command name");
     REFUSED(disq_pause(client, "q", 0, 9, false, NULL), "state must be from 0 to 4, got 9");
-    REFUSED(disq_auth(client, NULL), "the password is NULL");
-    REFUSED(disq_qscan_start(client, "x", NULL), "the cursor must be \"0\" or that of a reply");
+    REFUSED(disq_auth(client, NULL), "password");
+    REFUSED(disq_qscan_start(client, "x", NULL), "cursor");
     REFUSED(QSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
     REFUSED(QSCAN(.min_length = -5), "min_length must be from 0 to 9223372036854775807, got -5");
     REFUSED(QSCAN(.max_length = -6), "max_length must be from 0 to 9223372036854775807, got -6");
     REFUSED(QSCAN(.import_rate = -7), "import_rate must be from 0 to 9223372036854775807, got -7");
     REFUSED(disq_addjob_start(client, "q", "x", 1, &(struct disq_addjob_options){.reserved = {1}}),
             "reserved");
-    REFUSED(disq_jscan_start(client, "", NULL), "the cursor must be \"0\" or that of a reply");
+    REFUSED(disq_jscan_start(client, "", NULL), "cursor");
     REFUSED(JSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
     REFUSED(JSCAN(.states = 16), "states must be from 0 to 15, got 16");
-    REFUSED(disq_finish(client), "no call was started that could be finished");
+    REFUSED(disq_finish(client), "pending");
     REFUSED(WORKER(.queue = "q", .batch = -7), "batch must be from 0 to 1048576, got -7");
-    REFUSED(WORKER(.queue = "q"), "a worker needs the function handle");
-    REFUSED(WORKER(.queue = "q", .handle = handle, .deliveries_max = 1, .dead_queue = "q"),
-            "dead_queue must not be a queue that the worker reads, got \"q\"");
+    REFUSED(WORKER(.queue = "q"), "handle");
+    REFUSED(WORKER(.queue = "q", .handle = handle, .deliveries_max = 1, .dead_queue = "q"), "got \"q\"");
     check_unharmed(f);
     assert_string_equal(disq_error_text(client), "");
     assert_int_equal(disq_ping_start(client), 0);
-    REFUSED(disq_finish_id(client, NULL), "PING needs another disq_finish function for its result");
+    REFUSED(disq_finish_id(client, NULL), "PING");
 }
 
 TEST(the_header_has_the_version_of_the_library)

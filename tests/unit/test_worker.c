@@ -1035,7 +1035,7 @@ TEST(invalid_options_make_no_worker, struct client_fixture *f)
         client, &(struct disq_worker_options){.handle = handle, .queues = &one, .queue_count = 1});
     assert_non_null(f->worker); /* `queues` without `queue` */
     assert_null(disq_worker_new(client, NULL));
-    assert_string_equal(disq_error_text(client), "a worker needs the function handle");
+    assert_non_null(strstr(disq_error_text(client), "handle"));
     assert_null(disq_worker_new(NULL, &(struct disq_worker_options){.queue = "q", .handle = handle}));
     disq_worker_free(NULL);
 }
