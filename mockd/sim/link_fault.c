@@ -109,11 +109,11 @@ static uint64_t link_random(struct link_faults *faults, const struct bus_message
 /* Counts a hit for the rule and logs its effect on the message. */
 static void record_hit(const struct rule *rule, enum link_effect effect, const struct bus_message *message)
 {
-    static const char *const words[] = {[LINK_LOSES] = "lost",
-                                        [LINK_DELAYS] = "late",
-                                        [LINK_HOLDS] = "held",
-                                        [LINK_DROPS] = "lost",
-                                        [LINK_PARTS] = "held"};
+    static const char *const words[] = {[LINK_LOSS] = "lost",
+                                        [LINK_DELAY] = "late",
+                                        [LINK_HOLD] = "held",
+                                        [LINK_DROP] = "lost",
+                                        [LINK_PARTITION] = "held"};
     char cause[32];
 
     activity_hit(rule->entry);
@@ -126,7 +126,7 @@ static struct rule *try_trigger(struct link_faults *faults, enum link_effect eff
                                 const struct bus_message *message)
 {
     struct rule *rule = find_rule(faults, effect, message);
-    uint32_t probability = effect == LINK_LOSES && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
+    uint32_t probability = effect == LINK_LOSS && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
 
     if (rule == NULL || probability == 0 ||
         (probability < PROBABILITY_ONE && link_random(faults, message, PROBABILITY_ONE) >= probability))
@@ -137,7 +137,7 @@ static struct rule *try_trigger(struct link_faults *faults, enum link_effect eff
 
 static const void *find_holder(void *ctx, const struct bus_message *message)
 {
-    static const enum link_effect holders[] = {LINK_PARTS, LINK_HOLDS};
+    static const enum link_effect holders[] = {LINK_PARTITION, LINK_HOLD};
 
     for (size_t i = 0; i < ARRAY_LEN(holders); i++) {
         const struct rule *rule = find_rule(ctx, holders[i], message);
@@ -155,7 +155,7 @@ static const void *find_holder(void *ctx, const struct bus_message *message)
  * once its count is exhausted. */
 static struct verdict apply_rules(void *ctx, const struct bus_message *message, int64_t delay_us)
 {
-    static const enum link_effect losses[] = {LINK_DROPS, LINK_LOSES};
+    static const enum link_effect losses[] = {LINK_DROP, LINK_LOSS};
     struct link_faults *faults = ctx;
     struct verdict verdict = {0};
     struct rule *rule;
@@ -164,11 +164,11 @@ static struct verdict apply_rules(void *ctx, const struct bus_message *message, 
     for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
         if ((rule = try_trigger(faults, losses[i], message)) == NULL)
             continue;
-        if (losses[i] == LINK_DROPS && --rule->spec.left == 0)
+        if (losses[i] == LINK_DROP && --rule->spec.left == 0)
             free_rule(rule);
         return (struct verdict){.is_lost = true};
     }
-    if ((rule = try_trigger(faults, LINK_DELAYS, message)) != NULL) {
+    if ((rule = try_trigger(faults, LINK_DELAY, message)) != NULL) {
         late_us = rule->spec.delay_min_us - delay_us;
         range_us = rule->spec.delay_max_us - rule->spec.delay_min_us;
         if (range_us > 0)
@@ -184,7 +184,7 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
     struct rule *rule = xcalloc(1, sizeof(*rule));
     /* A rule that names specific message types must be hit at least once, unless it is probabilistic. */
     bool must_hit = spec->kinds != LINK_ALL_KINDS &&
-                    (!(spec->effects & LINK_EFFECT(LOSES)) || spec->loss == PROBABILITY_ONE);
+                    (!(spec->effects & LINK_EFFECT(LOSS)) || spec->loss == PROBABILITY_ONE);
 
     assert(spec->effects != 0 && spec->delay_min_us <= spec->delay_max_us);
     *rule = (struct rule){.faults = faults, .spec = *spec};
@@ -192,7 +192,7 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
     rule->entry =
         activity_add(faults->activity, name, text, must_hit ? ACTIVE_NEVER_HIT : NULL, rule, end_rule);
-    if (spec->effects & LINK_EFFECT(PARTS))
+    if (spec->effects & LINK_EFFECT(PARTITION))
         list_append(&faults->rules, &rule->in_list);
     else
         list_prepend(&faults->rules, &rule->in_list);
@@ -204,9 +204,9 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
 bool link_is_cut(const struct link_faults *faults, int from, int to)
 {
     const struct bus_message any = {.from = from, .to = to, .kind = BUS_SIGNAL};
-    const struct rule *loss = find_rule(faults, LINK_LOSES, &any);
+    const struct rule *loss = find_rule(faults, LINK_LOSS, &any);
 
-    return find_rule(faults, LINK_PARTS, &any) != NULL || find_rule(faults, LINK_HOLDS, &any) != NULL ||
+    return find_rule(faults, LINK_PARTITION, &any) != NULL || find_rule(faults, LINK_HOLD, &any) != NULL ||
            (loss != NULL && loss->spec.loss == PROBABILITY_ONE);
 }
 
@@ -225,7 +225,7 @@ void link_fault_release(struct link_faults *faults, const struct link_rule *link
     LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list) {
         const struct link_rule *held = &rule->spec;
 
-        if ((held->effects & LINK_EFFECT(HOLDS)) != 0 &&
+        if ((held->effects & LINK_EFFECT(HOLD)) != 0 &&
             ((endpoints_overlap(held->from, link->from) && endpoints_overlap(held->to, link->to)) ||
              ((held->is_both_ways || link->is_both_ways) && endpoints_overlap(held->from, link->to) &&
               endpoints_overlap(held->to, link->from))))

@@ -11,11 +11,11 @@ struct link_faults;
 
 /* The effect of a rule on matching messages. */
 enum link_effect {
-    LINK_LOSES, /* drops messages at random, with probability `loss` */
-    LINK_DELAYS,
-    LINK_HOLDS,
-    LINK_DROPS, /* drops the next `left` messages */
-    LINK_PARTS, /* holds all messages between groups of nodes (see link_rule.groups) */
+    LINK_LOSS, /* drops messages at random, with probability `loss` */
+    LINK_DELAY,
+    LINK_HOLD,
+    LINK_DROP,      /* drops the next `left` messages */
+    LINK_PARTITION, /* holds all messages between groups of nodes (see link_rule.groups) */
 };
 
 #define LINK_EFFECT(kind) (1u << LINK_##kind)
@@ -29,12 +29,12 @@ struct link_rule {
     uint32_t kinds; /* message types to match, as a mask of 1 << bus_message.kind, or LINK_ALL_KINDS */
 
     unsigned effects;     /* bitmask of LINK_EFFECT values */
-    uint32_t loss;        /* loss probability for LINK_LOSES, out of PROBABILITY_ONE */
-    int64_t delay_min_us; /* minimum delay for LINK_DELAYS */
+    uint32_t loss;        /* loss probability for LINK_LOSS, out of PROBABILITY_ONE */
+    int64_t delay_min_us; /* minimum delay for LINK_DELAY */
     int64_t delay_max_us;
-    uint64_t left; /* number of messages that LINK_DROPS has yet to drop */
+    uint64_t left; /* number of messages that LINK_DROP has yet to drop */
 
-    int *groups; /* partition group of each node for LINK_PARTS; group 0 can reach every node */
+    int *groups; /* partition group of each node for LINK_PARTITION; group 0 can reach every node */
 };
 
 /* Creates an empty set of link faults. `bus` and `activity` are borrowed and must outlive the set. */

@@ -35,12 +35,12 @@ static bool parse_option(struct args *args, struct link_rule *rule)
     if (args_accept_key(args, "only"))
         return parse_message_types(args, &rule->kinds);
     if (args_accept_key(args, "delay")) {
-        rule->effects |= LINK_EFFECT(DELAYS);
+        rule->effects |= LINK_EFFECT(DELAY);
         return args_parse_duration_range(args, &rule->delay_min_us, &rule->delay_max_us);
     }
     if (!args_accept_key(args, "loss"))
         return args_expected(args, "delay=, loss= or only=");
-    rule->effects |= LINK_EFFECT(LOSES);
+    rule->effects |= LINK_EFFECT(LOSS);
     return args_parse_probability(args, &rule->loss);
 }
 
@@ -62,7 +62,7 @@ bool step_hold_parse(struct args *args, struct mockd_step *step)
 
     if (rule == NULL)
         return false;
-    rule->effects = LINK_EFFECT(HOLDS);
+    rule->effects = LINK_EFFECT(HOLD);
     return !args_accept_key(args, "only") || parse_message_types(args, &rule->kinds);
 }
 
@@ -79,7 +79,7 @@ bool step_drop_parse(struct args *args, struct mockd_step *step)
         return false;
     if (args_peek(args) == NULL)
         return args_expected(args, "a message type such as SETACK");
-    rule->effects = LINK_EFFECT(DROPS);
+    rule->effects = LINK_EFFECT(DROP);
     return parse_message_types(args, &rule->kinds) && args_parse_repeat(args, 1, &rule->left);
 }
 
@@ -102,7 +102,7 @@ bool step_partition_parse(struct args *args, struct mockd_step *step)
     int group = 1, size = 0, first = args->index, node;
 
     rule->kinds = LINK_ALL_KINDS;
-    rule->effects = LINK_EFFECT(PARTS);
+    rule->effects = LINK_EFFECT(PARTITION);
     rule->groups = arena_new(args->arena, (size_t)args->nodes, sizeof(*rule->groups));
     while (args_peek(args) != NULL && !(group > 1 && size > 0 && args_is_next(args, "for"))) {
         if (size == 0 && args_is_next(args, "|"))

@@ -146,7 +146,7 @@ static struct link_rule delay(int from, int to, int64_t min_us, int64_t max_us)
 {
     return (struct link_rule){.from = from,
                               .to = to,
-                              .effects = LINK_EFFECT(DELAYS),
+                              .effects = LINK_EFFECT(DELAY),
                               .delay_min_us = min_us,
                               .delay_max_us = max_us};
 }
@@ -173,7 +173,7 @@ TEST(what_arrives_at_this_instant_is_not_held, struct net *net)
 {
     send(net, A, B, SETACK);
     clock_move(net->clock, DELAY_US);
-    add(net, "hold", always(A, B, LINK_HOLDS));
+    add(net, "hold", always(A, B, LINK_HOLD));
     advance(net, 0);
 
     assert_story(net, "1000 fault 1 begins hold\n"
@@ -213,12 +213,12 @@ TEST(links_to_other_processes_have_no_faults_and_no_delay, struct net *net)
 
 TEST(release_ends_what_holds_messages_of_a_link, struct net *net)
 {
-    struct link_rule some = always(A, B, LINK_HOLDS), both = always(C, A, LINK_HOLDS);
+    struct link_rule some = always(A, B, LINK_HOLD), both = always(C, A, LINK_HOLD);
 
     some.kinds = 1u << SETACK;
     both.is_both_ways = true;
     add(net, "some", some);
-    add(net, "all", always(-1, -1, LINK_HOLDS));
+    add(net, "all", always(-1, -1, LINK_HOLD));
     add(net, "both", both);
     add(net, "slow", delay(A, B, 9000, 9000));
     link_fault_release(net->faults, &(struct link_rule){.from = A, .to = B});
