@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The clients of a node. The command CLIENT is in client_command.c. */
+/* Client state, blocking and timeouts. See client_command.c for the CLIENT command. */
 #include "mockd/command/client.h"
 
 #include "mockd/base/reply.h"
@@ -8,30 +8,30 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { FIRST_PORT = 40000, PORTS = 20000 };
+enum { FIRST_PORT = 40000, PORT_COUNT = 20000 };
 
-/* ---- The node's client timer ---- */
+/* ---- Client timer ---- */
 
-/* Lets a blocked client ask again, or ends its wait if that took too long. Kills a client that was idle for
- * longer than "timeout" (§1.2). */
-static void take_turn(struct client *client)
+/* Performs periodic work for one client. A blocked request is retried unless it has timed out or the node is
+ * leaving. An unblocked client is disconnected once it exceeds the idle timeout (§1.2). */
+static void tick_client(struct client *client)
 {
     int64_t timeout_s = config_number(&client->node->config, CONFIG_TIMEOUT);
     int64_t now_ms = node_now_ms(client->node);
-    bool is_late = client->deadline_ms != 0 && client->deadline_ms < now_ms;
+    bool timed_out = client->deadline_ms != 0 && client->deadline_ms < now_ms;
 
     if (client->wait == NULL) {
         if (timeout_s != 0 && now_ms / 1000 - client->active_at_ms / 1000 > timeout_s)
             client_kill(client);
         return;
     }
-    if (!is_late && !client->node->self->is_leaving) {
-        client->wait->ask_again(client);
+    if (!timed_out && !client->node->self->is_leaving) {
+        client->wait->retry(client);
         return;
     }
-    log_begin_cause(client->node->log, client->label, bytes_of(is_late ? "timeout" : "leaving"), 0);
-    if (is_late)
-        buffer_add_text(&client->out, client->wait->late_reply);
+    log_begin_cause(client->node->log, client->label, bytes_of(timed_out ? "timeout" : "leaving"), 0);
+    if (timed_out)
+        buffer_add_text(&client->out, client->wait->timeout_reply);
     else
         reply_error(&client->out, ERROR_LEAVING);
     client_stop_waiting(client);
@@ -40,7 +40,7 @@ static void take_turn(struct client *client)
 
 static void on_tick(struct timer *timer);
 
-/* The timer is armed only while a client needs it, so that virtual time can jump. */
+/* Arms the client timer. The timer runs only while a client needs it, so virtual time can skip ahead. */
 static void arm_tick(struct node *node)
 {
     if (timer_is_armed(&node->client_tick))
@@ -56,7 +56,7 @@ static void on_tick(struct timer *timer)
 
     AGE_LIST_FOR_EACH (struct client, client, &node->clients, by_age)
         if (!client->is_killed)
-            take_turn(client);
+            tick_client(client);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
         if (client->wait != NULL || config_number(&node->config, CONFIG_TIMEOUT) != 0) {
             arm_tick(node);
@@ -65,7 +65,7 @@ static void on_tick(struct timer *timer)
     node_serve_and_flush(node);
 }
 
-/* ---- Clients ---- */
+/* ---- Client lifecycle ---- */
 
 void client_init(struct client *client, struct node *node, void (*on_wake)(struct client *client))
 {
@@ -75,7 +75,7 @@ void client_init(struct client *client, struct node *node, void (*on_wake)(struc
     client->number = ++node->client_count;
     client->connected_at_ms = client->active_at_ms = node_now_ms(node);
     snprintf(client->address, sizeof(client->address), "127.0.0.1:%" PRIu64,
-             FIRST_PORT + client->number % PORTS);
+             FIRST_PORT + client->number % PORT_COUNT);
     age_list_add(&node->clients, &client->by_age);
     if (config_number(&node->config, CONFIG_TIMEOUT) != 0)
         arm_tick(node);
@@ -89,7 +89,7 @@ void client_init(struct client *client, struct node *node, void (*on_wake)(struc
     client->on_wake(client);
 }
 
-static void abandon_wait(struct client *client)
+static void cancel_blocked_request(struct client *client)
 {
     if (client->wait != NULL)
         client->wait->abandon(client);
@@ -100,7 +100,7 @@ void client_fini(struct client *client)
 {
     struct node *node = client->node;
 
-    abandon_wait(client);
+    cancel_blocked_request(client);
     if (node != NULL) {
         node->monitor_count -= client->is_monitor;
         client->is_killed = true;
@@ -114,7 +114,7 @@ void client_fini(struct client *client)
 
 void client_kill(struct client *client)
 {
-    abandon_wait(client);
+    cancel_blocked_request(client);
     client->is_killed = true;
     client->on_wake(client);
 }

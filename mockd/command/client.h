@@ -10,102 +10,102 @@ struct command;
 
 enum { CLIENT_ADDRESS_SIZE = 64 };
 
-/* What a blocked client waits for. */
+/* Timeout reply and callbacks for one type of blocking request. */
 struct wait_kind {
-    /* The reply when the timeout is over, in the Redis protocol. */
-    const char *late_reply;
-    /* Called by the node's client timer (§9.1): tries again to get what the client waits for. */
-    void (*ask_again)(struct client *client);
-    /* Called when the wait ends without what the client waits for: after the timeout, when the node leaves,
-     * or when the client is closed or killed. */
+    /* RESP-encoded reply to send if the request times out. */
+    const char *timeout_reply;
+    /* Retries the blocked request. Called on every tick of the node's client timer (§9.1). */
+    void (*retry)(struct client *client);
+    /* Cleans up a blocked request that will not complete because it timed out, the node is leaving the
+     * cluster, or the client was disconnected. */
     void (*abandon)(struct client *client);
 };
 
-/* A client of a node, as its commands see it. It is part of a session (conn/session.h), which feeds it
- * requests and takes its replies. */
+/* Per-client state used by the command handlers. Each client is embedded in a session (conn/session.h), which
+ * passes requests to the client and sends its replies. */
 struct client {
-    struct node *node; /* NULL: a client of the control port, which has none of a node's limits */
-    uint64_t number;   /* its number among the node's clients, from 1 */
-    char *label;       /* name in the event log, "A.worker"; NULL: the log is off */
-    struct buffer out; /* replies that were not sent yet */
-    bool is_closing;   /* runs no more requests, and is closed once `out` is sent */
+    struct node *node; /* NULL for control port clients, which are exempt from node limits */
+    uint64_t number;   /* client ID, 1-based and unique within the node */
+    char *label;       /* name in the event log, e.g. "A.worker"; NULL if logging is disabled */
+    struct buffer out; /* replies waiting to be sent */
+    bool is_closing;   /* stop processing requests and close the connection after flushing `out` */
 
-    /* Called when something other than the client's own request adds to `out`, sets is_closing, or unblocks
-     * the client: another client, a message, a timer. It must only take note, not run anything. */
+    /* Called when another client, a cluster message or a timer appends to `out`, sets is_closing or unblocks
+     * this client. The callback must only schedule work and must not run commands itself. */
     void (*on_wake)(struct client *client);
 
-    bool is_killed; /* is closed at once, even if `out` is not sent */
+    bool is_killed; /* close the connection immediately, without flushing `out` */
 
-    char address[CLIENT_ADDRESS_SIZE]; /* "host:port"; made up unless the client has a TCP socket */
+    char address[CLIENT_ADDRESS_SIZE]; /* "host:port"; synthetic unless the client uses a TCP socket */
 
-    /* The rest belongs to the commands. */
-    bool is_monitor;       /* it has sent MONITOR, and gets all commands */
-    bool is_authenticated; /* passed AUTH */
+    /* The remaining fields are managed by the command handlers. */
+    bool is_monitor;       /* true if the client has sent MONITOR */
+    bool is_authenticated; /* true if the last AUTH succeeded */
     struct age_node by_age;
     struct buffer name;
-    const struct command *command; /* that it runs now, or ran last; NULL: none yet, or an unknown one */
+    const struct command *command; /* current or most recent command; NULL if none or unrecognized */
     int64_t connected_at_ms;
-    int64_t active_at_ms;                         /* when it last sent or received bytes */
-    const struct wait_kind *wait;                 /* NULL: not blocked */
-    int64_t deadline_ms;                          /* when the wait ends without a result; 0: never */
-    struct waiter job_waiter;                     /* GETJOB */
-    struct replication_waiter replication_waiter; /* ADDJOB */
-    bool with_counters;                           /* GETJOB WITHCOUNTERS */
-    struct job *job;                              /* the job of its ADDJOB, while that is blocked */
-    int64_t asked_at_ms;                          /* ADDJOB: when another node was last asked for a copy */
+    int64_t active_at_ms;                         /* time of the last read or write */
+    const struct wait_kind *wait;                 /* type of the blocked request, or NULL if not blocked */
+    int64_t deadline_ms;                          /* deadline of the blocked request, or 0 for none */
+    struct waiter job_waiter;                     /* wait state for a blocked GETJOB */
+    struct replication_waiter replication_waiter; /* wait state for a blocked ADDJOB */
+    bool with_counters;                           /* true if the blocked GETJOB specified WITHCOUNTERS */
+    struct job *job;                              /* job being replicated for a blocked ADDJOB, or NULL */
+    int64_t repl_sent_at_ms;                      /* time when ADDJOB last sent the job to a new node */
 };
 
-/* `node` may be NULL. */
+/* Initializes a client and registers it with `node`, which is NULL for a control port client. */
 void client_init(struct client *client, struct node *node, void (*on_wake)(struct client *client));
 
-/* Called when the connection is closed. Ends what the client waits for. */
+/* Cancels any blocked request and releases the client's resources. Call when the connection closes. */
 void client_fini(struct client *client);
 
-/* True if the client waits for a job or for replication. Its next requests wait too. */
+/* Returns true if the client is blocked on a request. Pipelined requests wait until it is unblocked. */
 static inline bool client_is_blocked(const struct client *client)
 {
     return client->wait != NULL;
 }
 
-/* True if the node is frozen or in DEBUG SLEEP. Then nothing is sent to its clients either. */
+/* Returns true if the client's node is frozen or in DEBUG SLEEP. A frozen node sends no replies. */
 static inline bool client_is_frozen(const struct client *client)
 {
     return client->node != NULL && client->node->group.paused > 0;
 }
 
-/* True if the client may run no request now: it is blocked, or the node is frozen.
- * on_wake is called when that ends. */
+/* Returns true if the client cannot run requests because it is blocked or its node is frozen. The on_wake
+ * callback is invoked when the client can resume. */
 static inline bool client_is_held(const struct client *client)
 {
     return client_is_blocked(client) || client_is_frozen(client);
 }
 
-/* Ends what the client waits for, and has the session close it at once. */
+/* Cancels any blocked request and makes the session close the connection immediately. */
 void client_kill(struct client *client);
 
-/* Ends the wait of a blocked client without what it waits for, and without a reply. */
+/* Cancels the blocked request and unblocks the client without sending a reply. */
 void client_stop_waiting(struct client *client);
 
-/* True if GETJOB waits for a job of this queue, or ADDJOB for copies of one. */
+/* Returns true if the client is blocked in a GETJOB or ADDJOB on `queue`. */
 bool client_waits_for(const struct client *client, struct bytes queue);
 
-/* Count bytes that were received from the client, or sent to it. */
+/* Record `size` bytes of input or output in the node's statistics and reset the client's idle time. */
 void client_count_input(struct client *client, size_t size);
 void client_count_output(struct client *client, size_t size);
 
-/* Called when CONFIG SET has changed "timeout". */
+/* Arms the client timer so that a new idle timeout takes effect. Called after CONFIG SET. */
 void client_timeout_changed(struct node *node);
 
-/* Sends a request that is about to run to the clients in MONITOR. */
+/* Sends a copy of the request to all MONITOR clients. Called just before the command runs. */
 void client_feed_monitors(const struct client *client, const struct bytes *argv, size_t argc);
 
-/* Asserts that the clients of a node are as they must be. */
+/* Asserts the invariants of all clients connected to `node`. */
 void clients_check(const struct node *node);
 
-/* Blocks the client until client_unblock. Without a timeout deadline_ms is 0. */
+/* Blocks the client until client_unblock is called. Pass 0 as `deadline_ms` for no timeout. */
 void client_block(struct client *client, const struct wait_kind *wait, int64_t deadline_ms);
 
-/* Call it after the reply was written. The session sends it then, as on_wake says. */
+/* Unblocks the client and wakes its session. The reply must already be in client->out. */
 void client_unblock(struct client *client);
 
 #endif

@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: MIT */
-/* CLIENT (§2.3). */
+/* The CLIENT command (§2.3). */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 
 #include <inttypes.h>
 
-enum { FIRST_FD = 8 }; /* the "fd" shown is made up: real descriptors would differ from run to run */
+enum { FIRST_FD = 8 }; /* CLIENT LIST reports fake descriptors to keep its output deterministic */
 
-static void add_client_line(struct buffer *text, const struct client *client)
+static void append_client_info(struct buffer *text, const struct client *client)
 {
     int64_t now_s = node_now_s(client->node);
-    size_t before;
+    size_t flags_start;
 
     buffer_printf(text,
                   "id=%" PRIu64 " addr=%s fd=%" PRIu64 " name=%.*s age=%" PRId64 " idle=%" PRId64 " flags=",
                   client->number, client->address, client->number + FIRST_FD, (int)client->name.size,
                   buffer_bytes(&client->name).data, now_s - client->connected_at_ms / 1000,
                   now_s - client->active_at_ms / 1000);
-    before = text->size;
+    flags_start = text->size;
     buffer_add_text(text, client->is_monitor ? "O" : "");
     buffer_add_text(text, client_is_blocked(client) ? "b" : "");
     buffer_add_text(text, client->is_closing ? "c" : "");
-    buffer_add_text(text, text->size == before ? "N" : "");
+    buffer_add_text(text, text->size == flags_start ? "N" : "");
     buffer_printf(text, " qbuf=0 qbuf-free=0 obl=0 oll=0 omem=0 events=r cmd=%s\n",
                   client->command != NULL ? client->command->name : "NULL");
 }
@@ -32,7 +32,7 @@ static void client_list(struct client *client, const struct bytes *argv, size_t 
 
     AGE_LIST_FOR_EACH (struct client, other, &client->node->clients, by_age)
         if (!other->is_killed)
-            add_client_line(&text, other);
+            append_client_info(&text, other);
     reply_bulk(&client->out, buffer_bytes(&text));
     buffer_fini(&text);
 }
@@ -59,15 +59,15 @@ static void client_getname(struct client *client, const struct bytes *argv, size
         reply_nil(&client->out);
 }
 
-/* Which clients to kill. */
+/* Criteria that select the clients for CLIENT KILL. */
 struct filter {
-    int64_t id; /* 0: any */
+    int64_t id; /* client ID, or 0 to match any client */
     struct bytes address;
     bool has_address;
     bool kills_self;
 };
 
-/* A client that kills itself is closed after it has its reply. */
+/* Kills the matching clients and returns the count. The calling client is closed only after its reply. */
 static int64_t kill_matching(struct client *client, const struct filter *filter)
 {
     int64_t count = 0;
@@ -86,28 +86,29 @@ static int64_t kill_matching(struct client *client, const struct filter *filter)
     return count;
 }
 
-/* Reads a filter. Returns false after replying with an error. */
-static bool read_filter(struct client *client, struct filter *filter, struct bytes word, struct bytes value)
+/* Parses one CLIENT KILL option into `filter`. On failure, replies with an error and returns false. */
+static bool parse_kill_option(struct client *client, struct filter *filter, struct bytes name,
+                              struct bytes value)
 {
-    if (bytes_is_word(word, "id")) {
+    if (bytes_is_word(name, "id")) {
         if (bytes_to_integer(value, &filter->id))
             return true;
         reply_error(&client->out, ERROR_NOT_AN_INTEGER);
         return false;
     }
-    if (bytes_is_word(word, "type")) {
+    if (bytes_is_word(name, "type")) {
         if (bytes_is_word(value, "normal"))
             return true;
         reply_error(&client->out, "ERR Unknown client type '%.*s'", BYTES_ARG(value));
         return false;
     }
-    if (bytes_is_word(word, "addr")) {
+    if (bytes_is_word(name, "addr")) {
         filter->address = value;
         filter->has_address = true;
         return true;
     }
     filter->kills_self = bytes_is_word(value, "no");
-    if (bytes_is_word(word, "skipme") && (filter->kills_self || bytes_is_word(value, "yes")))
+    if (bytes_is_word(name, "skipme") && (filter->kills_self || bytes_is_word(value, "yes")))
         return true;
     reply_error(&client->out, ERROR_SYNTAX);
     return false;
@@ -119,7 +120,7 @@ static void client_kill_by_filter(struct client *client, const struct bytes *arg
     size_t i = 2;
 
     for (; i + 1 < argc; i += 2)
-        if (!read_filter(client, &filter, argv[i], argv[i + 1]))
+        if (!parse_kill_option(client, &filter, argv[i], argv[i + 1]))
             return;
     if (i == 2 || i < argc)
         reply_error(&client->out, ERROR_SYNTAX);
@@ -137,7 +138,7 @@ static void client_kill_by_address(struct client *client, const struct bytes *ar
         reply_error(&client->out, "ERR No such client");
 }
 
-/* KILL has an old form with one argument, an address. */
+/* Dispatches the CLIENT subcommands. KILL with a single argument is the legacy form, KILL ip:port. */
 void cmd_client(struct client *client, const struct bytes *argv, size_t argc)
 {
     static const struct subcommand subcommands[] = {
@@ -147,12 +148,12 @@ void cmd_client(struct client *client, const struct bytes *argv, size_t argc)
         {"getname", 2, 2,        client_getname},
         {"kill",    3, 3,        client_kill_by_address},
         {"kill",    2, SIZE_MAX, client_kill_by_filter},
-        {"pause",   3, 3,        cmd_absent_subcommand},
-        {"reply",   3, 3,        cmd_absent_subcommand},
+        {"pause",   3, 3,        cmd_unsupported_subcommand},
+        {"reply",   3, 3,        cmd_unsupported_subcommand},
         /* clang-format on */
     };
 
-    if (!command_run_one_of(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
+    if (!command_run_subcommand(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
         reply_error(&client->out,
                     "ERR Syntax error, try CLIENT (LIST | KILL ip:port | GETNAME | SETNAME connection-name)");
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* CLUSTER (§5.11), and HELLO (§5.10): what a client learns of the cluster when it connects. */
+/* The CLUSTER (§5.11) and HELLO (§5.10) commands. Clients use HELLO to discover the cluster's nodes. */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 #include "mockd/node/handshake.h"
@@ -30,7 +30,7 @@ static void cluster_meet(struct client *client, const struct bytes *argv, size_t
 
     if (!bytes_to_integer(argv[3], &port))
         reply_error(&client->out, "ERR Invalid TCP port specified: %.*s", BYTES_ARG(argv[3]));
-    else if (!handshake_with(client->node, argv[2], (int32_t)port)) /* wraps around as in Disque */
+    else if (!handshake_with(client->node, argv[2], (int32_t)port)) /* truncate to 32 bits, as Disque does */
         reply_error(&client->out, "ERR Invalid node address specified: %.*s:%.*s", BYTES_ARG(argv[2]),
                     BYTES_ARG(argv[3]));
     else
@@ -97,7 +97,7 @@ static void cluster_reset(struct client *client, const struct bytes *argv, size_
     reply_status(&client->out, "OK");
 }
 
-/* nodes.conf is also saved after each change. */
+/* Implements CLUSTER SAVECONFIG. The node also saves nodes.conf automatically after every change. */
 static void cluster_saveconfig(struct client *client, const struct bytes *argv, size_t argc)
 {
     int rc = nodes_conf_save(client->node);
@@ -123,7 +123,7 @@ void cmd_cluster(struct client *client, const struct bytes *argv, size_t argc)
         /* clang-format on */
     };
 
-    if (!command_run_one_of(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
+    if (!command_run_subcommand(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
         reply_error(&client->out, "ERR Wrong CLUSTER subcommand or number of arguments");
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The table of commands, which COMMAND shows (§2.2), and what is checked before one runs (§1.3). */
+/* The command table, the COMMAND command (§2.2) and the checks that run before every command (§1.3). */
 #include "mockd/command/command.h"
 
 #include "mockd/base/reply.h"
@@ -9,8 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* The name, function, arity and flags; the word before the names of queues; what cmd_each_job does with a
- * job. */
+/* Columns: name, handler, arity, flags, keyword that precedes the queue names, and per-job callback. */
 const struct command command_table[] = {
     /* clang-format off */
     {"ackjob",       cmd_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, ack_by_command},
@@ -30,8 +29,8 @@ const struct command command_table[] = {
     {"hello",        cmd_hello,         1, CMD_READONLY | CMD_FAST, NULL, NULL},
     {"info",         cmd_info,         -1, CMD_READONLY | CMD_LOADING, NULL, NULL},
     {"jscan",        cmd_scan,         -1, CMD_READONLY, "queue", NULL},
-    {"latency",      cmd_absent,       -2, CMD_READONLY | CMD_ADMIN | CMD_LOADING, NULL, NULL},
-    {"loadjob",      cmd_absent,        2, CMD_WRITE, NULL, NULL},
+    {"latency",      cmd_unsupported,  -2, CMD_READONLY | CMD_ADMIN | CMD_LOADING, NULL, NULL},
+    {"loadjob",      cmd_unsupported,   2, CMD_WRITE, NULL, NULL},
     {"monitor",      cmd_monitor,       1, CMD_READONLY | CMD_ADMIN, NULL, NULL},
     {"nack",         cmd_each_job,     -1, CMD_WRITE | CMD_DENYOOM | CMD_FAST, NULL, nack_one},
     {"pause",        cmd_pause,        -3, CMD_READONLY | CMD_FAST, "", NULL},
@@ -42,7 +41,7 @@ const struct command command_table[] = {
     {"qstat",        cmd_qstat,         2, CMD_READONLY | CMD_FAST, "", NULL},
     {"show",         cmd_show,          2, CMD_READONLY | CMD_FAST, NULL, NULL},
     {"shutdown",     cmd_shutdown,     -1, CMD_READONLY | CMD_ADMIN | CMD_LOADING, NULL, NULL},
-    {"slowlog",      cmd_absent,       -2, CMD_READONLY, NULL, NULL},
+    {"slowlog",      cmd_unsupported,  -2, CMD_READONLY, NULL, NULL},
     {"time",         cmd_time,          1, CMD_READONLY | CMD_FAST, NULL, NULL},
     {"working",      cmd_working,       2, CMD_WRITE | CMD_FAST, NULL, NULL},
     /* clang-format on */
@@ -52,7 +51,7 @@ const size_t command_count = ARRAY_LEN(command_table);
 const struct command *command_find(struct bytes name)
 {
     for (size_t i = 0; i < command_count && name.size > 0; i++)
-        /* Comparing the first letters here saves most of the calls. */
+        /* Compare the first letter, ignoring case, to avoid most full string comparisons. */
         if (((command_table[i].name[0] ^ name.data[0]) & ~0x20) == 0 &&
             bytes_is_word(name, command_table[i].name))
             return &command_table[i];
@@ -82,7 +81,7 @@ bool command_is_from_browser(struct bytes name)
     return bytes_is_word(name, "post") || bytes_is_word(name, "host:");
 }
 
-static void check_and_call(struct client *client, const struct bytes *argv, size_t argc)
+static void validate_and_call(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct command *command = command_find_and_count(client, argv[0]);
     size_t arity = command != NULL ? (size_t)abs(command->arity) : 0;
@@ -109,17 +108,17 @@ void command_run(struct client *client, const struct bytes *argv, size_t argc)
     struct node *node = client->node;
 
     assert(argc > 0 && !client_is_blocked(client) && !client->is_closing);
-    /* QUIT is not in the table and needs no password (§1.2). */
+    /* QUIT is not in the command table and does not require authentication (§1.2). */
     if (bytes_is_word(argv[0], "quit")) {
         reply_status(&client->out, "OK");
         client->is_closing = true;
     } else {
-        check_and_call(client, argv, argc);
+        validate_and_call(client, argv, argc);
     }
     node_serve_and_flush(node);
 }
 
-static void reply_row(struct buffer *out, const struct command *command)
+static void reply_command_info(struct buffer *out, const struct command *command)
 {
     static const char *const names[] = {"write", "readonly", "denyoom", "admin", "loading", "fast"};
 
@@ -131,7 +130,7 @@ static void reply_row(struct buffer *out, const struct command *command)
         if ((command->flags >> i & 1) != 0)
             reply_status(out, names[i]);
     for (int i = 0; i < 3; i++)
-        reply_integer(out, 0); /* positions of keys, which Disque does not have */
+        reply_integer(out, 0); /* key positions are always 0 because Disque has no keys */
 }
 
 void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
@@ -141,7 +140,7 @@ void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
     if (argc == 1) {
         reply_array(out, command_count);
         for (size_t i = 0; i < command_count; i++)
-            reply_row(out, &command_table[i]);
+            reply_command_info(out, &command_table[i]);
     } else if (bytes_is_word(argv[1], "count") && argc == 2) {
         reply_integer(out, (int64_t)command_count);
     } else if (bytes_is_word(argv[1], "info")) {
@@ -150,7 +149,7 @@ void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
             const struct command *command = command_find(argv[i]);
 
             if (command != NULL)
-                reply_row(out, command);
+                reply_command_info(out, command);
             else
                 reply_nil(out);
         }
@@ -181,12 +180,12 @@ bool command_names_queue(const struct bytes *argv, size_t argc, struct bytes que
     return count > 0;
 }
 
-bool command_run_one_of(const struct subcommand *subcommands, size_t count, struct client *client,
-                        const struct bytes *argv, size_t argc)
+bool command_run_subcommand(const struct subcommand *subcommands, size_t count, struct client *client,
+                            const struct bytes *argv, size_t argc)
 {
     for (size_t i = 0; i < count; i++) {
         if (argc >= subcommands[i].argc_min && argc <= subcommands[i].argc_max &&
-            bytes_is_word(argv[1], subcommands[i].word)) {
+            bytes_is_word(argv[1], subcommands[i].name)) {
             subcommands[i].run(client, argv, argc);
             return true;
         }
@@ -194,7 +193,7 @@ bool command_run_one_of(const struct subcommand *subcommands, size_t count, stru
     return false;
 }
 
-const char *command_read_timeout(struct bytes text, int64_t *timeout_ms)
+const char *command_parse_timeout(struct bytes text, int64_t *timeout_ms)
 {
     if (!bytes_to_integer(text, timeout_ms))
         return "ERR timeout is not an integer or out of range";

@@ -4,81 +4,81 @@
 
 #include "mockd/command/client.h"
 
-/* The table in command.c has the functions of all commands, and these call the functions below: so command.c
- * and the files of commands need each other. */
+/* Command lookup and dispatch. The dependency between command.c and the handler files is circular, because
+ * the command table refers to every handler and the handlers call the helpers declared here. */
 
-/* Runs one request of a client that is not blocked: the checks of §1.3, then the command. Then gives new jobs
- * to blocked clients. Replies go to client->out. Afterwards the client may be blocked or closing. argc is
- * at least 1. */
+/* Validates (§1.3) and executes one request, then delivers any newly queued jobs to blocked clients. The
+ * reply is appended to client->out. The client must not be blocked or closing on entry, but may be either on
+ * return. `argc` must be at least 1. */
 void command_run(struct client *client, const struct bytes *argv, size_t argc);
 
-/* Counts a request, and returns its command; NULL if it is unknown. command_run does it; call it if a fault
- * replies instead. */
+/* Looks up a command and increments its request counter. Returns NULL if the command is unknown. Call this
+ * directly only when an injected fault replies to the request and command_run is bypassed. */
 const struct command *command_find_and_count(struct client *client, struct bytes name);
 
-/* argv[0] is the name of the command, and argc matches its arity. */
+/* Command handler. argv[0] is the command name, and `argc` has already been checked against the arity. */
 typedef void command_fn(struct client *client, const struct bytes *argv, size_t argc);
 
-/* What a command does with a job. Returns true if it had an effect. */
+/* Applies a command to a single job. Returns true if the job was affected. */
 typedef bool command_job_fn(struct node *node, const struct job_id *id);
 
-/* Shown by COMMAND. Only CMD_DENYOOM has an effect. */
+/* Command flags, as reported by COMMAND. Only CMD_DENYOOM affects execution. */
 enum command_flag {
     CMD_WRITE = 1,
     CMD_READONLY = 2,
-    CMD_DENYOOM = 4, /* refused when memory is full */
+    CMD_DENYOOM = 4, /* rejected when the node is out of memory */
     CMD_ADMIN = 8,
     CMD_LOADING = 16,
     CMD_FAST = 32,
 };
 
 struct command {
-    const char *name; /* in lower case */
+    const char *name; /* lowercase command name */
     command_fn *run;
-    int arity; /* number of words with the name; -n: at least n; 0: any */
+    int arity; /* argument count including the name; -N means at least N, and 0 means any number */
     unsigned flags;
-    /* The word before the names of queues. "": the first argument is the queue; NULL: there is none. */
+    /* Keyword that precedes the queue names, "" if argv[1] is the queue, or NULL if no queue is named. */
     const char *queues;
-    command_job_fn *act; /* what cmd_each_job does with each job */
+    command_job_fn *job_fn; /* callback that cmd_each_job invokes for each job ID */
 };
 
-/* All commands in the order of their names. */
+/* All commands, sorted by name. */
 extern const struct command command_table[];
 extern const size_t command_count;
 
-/* Returns NULL if there is no such command. Ignores case. */
+/* Looks up a command by name, ignoring case. Returns NULL if the command is unknown. */
 const struct command *command_find(struct bytes name);
 
-/* A subcommand: chosen by the second word and the number of words. */
+/* A subcommand table entry, matched against argv[1] and the argument count. */
 struct subcommand {
-    const char *word;
+    const char *name;
     size_t argc_min;
     size_t argc_max;
     command_fn *run;
 };
 
 /* Runs the first subcommand that matches. Returns false if none does. */
-bool command_run_one_of(const struct subcommand *subcommands, size_t count, struct client *client,
-                        const struct bytes *argv, size_t argc);
+bool command_run_subcommand(const struct subcommand *subcommands, size_t count, struct client *client,
+                            const struct bytes *argv, size_t argc);
 
-/* True for the first word of lines that only browsers send. A web page could make one send commands in the
- * body of a POST, and every HTTP request has a Host line. So the connection is closed, as Redis does. */
+/* Returns true if `name` is "POST" or "Host:", which indicates an HTTP request. Like Redis, mockd closes such
+ * connections so that a malicious web page cannot send commands in the body of a POST request. */
 bool command_is_from_browser(struct bytes name);
 
-/* The options of ADDJOB that are followed by a number, such as "retry"; NULL after the last. */
+/* Returns the name of the numeric ADDJOB option at `index`, e.g. "retry", or NULL if out of range. */
 const char *addjob_option_name(size_t index);
 
-/* Returns the first of the `*count` words of a request that name queues. The command may be unknown. */
+/* Returns the request's queue name arguments and stores their number in `*count` (0 if there are none). */
 const struct bytes *command_queues(const struct bytes *argv, size_t argc, size_t *count);
 
-/* True if the request names this queue. */
+/* Returns true if `queue` is one of the request's queue name arguments. */
 bool command_names_queue(const struct bytes *argv, size_t argc, struct bytes queue);
 
-/* Reads a timeout in ms, 0 or more. Returns an error, or NULL. */
-const char *command_read_timeout(struct bytes text, int64_t *timeout_ms);
+/* Parses a non-negative timeout in milliseconds. Returns NULL on success, or an error reply. */
+const char *command_parse_timeout(struct bytes text, int64_t *timeout_ms);
 
-/* Returns the time at which a timeout ends that starts now; 0 if timeout_ms is 0. On overflow it wraps
- * around, as in Disque, and is in the past. */
+/* Converts a relative timeout to an absolute deadline. Returns 0 (no deadline) if `timeout_ms` is 0. As in
+ * Disque, a timeout that overflows produces a deadline in the past. */
 int64_t command_deadline_ms(const struct client *client, int64_t timeout_ms);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* CONFIG (§3.1). */
+/* The CONFIG command (§3.1). */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 #include "mockd/node/heartbeat.h"
@@ -10,7 +10,7 @@ static void config_get(struct client *client, const struct bytes *argv, size_t a
 {
     const struct config *config = &client->node->config;
     struct buffer pattern = {0}, value = {0};
-    size_t at = client->out.size;
+    size_t start = client->out.size;
 
     buffer_printf(&pattern, "%.*s", BYTES_ARG(argv[2]));
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
@@ -20,7 +20,7 @@ static void config_get(struct client *client, const struct bytes *argv, size_t a
         config_show(config, name, &value);
         reply_named_bytes(&client->out, config_parameter_name(name), buffer_bytes(&value));
     }
-    reply_array_since(&client->out, at);
+    reply_array_since(&client->out, start);
     buffer_fini(&pattern);
     buffer_fini(&value);
 }
@@ -75,9 +75,9 @@ void cmd_config(struct client *client, const struct bytes *argv, size_t argc)
 {
     size_t i = 0;
 
-    if (command_run_one_of(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
+    if (command_run_subcommand(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
         return;
-    while (i < ARRAY_LEN(subcommands) && !bytes_is_word(argv[1], subcommands[i].word))
+    while (i < ARRAY_LEN(subcommands) && !bytes_is_word(argv[1], subcommands[i].name))
         i++;
     if (i < ARRAY_LEN(subcommands))
         reply_error(&client->out, "ERR Wrong number of arguments for CONFIG %.*s", BYTES_ARG(argv[1]));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* DEBUG (§2.4). */
+/* The DEBUG command (§2.4). */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 
@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #define SLEEP_MIN_S 1e-6
-#define SLEEP_MAX_S 1e12 /* a longer time would overflow, and counts as 0 */
+#define SLEEP_MAX_S 1e12 /* longer sleeps would overflow the clock and are treated as 0 */
 
 static void debug_flushall(struct client *client, const struct bytes *argv, size_t argc)
 {
@@ -15,12 +15,12 @@ static void debug_flushall(struct client *client, const struct bytes *argv, size
     reply_status(&client->out, "OK");
 }
 
-static void on_sleep_end(struct timer *timer)
+static void on_sleep_expired(struct timer *timer)
 {
     node_resume(container_of(timer, struct node, sleep_ends));
 }
 
-/* Freezes the node for that time. */
+/* Implements DEBUG SLEEP by freezing the node for the given number of seconds. */
 static void debug_sleep(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct node *node = client->node;
@@ -29,11 +29,11 @@ static void debug_sleep(struct client *client, const struct bytes *argv, size_t 
 
     reply_status(&client->out, "OK");
     snprintf(number, sizeof(number), "%.*s", BYTES_ARG(argv[2]));
-    seconds = strtod(number, NULL); /* 0 for a text that is no number */
+    seconds = strtod(number, NULL); /* non-numeric input parses as 0 */
     if (!(seconds >= SLEEP_MIN_S && seconds <= SLEEP_MAX_S))
         return;
     node_stop(node);
-    node->sleep_ends = (struct timer){.fire = on_sleep_end};
+    node->sleep_ends = (struct timer){.fire = on_sleep_expired};
     clock_arm(node->clock, &node->sleep_ends, clock_now_us(node->clock) + (int64_t)(seconds * 1000000));
 }
 
@@ -44,7 +44,7 @@ void cmd_debug(struct client *client, const struct bytes *argv, size_t argc)
         {"sleep", 3, 3, debug_sleep},
     };
 
-    if (!command_run_one_of(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
+    if (!command_run_subcommand(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
         reply_error(&client->out, "ERR Unknown DEBUG subcommand or wrong number of arguments for '%.*s'",
                     BYTES_ARG(argv[1]));
 }

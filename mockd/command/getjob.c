@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* GETJOB (§5.2). */
+/* The GETJOB command (§5.2). */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 #include "mockd/node/queue.h"
@@ -15,8 +15,8 @@ struct getjob {
     size_t queue_count;
 };
 
-/* Returns an error, or NULL. FROM and a queue must come at the end, so the last word is never an option. */
-static const char *read_getjob_options(struct getjob *get, const struct bytes *argv, size_t argc)
+/* Parses the GETJOB options, which must end with FROM and the queues. Returns an error reply, or NULL. */
+static const char *parse_getjob_options(struct getjob *get, const struct bytes *argv, size_t argc)
 {
     const char *error = NULL;
 
@@ -31,7 +31,7 @@ static const char *read_getjob_options(struct getjob *get, const struct bytes *a
         else if (bytes_is_word(argv[i], "withcounters"))
             get->with_counters = true;
         else if (bytes_is_word(argv[i], "timeout"))
-            error = command_read_timeout(argv[++i], &get->timeout_ms);
+            error = command_parse_timeout(argv[++i], &get->timeout_ms);
         else if (!bytes_is_word(argv[i], "count"))
             return ERROR_SYNTAX;
         else if (!bytes_to_integer(argv[++i], &get->count) || get->count <= 0)
@@ -48,15 +48,15 @@ static void deliver(struct client *client, struct job *job, bool with_counters)
     job_reply(&client->out, job, with_counters);
 }
 
-/* Takes one job from each queue in turn until there are enough or all queues are empty (S-14). Returns how
- * many were appended to the reply. */
-static int64_t take_jobs(struct client *client, const struct getjob *get)
+/* Fetches jobs from the queues in round-robin order until COUNT is reached or all queues are empty (S-14).
+ * Returns the number of jobs appended to the reply. */
+static int64_t fetch_jobs(struct client *client, const struct getjob *get)
 {
-    int64_t taken = 0, before;
+    int64_t fetched = 0, before;
 
     do {
-        before = taken;
-        for (size_t i = 0; i < get->queue_count && taken < get->count; i++) {
+        before = fetched;
+        for (size_t i = 0; i < get->queue_count && fetched < get->count; i++) {
             struct queue *queue = queue_find_or_create(client->node, get->queues[i]);
             struct job *job = queue_fetch(queue);
 
@@ -65,13 +65,13 @@ static int64_t take_jobs(struct client *client, const struct getjob *get)
             if (job == NULL)
                 continue;
             deliver(client, job, get->with_counters);
-            taken++;
+            fetched++;
         }
-    } while (taken > before && taken < get->count);
-    return taken;
+    } while (fetched > before && fetched < get->count);
+    return fetched;
 }
 
-/* Called by waiters_serve, for a client that was blocked. Or by waiters_flush, without a job. */
+/* Completes a blocked GETJOB by delivering `job`. Replies nil if `job` is NULL (see waiters_flush). */
 static void reply_with_job(struct waiter *waiter, struct job *job)
 {
     struct client *client = container_of(waiter, struct client, job_waiter);
@@ -85,12 +85,12 @@ static void reply_with_job(struct waiter *waiter, struct job *job)
     client_unblock(client);
 }
 
-static void stop_waiting_for_jobs(struct client *client)
+static void cancel_getjob(struct client *client)
 {
     waiter_leave(&client->job_waiter);
 }
 
-static void ask_again_for_jobs(struct client *client)
+static void retry_getjob(struct client *client)
 {
     for (size_t i = 0; i < client->job_waiter.wait_count; i++)
         federation_need(client->job_waiter.waits[i].queue, NEED_WAITING);
@@ -98,19 +98,19 @@ static void ask_again_for_jobs(struct client *client)
 
 void cmd_getjob(struct client *client, const struct bytes *argv, size_t argc)
 {
-    static const struct wait_kind waits_for_jobs = {"*-1\r\n", ask_again_for_jobs, stop_waiting_for_jobs};
+    static const struct wait_kind getjob_wait = {"*-1\r\n", retry_getjob, cancel_getjob};
     struct getjob get = {.count = 1};
-    const char *error = read_getjob_options(&get, argv, argc);
-    size_t at = client->out.size;
-    int64_t taken;
+    const char *error = parse_getjob_options(&get, argv, argc);
+    size_t start = client->out.size;
+    int64_t fetched;
 
     if (error != NULL) {
         reply_error(&client->out, "%s", error);
         return;
     }
-    taken = take_jobs(client, &get);
-    if (taken > 0) {
-        reply_array_at(&client->out, at, (size_t)taken);
+    fetched = fetch_jobs(client, &get);
+    if (fetched > 0) {
+        reply_array_at(&client->out, start, (size_t)fetched);
     } else if (get.is_nohang) {
         reply_nil_array(&client->out);
     } else if (client->node->self->is_leaving) {
@@ -120,6 +120,6 @@ void cmd_getjob(struct client *client, const struct bytes *argv, size_t argc)
         client->job_waiter.label = client->label;
         client->job_waiter.on_job = reply_with_job;
         waiter_wait(&client->job_waiter, client->node, get.queues, get.queue_count);
-        client_block(client, &waits_for_jobs, command_deadline_ms(client, get.timeout_ms));
+        client_block(client, &getjob_wait, command_deadline_ms(client, get.timeout_ms));
     }
 }

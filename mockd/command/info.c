@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* INFO (§3.2). */
+/* The INFO command (§3.2). */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 
 #include <inttypes.h>
 
-enum { NO_PROCESS = 1 }; /* process_id of a node without a process of its own */
+enum { DEFAULT_PID = 1 }; /* process_id reported by nodes that do not run in their own process */
 
-/* Facts about the build and the machine are constants, so that replies are the same in each run. */
+/* Appends the Server section. Build and host details are hardcoded to keep the reply deterministic. */
 static void info_server(struct buffer *text, const struct node *node)
 {
     int64_t uptime_s = (node_now_us(node) - node->start_at_us) / 1000000;
@@ -16,7 +16,7 @@ static void info_server(struct buffer *text, const struct node *node)
     buffer_add_text(text, "disque_version:1.0-rc1\r\ndisque_git_sha1:00000000\r\ndisque_git_dirty:0\r\n"
                           "disque_build_id:0000000000000000\r\nos:mockd\r\narch_bits:64\r\n"
                           "multiplexing_api:epoll\r\ngcc_version:0.0.0\r\n");
-    buffer_printf(text, "process_id:%d\r\n", node->process_id != 0 ? node->process_id : NO_PROCESS);
+    buffer_printf(text, "process_id:%d\r\n", node->process_id != 0 ? node->process_id : DEFAULT_PID);
     buffer_printf(text, "run_id:%s\r\n", node->run_id.text);
     buffer_printf(text, "tcp_port:%d\r\n", node->self->address.port);
     buffer_printf(text, "uptime_in_seconds:%" PRId64 "\r\n", uptime_s);
@@ -39,8 +39,8 @@ static void info_clients(struct buffer *text, const struct node *node)
     buffer_printf(text, "blocked_clients:%zu\r\n", blocked);
 }
 
-/* As "1.50M". */
-static void add_human(struct buffer *text, const char *name, int64_t bytes)
+/* Appends an INFO field with a human-readable size, such as "1.50M". */
+static void append_human_size(struct buffer *text, const char *name, int64_t bytes)
 {
     static const char *const units[] = {"B", "K", "M", "G", "T"};
     double amount = (double)bytes;
@@ -54,10 +54,10 @@ static void add_human(struct buffer *text, const char *name, int64_t bytes)
 static void info_memory(struct buffer *text, const struct node *node)
 {
     buffer_printf(text, "used_memory:%" PRId64 "\r\n", node->memory_bytes);
-    add_human(text, "used_memory_human", node->memory_bytes);
+    append_human_size(text, "used_memory_human", node->memory_bytes);
     buffer_printf(text, "used_memory_rss:%" PRId64 "\r\n", node->memory_bytes);
     buffer_printf(text, "used_memory_peak:%" PRId64 "\r\n", node->memory_peak_bytes);
-    add_human(text, "used_memory_peak_human", node->memory_peak_bytes);
+    append_human_size(text, "used_memory_peak_human", node->memory_peak_bytes);
     buffer_add_text(text, "mem_fragmentation_ratio:1.00\r\nmem_allocator:mockd\r\n");
 }
 
@@ -70,7 +70,7 @@ static void info_persistence(struct buffer *text, const struct node *node)
                           "aof_last_bgrewrite_status:ok\r\naof_last_write_status:ok\r\n");
 }
 
-/* Rates are 0: they would depend on the machine. */
+/* Appends the Stats section. Instantaneous rates are always 0 to keep the reply deterministic. */
 static void info_stats(struct buffer *text, const struct node *node)
 {
     const struct node_stats *stats = &node->stats;
@@ -110,8 +110,8 @@ static const struct {
 
 void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
 {
-    struct bytes wanted = argc > 1 ? argv[1] : bytes_of("default");
-    bool is_all = bytes_is_word(wanted, "all") || bytes_is_word(wanted, "default");
+    struct bytes section = argc > 1 ? argv[1] : bytes_of("default");
+    bool is_all = bytes_is_word(section, "all") || bytes_is_word(section, "default");
     struct buffer text = {0};
 
     if (argc > 2) {
@@ -119,7 +119,7 @@ void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
         return;
     }
     for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
-        if (!is_all && !bytes_is_word(wanted, sections[i].name))
+        if (!is_all && !bytes_is_word(section, sections[i].name))
             continue;
         buffer_printf(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[i].name);
         sections[i].write(&text, client->node);

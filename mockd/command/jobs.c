@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Commands that take job IDs: DELJOB (§5.4), ENQUEUE, NACK, DEQUEUE, WORKING (§5.5, §5.6) and SHOW (§5.7);
- * for ACKJOB and FASTACK see node/ack.c. And jobs in replies. */
+/* Job reply formatting and the commands that take job IDs: DELJOB (§5.4), ENQUEUE, NACK, DEQUEUE, WORKING
+ * (§5.5, §5.6) and SHOW (§5.7). ACKJOB and FASTACK are implemented in node/ack.c. */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 #include "mockd/node/replication.h"
@@ -19,16 +19,16 @@ void job_reply(struct buffer *out, const struct job *job, bool with_counters)
     reply_named_integer(out, "additional-deliveries", job->redeliveries);
 }
 
-/* A negative value is shown as 0. */
-static void reply_named_or_zero(struct buffer *out, const char *name, int64_t value)
+/* Appends a name and an integer value, clamping negative values to 0. */
+static void reply_named_clamped(struct buffer *out, const char *name, int64_t value)
 {
     reply_named_integer(out, name, value > 0 ? value : 0);
 }
 
-static void reply_named_or_nil(struct buffer *out, const char *name, bool is_there, struct bytes value)
+static void reply_named_or_nil(struct buffer *out, const char *name, bool has_value, struct bytes value)
 {
     reply_text(out, name);
-    if (is_there)
+    if (has_value)
         reply_bulk(out, value);
     else
         reply_nil(out);
@@ -60,29 +60,29 @@ void job_reply_show(struct buffer *out, const struct job *job)
 {
     const struct node *node = job_node(job);
     int64_t now_ms = node_now_ms(node);
-    size_t at = out->size;
+    size_t start = out->size;
 
     reply_named_bytes(out, "id", job_id_bytes(&job->id));
     reply_named_or_nil(out, "queue", !job->is_dummy, job_queue_name(job));
     reply_named_text(out, "state", job_state_name(job->state));
-    reply_named_or_zero(out, "repl", job->repl);
-    reply_named_or_zero(out, "ttl", job->etime_s - node_now_s(node));
-    reply_named_or_zero(out, "ctime", job->ctime_ns);
-    reply_named_or_zero(out, "delay", job->delay_s);
-    reply_named_or_zero(out, "retry", job->retry_s);
-    reply_named_or_zero(out, "nacks", job->nacks);
-    reply_named_or_zero(out, "additional-deliveries", job->redeliveries);
+    reply_named_clamped(out, "repl", job->repl);
+    reply_named_clamped(out, "ttl", job->etime_s - node_now_s(node));
+    reply_named_clamped(out, "ctime", job->ctime_ns);
+    reply_named_clamped(out, "delay", job->delay_s);
+    reply_named_clamped(out, "retry", job->retry_s);
+    reply_named_clamped(out, "nacks", job->nacks);
+    reply_named_clamped(out, "additional-deliveries", job->redeliveries);
     reply_named_nodes(out, "nodes-delivered", node, &job->holders);
     reply_named_nodes(out, "nodes-confirmed", node, &job->nodes_confirmed);
     if (job_may_be_queued(job)) {
-        reply_named_or_zero(out, "next-requeue-within", job->qtime_ms - now_ms);
+        reply_named_clamped(out, "next-requeue-within", job->qtime_ms - now_ms);
     } else {
         reply_text(out, "next-requeue-within");
         reply_nil(out);
     }
-    reply_named_or_zero(out, "next-awake-within", job_awake_ms(job) - now_ms);
+    reply_named_clamped(out, "next-awake-within", job_awake_ms(job) - now_ms);
     reply_named_or_nil(out, "body", !job->is_dummy, job_body(job));
-    reply_array_since(out, at);
+    reply_array_since(out, start);
 }
 
 /* ---- Commands ---- */
@@ -113,8 +113,8 @@ bool dequeue_one(struct node *node, const struct job_id *id)
     return job != NULL && job_dequeue(job);
 }
 
-/* Replies for how many of the jobs with the IDs in argv[1 …] the command had an effect. If an ID is invalid,
- * replies with an error and does nothing (§4). */
+/* Applies the command to each job ID argument and replies with the number of jobs affected. If any ID is
+ * malformed, replies with an error and modifies no jobs (§4). */
 void cmd_each_job(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct job_id id;
@@ -127,16 +127,16 @@ void cmd_each_job(struct client *client, const struct bytes *argv, size_t argc)
         }
     }
     for (size_t i = 1; i < argc && job_id_parse(argv[i], &id); i++)
-        count += client->command->act(client->node, &id);
+        count += client->command->job_fn(client->node, &id);
     reply_integer(&client->out, count);
 }
 
-static bool is_half_over(const struct job *job, int64_t now_ms)
+static bool is_past_half_ttl(const struct job *job, int64_t now_ms)
 {
     int64_t ctime_ms = job->ctime_ns / 1000000;
-    int64_t life_ms = (int64_t)job->etime_s * 1000 - ctime_ms;
+    int64_t ttl_ms = (int64_t)job->etime_s * 1000 - ctime_ms;
 
-    return now_ms - ctime_ms > life_ms / 2;
+    return now_ms - ctime_ms > ttl_ms / 2;
 }
 
 void cmd_working(struct client *client, const struct bytes *argv, size_t argc)
@@ -148,7 +148,7 @@ void cmd_working(struct client *client, const struct bytes *argv, size_t argc)
         reply_error(&client->out, ERROR_BAD_ID);
     } else if ((job = node_find_job(client->node, &id)) == NULL) {
         reply_error(&client->out, "NOJOB Job not known in the context of this node.");
-    } else if (is_half_over(job, node_now_ms(client->node))) {
+    } else if (is_past_half_ttl(job, node_now_ms(client->node))) {
         reply_error(&client->out,
                     "TOOLATE Half of job TTL already elapsed, you are no longer allowed to postpone "
                     "the next delivery.");

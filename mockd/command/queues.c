@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* QLEN, QPEEK, QSTAT, PAUSE (§5.8, §5.9). */
+/* The QLEN, QPEEK, QSTAT and PAUSE commands (§5.8, §5.9). */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 #include "mockd/node/message.h"
@@ -12,22 +12,22 @@ void cmd_qlen(struct client *client, const struct bytes *argv, size_t argc)
     reply_integer(&client->out, queue != NULL ? (int64_t)queue->jobs.count : 0);
 }
 
-/* A negative count means the youngest jobs, the youngest first. */
+/* Implements QPEEK. A negative count returns jobs from newest to oldest. */
 void cmd_qpeek(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct queue *queue = queue_find(client->node, argv[1]);
-    uint64_t all = queue != NULL ? queue->jobs.count : 0, shown;
+    uint64_t queue_len = queue != NULL ? queue->jobs.count : 0, reply_count;
     int64_t count;
 
     if (!bytes_to_integer(argv[2], &count)) {
         reply_error(&client->out, ERROR_NOT_AN_INTEGER);
         return;
     }
-    shown = count < 0 ? -(uint64_t)count : (uint64_t)count;
-    shown = shown < all ? shown : all;
-    reply_array(&client->out, shown);
-    for (size_t i = 0; i < shown; i++)
-        job_reply(&client->out, queue_job(queue, count < 0 ? all - 1 - i : i), false);
+    reply_count = count < 0 ? -(uint64_t)count : (uint64_t)count;
+    reply_count = reply_count < queue_len ? reply_count : queue_len;
+    reply_array(&client->out, reply_count);
+    for (size_t i = 0; i < reply_count; i++)
+        job_reply(&client->out, queue_job(queue, count < 0 ? queue_len - 1 - i : i), false);
 }
 
 void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
@@ -35,7 +35,7 @@ void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
     const struct queue *queue = queue_find(client->node, argv[1]);
     int64_t now_s = node_now_s(client->node);
     struct buffer *out = &client->out;
-    size_t at = out->size;
+    size_t start = out->size;
     struct node_set sources = {0};
 
     if (queue == NULL) {
@@ -55,31 +55,31 @@ void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
     reply_named_integer(out, "jobs-in", (int64_t)queue->jobs_in);
     reply_named_integer(out, "jobs-out", (int64_t)queue->jobs_out);
     reply_named_text(out, "pause", queue_pause_name(queue->pause));
-    reply_array_since(out, at);
+    reply_array_since(out, start);
 }
 
-/* The words add up: `in out` is `all`, and `none` clears what came before. Without any it only asks. */
+/* Implements PAUSE. Options accumulate, so "in out" equals "all", and "none" clears any earlier options. */
 void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
 {
-    bool is_given = false, is_bcast = false;
+    bool has_state = false, is_bcast = false;
     unsigned state = 0;
 
     for (size_t i = 2; i < argc; i++) {
-        unsigned named = 0;
+        unsigned flags = 0;
 
         is_bcast |= bytes_is_word(argv[i], "bcast");
         if (bytes_is_word(argv[i], "bcast") || bytes_is_word(argv[i], "state"))
             continue;
-        while (named <= PAUSED_ALL && !bytes_is_word(argv[i], queue_pause_name(named)))
-            named++;
-        if (named > PAUSED_ALL) {
+        while (flags <= PAUSED_ALL && !bytes_is_word(argv[i], queue_pause_name(flags)))
+            flags++;
+        if (flags > PAUSED_ALL) {
             reply_error(&client->out, ERROR_SYNTAX);
             return;
         }
-        state = named == 0 ? 0 : state | named;
-        is_given = true;
+        state = flags == 0 ? 0 : state | flags;
+        has_state = true;
     }
-    if (is_given)
+    if (has_state)
         queue_pause(client->node, argv[1], state);
     state = queue_get_pause(client->node, argv[1]);
     if (is_bcast)

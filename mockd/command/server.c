@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* PING, AUTH, TIME, SHUTDOWN, BGREWRITEAOF, MONITOR (§2.2). */
+/* The PING, AUTH, TIME, SHUTDOWN, BGREWRITEAOF and MONITOR commands (§2.2). */
 #include "mockd/base/reply.h"
 #include "mockd/command/handlers.h"
 
@@ -13,7 +13,7 @@ void cmd_ping(struct client *client, const struct bytes *argv, size_t argc)
         reply_status(&client->out, "PONG");
 }
 
-/* A wrong password ends an earlier authentication. */
+/* Implements AUTH. An incorrect password revokes any earlier authentication. */
 void cmd_auth(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct bytes password = config_text(&client->node->config, CONFIG_REQUIREPASS);
@@ -43,26 +43,27 @@ void cmd_shutdown(struct client *client, const struct bytes *argv, size_t argc)
     if (argc == 1)
         node_exit(client->node, NULL);
     else if (argc == 2 && bytes_is_word(argv[1], "rewrite-aof"))
-        cmd_absent_subcommand(client, argv, argc);
+        cmd_unsupported_subcommand(client, argv, argc);
     else
         reply_error(&client->out, ERROR_SYNTAX);
 }
 
-/* Client test suites send this command. The rewrite itself is not simulated. */
+/* Accepts BGREWRITEAOF without rewriting the AOF. This stub exists because client test suites use it. */
 void cmd_bgrewriteaof(struct client *client, const struct bytes *argv, size_t argc)
 {
     reply_status(&client->out, "Background append only file rewriting started");
 }
 
-/* What only administrators of real servers ask for. */
-void cmd_absent(struct client *client, const struct bytes *argv, size_t argc)
+/* Rejects an administrative command that mockd does not implement. */
+void cmd_unsupported(struct client *client, const struct bytes *argv, size_t argc)
 {
-    reply_error(&client->out, "ERR mockd does not have '%.*s'", BYTES_ARG(argv[0]));
+    reply_error(&client->out, "ERR '%.*s' is not supported by mockd", BYTES_ARG(argv[0]));
 }
 
-void cmd_absent_subcommand(struct client *client, const struct bytes *argv, size_t argc)
+void cmd_unsupported_subcommand(struct client *client, const struct bytes *argv, size_t argc)
 {
-    reply_error(&client->out, "ERR mockd does not have '%.*s %.*s'", BYTES_ARG(argv[0]), BYTES_ARG(argv[1]));
+    reply_error(&client->out, "ERR '%.*s %.*s' is not supported by mockd", BYTES_ARG(argv[0]),
+                BYTES_ARG(argv[1]));
 }
 
 void cmd_monitor(struct client *client, const struct bytes *argv, size_t argc)
