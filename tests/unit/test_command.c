@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What scenarios cannot have: renamed commands, and exact amounts of memory. */
+/* Tests commands in conditions that scenarios cannot set up, such as exact memory usage or I/O errors. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/node.h"
 #include "mockd/server/host_files.h"
@@ -10,69 +10,69 @@
 #include <string.h>
 #include <unistd.h>
 
-struct world {
+struct fixture {
     struct disk disk;
     struct mockd *cluster;
     struct mockd_conn *conn;
     char reply[4096];
 };
 
-static void start(struct world *world, const char *config)
+static void start_node(struct fixture *f, const char *config)
 {
-    disk_replace(&world->disk, DISK_CONFIG, bytes_of(config));
-    world->cluster = cluster_new(&(struct cluster_options){.disks = &world->disk});
-    world->conn = mockd_connect(world->cluster, "A");
+    disk_replace(&f->disk, DISK_CONFIG, bytes_of(config));
+    f->cluster = cluster_new(&(struct cluster_options){.disks = &f->disk});
+    f->conn = mockd_connect(f->cluster, "A");
 }
 
 static int set_up(void **state)
 {
-    *state = xcalloc(1, sizeof(struct world));
+    *state = xcalloc(1, sizeof(struct fixture));
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct world *world = *state;
+    struct fixture *f = *state;
 
-    mockd_close(world->conn);
-    mockd_free(world->cluster);
-    disk_fini(&world->disk);
-    free(world);
+    mockd_close(f->conn);
+    mockd_free(f->cluster);
+    disk_fini(&f->disk);
+    free(f);
     return 0;
 }
 
-/* Returns the reply, which is valid until the next call. */
-static const char *ask(struct world *world, const char *command)
+/* Sends `command` and returns the reply, which is valid until the next call. */
+static const char *run_command(struct fixture *f, const char *command)
 {
     ssize_t size;
 
-    mockd_send(world->conn, command, strlen(command));
-    mockd_send(world->conn, "\r\n", 2);
-    assert_int_equal(mockd_advance(world->cluster, 0), 0);
-    size = mockd_recv(world->conn, world->reply, sizeof(world->reply) - 1);
+    mockd_send(f->conn, command, strlen(command));
+    mockd_send(f->conn, "\r\n", 2);
+    assert_int_equal(mockd_advance(f->cluster, 0), 0);
+    size = mockd_recv(f->conn, f->reply, sizeof(f->reply) - 1);
     assert_true(size >= 0);
-    world->reply[size] = '\0';
-    return world->reply;
+    f->reply[size] = '\0';
+    return f->reply;
 }
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(info_has_the_process_that_the_node_runs_in, struct world *world)
+TEST(info_reports_process_id, struct fixture *f)
 {
-    world->cluster = cluster_new(&(struct cluster_options){.pid = 4711});
-    world->conn = mockd_connect(world->cluster, "A");
-    assert_non_null(strstr(ask(world, "INFO server"), "\nprocess_id:4711\r\n"));
+    f->cluster = cluster_new(&(struct cluster_options){.pid = 4711});
+    f->conn = mockd_connect(f->cluster, "A");
+    assert_non_null(strstr(run_command(f, "INFO server"), "\nprocess_id:4711\r\n"));
 }
 
-/* Fills the node's memory to this number of bytes with the body of one job. */
-static void use_memory(struct world *world, int64_t bytes)
+/* Replaces all jobs with a single job that brings the node's memory usage to exactly `bytes`. */
+static void use_memory(struct fixture *f, int64_t bytes)
 {
-    struct node *node = world->cluster->processes[0].node;
+    struct node *node = f->cluster->processes[0].node;
     struct buffer add = {0};
     size_t size = 100000;
 
-    ask(world, "DEBUG FLUSHALL");
+    run_command(f, "DEBUG FLUSHALL");
     for (int i = 0; i < 2; i++) {
         add.size = 0;
         buffer_printf(&add, "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%zu\r\n", size);
@@ -80,21 +80,21 @@ static void use_memory(struct world *world, int64_t bytes)
         add.size += size;
         buffer_add_text(&add, "\r\n$1\r\n0");
         buffer_add(&add, "", 1);
-        ask(world, add.data);
+        run_command(f, add.data);
         if (i == 0) {
             size += (size_t)(bytes - node->memory_bytes);
-            ask(world, "DEBUG FLUSHALL");
+            run_command(f, "DEBUG FLUSHALL");
         }
     }
     assert_int_equal(node->memory_bytes, bytes);
     buffer_fini(&add);
 }
 
-TEST(memory_is_shown_in_the_largest_unit, struct world *world)
+TEST(info_memory_uses_largest_unit, struct fixture *f)
 {
     static const struct {
         int64_t bytes;
-        const char *shown;
+        const char *human;
     } rows[] = {
         {1048575, "1024.00K"},
         {1048576, "1.00M"},
@@ -103,47 +103,47 @@ TEST(memory_is_shown_in_the_largest_unit, struct world *world)
     };
     char expected[200];
 
-    start(world, "maxmemory 10gb\n");
+    start_node(f, "maxmemory 10gb\n");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        use_memory(world, rows[i].bytes);
+        use_memory(f, rows[i].bytes);
         snprintf(expected, sizeof(expected),
                  "# Memory\r\nused_memory:%lld\r\nused_memory_human:%s\r\nused_memory_rss:%lld\r\n"
                  "used_memory_peak:%lld\r\nused_memory_peak_human:%s\r\n",
-                 (long long)rows[i].bytes, rows[i].shown, (long long)rows[i].bytes, (long long)rows[i].bytes,
-                 rows[i].shown);
-        assert_non_null(strstr(ask(world, "INFO memory"), expected));
+                 (long long)rows[i].bytes, rows[i].human, (long long)rows[i].bytes, (long long)rows[i].bytes,
+                 rows[i].human);
+        assert_non_null(strstr(run_command(f, "INFO memory"), expected));
     }
 }
 
-TEST(what_cannot_be_saved_is_told, struct world *world)
+TEST(config_save_errors_are_reported, struct fixture *f)
 {
     char dir[] = "conf.XXXXXX", path[40];
 
-    start(world, "hz 10\n");
-    assert_string_equal(ask(world, "CLUSTER SAVECONFIG"), "+OK\r\n");
+    start_node(f, "hz 10\n");
+    assert_string_equal(run_command(f, "CLUSTER SAVECONFIG"), "+OK\r\n");
     assert_non_null(mkdtemp(dir));
     snprintf(path, sizeof(path), "%s/nodes.conf", dir);
-    assert_int_equal(host_file_load(&world->disk, DISK_NODES_CONF, path), 0);
+    assert_int_equal(host_file_load(&f->disk, DISK_NODES_CONF, path), 0);
     assert_int_equal(unlink(path), 0);
     assert_int_equal(rmdir(dir), 0);
-    assert_string_equal(ask(world, "CLUSTER SAVECONFIG"),
+    assert_string_equal(run_command(f, "CLUSTER SAVECONFIG"),
                         "-ERR error saving the cluster node config: No such file or directory\r\n");
-    assert_int_equal(host_file_load(&world->disk, DISK_CONFIG, "no/such"), 0);
-    assert_string_equal(ask(world, "CONFIG REWRITE"),
+    assert_int_equal(host_file_load(&f->disk, DISK_CONFIG, "no/such"), 0);
+    assert_string_equal(run_command(f, "CONFIG REWRITE"),
                         "-ERR Rewriting config file: No such file or directory\r\n");
 }
 
-/* Replies do not depend on the order in which nodes have met. */
-TEST(nodes_are_listed_in_the_order_of_their_ids, struct world *world)
+/* Nodes are sorted by ID so that replies do not depend on the order in which the nodes met. */
+TEST(show_lists_nodes_sorted_by_id, struct fixture *f)
 {
     enum { NODES = 9, ID_SIZE = 40 };
     char show[5 + ID_SIZE + 1] = "SHOW ";
     const char *at, *last = "";
 
-    world->cluster = mockd_new(&(struct mockd_options){.nodes = NODES});
-    world->conn = mockd_connect(world->cluster, "E");
-    memcpy(show + 5, ask(world, "ADDJOB q body 0 REPLICATE 9 ASYNC") + 1, ID_SIZE);
-    at = strstr(ask(world, show), "nodes-delivered\r\n*9\r\n");
+    f->cluster = mockd_new(&(struct mockd_options){.nodes = NODES});
+    f->conn = mockd_connect(f->cluster, "E");
+    memcpy(show + 5, run_command(f, "ADDJOB q body 0 REPLICATE 9 ASYNC") + 1, ID_SIZE);
+    at = strstr(run_command(f, show), "nodes-delivered\r\n*9\r\n");
     assert_non_null(at);
     for (int i = 0; i < NODES; i++, last = at) {
         at = strstr(at, "$40\r\n") + 5;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* How the sweep of a real server reads what a test sends, and calls its commands. */
+/* Tests how the fault proxy parses Redis requests and names their commands. */
 #include "scenarios/scn/proxy/command_name.h"
 #include "scenarios/scn/proxy/proxy_step.h"
 #include "scenarios/scn/proxy/redis_request.h"
@@ -24,7 +24,7 @@ static void assert_request(const char *sent, ssize_t size, size_t argc, const ch
     redis_request_fini(&request);
 }
 
-TEST_NO_FIXTURE(requests_are_found_as_redis_does)
+TEST_NO_FIXTURE(parses_multibulk_and_inline_requests)
 {
     assert_request("*2\r\n$3\r\nGET\r\n$1\r\na\r\nnext", 20, 2, "a");
     assert_request("SET a 'b c'\r\nnext", 13, 3, "b c");
@@ -36,16 +36,16 @@ TEST_NO_FIXTURE(requests_are_found_as_redis_does)
     assert_request("*-1\r\n", 5, 0, "");
 }
 
-TEST_NO_FIXTURE(an_incomplete_request_has_no_size)
+TEST_NO_FIXTURE(incomplete_request_returns_zero)
 {
     assert_request("", 0, 0, "");
     assert_request("*2\r\n$3\r\nGET\r\n$1\r\n", 0, 0, "");
     assert_request("*1\r\n$4\r\nPING\r", 0, 0, "");
     assert_request("PING", 0, 0, "");
-    assert_request("*1048576\r\n", 0, 0, ""); /* the greatest number of words */
+    assert_request("*1048576\r\n", 0, 0, ""); /* maximum argument count */
 }
 
-TEST_NO_FIXTURE(a_protocol_error_is_left_to_the_server)
+TEST_NO_FIXTURE(malformed_request_is_protocol_error)
 {
     assert_request("*1\r\n%3\r\nfoo\r\n", -1, 0, "");
     assert_request("*x\r\n", -1, 0, "");
@@ -55,7 +55,7 @@ TEST_NO_FIXTURE(a_protocol_error_is_left_to_the_server)
     assert_request("*1048577\r\n", -1, 0, "");
 }
 
-TEST_NO_FIXTURE(a_line_cannot_have_a_nul)
+TEST_NO_FIXTURE(inline_request_rejects_nul_byte)
 {
     struct redis_request request = {0};
 
@@ -66,7 +66,7 @@ TEST_NO_FIXTURE(a_line_cannot_have_a_nul)
     redis_request_fini(&request);
 }
 
-TEST_NO_FIXTURE(words_of_an_earlier_request_are_gone)
+TEST_NO_FIXTURE(parser_discards_previous_arguments)
 {
     struct redis_request request = {0};
 
@@ -78,8 +78,8 @@ TEST_NO_FIXTURE(words_of_an_earlier_request_are_gone)
     redis_request_fini(&request);
 }
 
-/* Redis closes the connection after 64 KB. */
-TEST_NO_FIXTURE(a_line_without_an_end_is_a_protocol_error)
+/* Redis closes the connection if an unterminated line exceeds 64 KB. */
+TEST_NO_FIXTURE(overlong_line_is_protocol_error)
 {
     static char line[65537];
     struct redis_request request = {0};
@@ -93,34 +93,34 @@ TEST_NO_FIXTURE(a_line_without_an_end_is_a_protocol_error)
     redis_request_fini(&request);
 }
 
-/* ---- Names ---- */
+/* ---- Command names ---- */
 
-/* Of RFC 3174. */
-TEST_NO_FIXTURE(sha1_is_that_of_the_rfc)
+/* The test vectors come from RFC 3174 and from sha1sum. */
+TEST_NO_FIXTURE(sha1_matches_test_vectors)
 {
     char text[SHA1_TEXT_SIZE];
 
     static const struct {
         size_t size;
         const char *text;
-    } of_letters[] = {/* the output of sha1sum for abc...xyzabc..., on both sides of the limits of a block */
-                      {1, "86f7e437faa5a7fce15d1ddcb9eaeaea377667b8"},
-                      {55, "a617d006d1ca12671785098a19a87fe58443bde9"},
-                      {56, "4ad5bb7ae3c4024768d364b77c52128ea3cffebe"},
-                      {63, "fc8a5ab77259625085ead3ec96515b3b8d933fad"},
-                      {64, "93249d4c2f8903ebf41ac358473148ae6ddd7042"},
-                      {65, "cf2a63cc308225cf07b498d2309a01dd0df52f67"},
-                      {119, "edd0f1133d0e4ca5f3e98bb7e0295f31d20d2cdb"},
-                      {120, "23a58eee587aa1f50d19a969ab36a3fe3e88c393"},
-                      {128, "3698f9beb7cdf5b1e1ce786672fb234143d4df89"},
-                      {100000, "807fab54d72457cf4bf06cbd68d831f2a87fb08c"}};
+    } vectors[] = {/* sha1sum of the repeated alphabet, at lengths around block boundaries */
+                   {1, "86f7e437faa5a7fce15d1ddcb9eaeaea377667b8"},
+                   {55, "a617d006d1ca12671785098a19a87fe58443bde9"},
+                   {56, "4ad5bb7ae3c4024768d364b77c52128ea3cffebe"},
+                   {63, "fc8a5ab77259625085ead3ec96515b3b8d933fad"},
+                   {64, "93249d4c2f8903ebf41ac358473148ae6ddd7042"},
+                   {65, "cf2a63cc308225cf07b498d2309a01dd0df52f67"},
+                   {119, "edd0f1133d0e4ca5f3e98bb7e0295f31d20d2cdb"},
+                   {120, "23a58eee587aa1f50d19a969ab36a3fe3e88c393"},
+                   {128, "3698f9beb7cdf5b1e1ce786672fb234143d4df89"},
+                   {100000, "807fab54d72457cf4bf06cbd68d831f2a87fb08c"}};
     static char letters[100000];
 
     for (size_t i = 0; i < sizeof(letters); i++)
         letters[i] = (char)('a' + i % 26);
-    for (size_t i = 0; i < ARRAY_LEN(of_letters); i++) {
-        sha1_write((struct bytes){letters, of_letters[i].size}, text);
-        assert_string_equal(text, of_letters[i].text);
+    for (size_t i = 0; i < ARRAY_LEN(vectors); i++) {
+        sha1_write((struct bytes){letters, vectors[i].size}, text);
+        assert_string_equal(text, vectors[i].text);
     }
     sha1_write(bytes_of("abc"), text);
     assert_string_equal(text, "a9993e364706816aba3e25717850c26c9cd0d89d");
@@ -130,50 +130,50 @@ TEST_NO_FIXTURE(sha1_is_that_of_the_rfc)
     assert_string_equal(text, "da39a3ee5e6b4b0d3255bfef95601890afd80709");
 }
 
-/* Returns the name of EVAL or EVALSHA with this script, no key, and one argument. */
-static struct bytes name_of(struct scripts *scripts, struct arena *arena, const char *command,
-                            const char *script, const char *argument)
+/* Returns the command name for an EVAL or EVALSHA request with no keys and one argument. */
+static struct bytes eval_name(struct scripts *scripts, struct arena *arena, const char *command,
+                              const char *script, const char *argument)
 {
     const struct bytes argv[] = {bytes_of(command), bytes_of(script), bytes_of("0"), bytes_of(argument)};
 
     return command_name(scripts, arena, argv, ARRAY_LEN(argv));
 }
 
-TEST_NO_FIXTURE(a_script_is_called_by_its_first_words_however_it_is_run)
+TEST_NO_FIXTURE(eval_and_evalsha_share_script_name)
 {
     struct scripts scripts = {0};
     struct arena arena = {0};
     char hash[SHA1_TEXT_SIZE];
-    struct bytes name = name_of(&scripts, &arena, "EVAL", "-- Adds a job.\nreturn 1", "x");
+    struct bytes name = eval_name(&scripts, &arena, "EVAL", "-- Adds a job.\nreturn 1", "x");
 
     sha1_write(bytes_of("-- Adds a job.\nreturn 1"), hash);
     assert_true(bytes_has_prefix(name, "adds-a-job#"));
-    assert_true(bytes_equal(name_of(&scripts, &arena, "evalsha", hash, "x"), name));
+    assert_true(bytes_equal(eval_name(&scripts, &arena, "evalsha", hash, "x"), name));
     assert_true(command_is(name, bytes_of("adds-a-job")));
     assert_false(command_is(name, bytes_of("adds-a-job#0000")));
     arena_fini(&arena);
 }
 
-TEST_NO_FIXTURE(a_title_has_up_to_24_characters_in_whole_words)
+TEST_NO_FIXTURE(long_title_is_truncated_at_word_boundary)
 {
     static const struct {
         const char *script, *title;
-    } all[] = {{"-- Adds a job to the queues of all", "adds-a-job-to-the-queues"},
-               {"-- Adds a job to the mailbox", "adds-a-job-to-the"},
-               {"-- Add it!\nreturn 1", "add-it"},
-               {"\n  \n-- Take it\nreturn 1", "take-it"},
-               {"--\n--", "script"}};
+    } rows[] = {{"-- Adds a job to the queues of all", "adds-a-job-to-the-queues"},
+                {"-- Adds a job to the mailbox", "adds-a-job-to-the"},
+                {"-- Add it!\nreturn 1", "add-it"},
+                {"\n  \n-- Take it\nreturn 1", "take-it"},
+                {"--\n--", "script"}};
     struct scripts scripts = {0};
     struct arena arena = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_true(
-            bytes_is(command_title(name_of(&scripts, &arena, "EVAL", all[i].script, "x")), all[i].title));
+            bytes_is(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
     arena_fini(&arena);
 }
 
-/* The server knows a script from SCRIPT LOAD on. */
-TEST_NO_FIXTURE(a_script_has_its_name_once_it_was_loaded)
+/* An EVALSHA request can be named after its script once SCRIPT LOAD has supplied the source. */
+TEST_NO_FIXTURE(script_load_registers_script_name)
 {
     const struct bytes load[] = {bytes_of("script"), bytes_of("load"), bytes_of("-- Take\nreturn 1")};
     struct scripts scripts = {0};
@@ -181,45 +181,45 @@ TEST_NO_FIXTURE(a_script_has_its_name_once_it_was_loaded)
     char hash[SHA1_TEXT_SIZE];
 
     sha1_write(load[2], hash);
-    assert_true(bytes_is(name_of(&scripts, &arena, "evalsha", hash, "x"), "EVALSHA"));
+    assert_true(bytes_is(eval_name(&scripts, &arena, "evalsha", hash, "x"), "EVALSHA"));
     assert_true(bytes_is(command_name(&scripts, &arena, load, 3), "SCRIPT"));
-    assert_true(bytes_has_prefix(name_of(&scripts, &arena, "EVALSHA_RO", hash, "x"), "take#"));
+    assert_true(bytes_has_prefix(eval_name(&scripts, &arena, "EVALSHA_RO", hash, "x"), "take#"));
     assert_true(bytes_has_prefix(
-        name_of(&scripts, &arena, "evalsha", capitals(&arena, bytes_of(hash)).data, "x"), "take#"));
-    assert_true(bytes_has_prefix(name_of(&scripts, &arena, "eval_ro", "-- Look\nreturn 1", "x"), "look#"));
+        eval_name(&scripts, &arena, "evalsha", capitals(&arena, bytes_of(hash)).data, "x"), "take#"));
+    assert_true(bytes_has_prefix(eval_name(&scripts, &arena, "eval_ro", "-- Look\nreturn 1", "x"), "look#"));
     arena_fini(&arena);
 }
 
-TEST_NO_FIXTURE(a_licence_is_no_name)
+TEST_NO_FIXTURE(script_title_skips_license_header)
 {
     static const struct {
         const char *script, *title;
-    } all[] = {
+    } rows[] = {
         {"-- This is free.\n-- Copyright Ada\n\n-- License: any\n\n-- dispatch(\nreturn 1", "dispatch"},
         {"-- copyright\n\n-- a", "a"},
         {"-- Licence\n\n-- b", "b"},
         {"-- license\n\n-- c", "c"},
         {"  -- licence\n\n\n-- d", "d"},
-        {"-- Copyright Ada\nreturn 1", "copyright-ada"},  /* there is nothing else */
-        {"local license = 1\n\n-- e", "local-license-1"}, /* no comment */
+        {"-- Copyright Ada\nreturn 1", "copyright-ada"},  /* no other comment to use */
+        {"local license = 1\n\n-- e", "local-license-1"}, /* code, not a license comment */
         {"-- Adds a job\n\n-- Copyright Ada\n\n-- f", "adds-a-job"},
     };
     struct scripts scripts = {0};
     struct arena arena = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_true(
-            bytes_is(command_title(name_of(&scripts, &arena, "EVAL", all[i].script, "x")), all[i].title));
+            bytes_is(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
     arena_fini(&arena);
 }
 
-/* Only if it compares it with fixed words that are names. */
-TEST_NO_FIXTURE(the_first_argument_may_tell_what_a_script_does)
+/* The first argument counts as a subcommand only if the script compares against that literal word. */
+TEST_NO_FIXTURE(first_argument_can_select_subcommand)
 {
     static const struct {
         const char *script, *argument;
-        bool is_told;
-    } all[] = {
+        bool is_subcommand;
+    } rows[] = {
         {"return a == 'take'", "take", true},
         {"return a==\"take\"", "take", true},
         {"return a ~= 'take-1_b' or 2", "take-1_b", true},
@@ -236,23 +236,24 @@ TEST_NO_FIXTURE(the_first_argument_may_tell_what_a_script_does)
         {"return a == ''", "", false},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct scripts scripts = {0};
         struct arena arena = {0};
-        struct bytes name = name_of(&scripts, &arena, "EVAL", all[i].script, all[i].argument);
+        struct bytes name = eval_name(&scripts, &arena, "EVAL", rows[i].script, rows[i].argument);
         const char *colon = memchr(name.data, ':', name.size);
 
-        if ((colon != NULL) != all[i].is_told || (colon != NULL && strcmp(colon + 1, all[i].argument) != 0))
-            fail_msg("%s has the name %.*s", all[i].script, BYTES_ARG(name));
+        if ((colon != NULL) != rows[i].is_subcommand ||
+            (colon != NULL && strcmp(colon + 1, rows[i].argument) != 0))
+            fail_msg("script %s has unexpected name %.*s", rows[i].script, BYTES_ARG(name));
         arena_fini(&arena);
     }
 }
 
-TEST_NO_FIXTURE(people_may_leave_out_what_all_names_have)
+TEST_NO_FIXTURE(command_names_can_be_abbreviated)
 {
     static const struct {
-        const char *names[5], *shown[5];
-    } all[] = {
+        const char *names[5], *shortened[5];
+    } rows[] = {
         {{"take#1111:fetch", "take#1111:ack", "add#3333:all", "GET", "take#1111"},
          {"take:fetch", "take:ack", "add", "GET", "take"}},
         {{"take#1111:fetch", "take#2222:fetch", "take#2222:ack", "add#3333", "add#3334"},
@@ -262,7 +263,7 @@ TEST_NO_FIXTURE(people_may_leave_out_what_all_names_have)
     };
     static const struct {
         const char *name, *wanted;
-        bool is_it;
+        bool matches;
     } wanted[] = {
         {"take#1111:fetch", "take", true},
         {"take#1111:fetch", "take#1111", true},
@@ -283,17 +284,18 @@ TEST_NO_FIXTURE(people_may_leave_out_what_all_names_have)
     };
     struct arena arena = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(all); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct bytes names[5];
 
         for (size_t name = 0; name < 5; name++)
-            names[name] = bytes_of(all[i].names[name]);
+            names[name] = bytes_of(rows[i].names[name]);
         for (size_t name = 0; name < 5; name++)
-            assert_true(bytes_is(command_shorten(&arena, names[name], names, 5), all[i].shown[name]));
+            assert_true(bytes_is(command_shorten(&arena, names[name], names, 5), rows[i].shortened[name]));
     }
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
-        if (command_is(bytes_of(wanted[i].name), bytes_of(wanted[i].wanted)) != wanted[i].is_it)
-            fail_msg("%s is%s %s", wanted[i].name, wanted[i].is_it ? " not" : "", wanted[i].wanted);
+        if (command_is(bytes_of(wanted[i].name), bytes_of(wanted[i].wanted)) != wanted[i].matches)
+            fail_msg("%s should%s match %s", wanted[i].name, wanted[i].matches ? "" : " not",
+                     wanted[i].wanted);
     assert_true(command_is_script(bytes_of("take#1111")));
     assert_false(command_is_script(bytes_of("GET")));
     assert_true(bytes_is(command_title(bytes_of("take#1111:fetch")), "take"));
@@ -301,12 +303,12 @@ TEST_NO_FIXTURE(people_may_leave_out_what_all_names_have)
     arena_fini(&arena);
 }
 
-/* Clients may shuffle the keys, and some have another name each time. */
-TEST_NO_FIXTURE(commands_that_wait_are_told_apart_by_their_keys)
+/* Names must be stable even if a client shuffles its keys or includes a random ID in them. */
+TEST_NO_FIXTURE(blocking_pop_name_includes_key)
 {
     static const struct {
         const char *request, *name;
-    } cases[] = {
+    } rows[] = {
         {"brpop orders 1", "BRPOP:orders"},
         {"BRPOP urgent orders mail 0", "BRPOP:mail"},
         {"BRPOP 6f1ed002-ab55-3bd5-9fee-d2b0b0b8bd1a.reply.celery.pidbox 1", "BRPOP:*.reply.celery.pidbox"},
@@ -319,22 +321,22 @@ TEST_NO_FIXTURE(commands_that_wait_are_told_apart_by_their_keys)
     struct scripts scripts = {0};
     struct arena arena = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct bytes argv[8], rest = bytes_of(cases[i].request), name;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct bytes argv[8], rest = bytes_of(rows[i].request), name;
         size_t argc = 0;
 
         while (rest.size > 0)
             argv[argc++] = bytes_cut(&rest, ' ');
         name = command_name(&scripts, &arena, argv, argc);
-        if (!bytes_is(name, cases[i].name))
-            fail_msg("%s is called %.*s", cases[i].request, BYTES_ARG(name));
-        assert_int_equal(command_is_pop(name), i + 1 < ARRAY_LEN(cases));
+        if (!bytes_is(name, rows[i].name))
+            fail_msg("request %s has unexpected name %.*s", rows[i].request, BYTES_ARG(name));
+        assert_int_equal(command_is_pop(name), i + 1 < ARRAY_LEN(rows));
     }
     arena_fini(&arena);
 }
 
-/* The argument that tells comes behind the keys. */
-TEST_NO_FIXTURE(keys_are_no_arguments)
+/* The subcommand is the first argument after the keys. */
+TEST_NO_FIXTURE(subcommand_detection_skips_keys)
 {
     const struct bytes argv[] = {bytes_of("EVAL"),
                                  bytes_of("-- Queue\nif ARGV[1] == 'add' then return 1 end"), bytes_of("1"),
@@ -351,8 +353,8 @@ RUN_TESTS
 
 /* ---- Faults ---- */
 
-/* Reads a step that the proxy takes. */
-static struct proxy_step step_of(const char *text)
+/* Parses a step and asserts that the proxy accepts it. */
+static struct proxy_step parse_step(const char *text)
 {
     struct buffer error = {0};
     struct proxy_step step;
@@ -361,7 +363,7 @@ static struct proxy_step step_of(const char *text)
     return step;
 }
 
-TEST_NO_FIXTURE(the_proxy_takes_the_step_of_each_fault_of_a_real_server)
+TEST_NO_FIXTURE(proxy_accepts_every_real_server_fault)
 {
     for (size_t i = 0; fault_kind(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind(i);
@@ -373,12 +375,12 @@ TEST_NO_FIXTURE(the_proxy_takes_the_step_of_each_fault_of_a_real_server)
         if ((kind->where & REAL_SERVER) == 0)
             continue;
         fault_print(&fault, &text);
-        step = step_of(text.data);
+        step = parse_step(text.data);
         assert_ptr_equal(fault_find(step.action->name), kind);
         assert_int_equal(step.action->workers_only, (kind->where & WORKERS) != 0);
         assert_true(bytes_equal(step.command, fault.command));
         assert_int_equal(step.after, fault.after);
         buffer_fini(&text);
     }
-    assert_int_equal(step_of("refuse A for 1300ms").command.size, 0);
+    assert_int_equal(parse_step("refuse A for 1300ms").command.size, 0);
 }

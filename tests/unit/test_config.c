@@ -2,7 +2,7 @@
 #include "mockd/node/config.h"
 #include "tests/support/test.h"
 
-TEST_NO_FIXTURE(a_line_sets_a_parameter)
+TEST_NO_FIXTURE(config_line_sets_parameter)
 {
     static const struct {
         const char *line;
@@ -31,7 +31,7 @@ TEST_NO_FIXTURE(a_line_sets_a_parameter)
     }
 }
 
-TEST_NO_FIXTURE(a_bad_line_is_returned)
+TEST_NO_FIXTURE(parser_returns_first_invalid_line)
 {
     static const char *const lines[] = {"frob 1", "port", "port 65536", "appendonly maybe", "bind \"a"};
 
@@ -48,7 +48,7 @@ TEST_NO_FIXTURE(a_bad_line_is_returned)
     }
 }
 
-TEST_NO_FIXTURE(a_rewrite_keeps_other_lines)
+TEST_NO_FIXTURE(rewrite_preserves_unrelated_lines)
 {
     struct disk disk = {0};
     struct config config;
@@ -63,15 +63,15 @@ TEST_NO_FIXTURE(a_rewrite_keeps_other_lines)
     disk_fini(&disk);
 }
 
-TEST_NO_FIXTURE(lines_for_config_set_are_accepted_if_all_are_valid)
+TEST_NO_FIXTURE(config_set_requires_all_lines_valid)
 {
     assert_true(config_accepts(bytes_of("")));
     assert_true(config_accepts(bytes_of("timeout 5\nhz 3\n")));
     assert_false(config_accepts(bytes_of("hz 3\ntimeout -1\n")));
-    assert_true(config_accepts(bytes_of("appendfsync always\n"))); /* it has no effect */
+    assert_true(config_accepts(bytes_of("appendfsync always\n"))); /* accepted but ignored */
     assert_false(config_accepts(bytes_of("requirepass a\"b\n")));
     assert_false(config_accepts(bytes_of("frob 1\nhz 3\n")));
-    assert_false(config_accepts(bytes_of("port 7712\n"))); /* only the file has it */
+    assert_false(config_accepts(bytes_of("port 7712\n"))); /* valid only in the config file */
 }
 
 RUN_TESTS

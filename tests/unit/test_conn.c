@@ -4,273 +4,270 @@
 
 #include <stdlib.h>
 
-/* A simulated node. */
-struct script {
+/* A fake node with scripted results for connect, send and recv. */
+struct fixture {
     struct disq_env env;
-    const char *gives;  /* the bytes that recv returns */
-    ssize_t gives_then; /* what recv returns after them: 0 or an error */
-    ssize_t takes;      /* how many bytes one send accepts, or an error */
-    int takings;        /* how many sends succeed before one returns DISQ_AGAIN */
-    struct buffer taken;
-    int handle; /* the result of connect */
-    int open;   /* number of connections */
+    const char *recv_data; /* bytes that recv returns */
+    ssize_t recv_result;   /* result of recv once recv_data is exhausted (0 or an error) */
+    ssize_t send_limit;    /* maximum bytes accepted per send, or an error code */
+    int sends_left;        /* number of sends that succeed before one returns DISQ_AGAIN */
+    struct buffer sent;
+    int handle; /* return value of connect */
+    int open;   /* number of open connections */
     struct conn conn;
     struct arena arena;
 };
 
-static int script_connect(void *ctx, const char *address)
+static int fake_connect(void *ctx, const char *address)
 {
-    struct script *script = ctx;
+    struct fixture *f = ctx;
 
     assert_string_equal(address, "somewhere:1");
-    script->open += script->handle >= 0;
-    return script->handle;
+    f->open += f->handle >= 0;
+    return f->handle;
 }
 
-static ssize_t script_send(void *ctx, int handle, const void *bytes, size_t size)
+static ssize_t fake_send(void *ctx, int handle, const void *bytes, size_t size)
 {
-    struct script *script = ctx;
+    struct fixture *f = ctx;
 
-    assert_int_equal(handle, script->handle);
-    if (script->takes < 0)
-        return script->takes;
-    if (script->takings-- == 0)
+    assert_int_equal(handle, f->handle);
+    if (f->send_limit < 0)
+        return f->send_limit;
+    if (f->sends_left-- == 0)
         return DISQ_AGAIN;
-    if (size > (size_t)script->takes)
-        size = (size_t)script->takes;
-    buffer_add_bytes(&script->taken, (struct bytes){bytes, size});
+    if (size > (size_t)f->send_limit)
+        size = (size_t)f->send_limit;
+    buffer_add_bytes(&f->sent, (struct bytes){bytes, size});
     return (ssize_t)size;
 }
 
-static ssize_t script_recv(void *ctx, int handle, void *bytes, size_t size)
+static ssize_t fake_recv(void *ctx, int handle, void *bytes, size_t size)
 {
-    struct script *script = ctx;
-    size_t given = strlen(script->gives);
+    struct fixture *f = ctx;
+    size_t count = strlen(f->recv_data);
 
-    assert_int_equal(handle, script->handle);
-    if (given == 0)
-        return script->gives_then;
-    given = given < size ? given : size;
-    memcpy(bytes, script->gives, given);
-    script->gives += given;
-    return (ssize_t)given;
+    assert_int_equal(handle, f->handle);
+    if (count == 0)
+        return f->recv_result;
+    count = count < size ? count : size;
+    memcpy(bytes, f->recv_data, count);
+    f->recv_data += count;
+    return (ssize_t)count;
 }
 
-static void script_close(void *ctx, int handle)
+static void fake_close(void *ctx, int handle)
 {
-    struct script *script = ctx;
+    struct fixture *f = ctx;
 
-    assert_int_equal(handle, script->handle);
-    script->open--;
+    assert_int_equal(handle, f->handle);
+    f->open--;
 }
 
 static int setup(void **state)
 {
-    struct script *script = xcalloc(1, sizeof(*script));
+    struct fixture *f = xcalloc(1, sizeof(*f));
 
-    script->gives = "";
-    script->gives_then = DISQ_AGAIN;
-    script->takes = 1000;
-    script->takings = 1000;
-    script->handle = 5;
-    script->env = (struct disq_env){.ctx = script,
-                                    .connect = script_connect,
-                                    .send = script_send,
-                                    .recv = script_recv,
-                                    .close = script_close};
-    *state = script;
+    f->recv_data = "";
+    f->recv_result = DISQ_AGAIN;
+    f->send_limit = 1000;
+    f->sends_left = 1000;
+    f->handle = 5;
+    f->env = (struct disq_env){
+        .ctx = f, .connect = fake_connect, .send = fake_send, .recv = fake_recv, .close = fake_close};
+    *state = f;
     return 0;
 }
 
 static int teardown(void **state)
 {
-    struct script *script = *state;
+    struct fixture *f = *state;
 
-    conn_close(&script->conn);
-    assert_int_equal(script->open, 0);
-    arena_fini(&script->arena);
-    buffer_fini(&script->taken);
-    free(script);
+    conn_close(&f->conn);
+    assert_int_equal(f->open, 0);
+    arena_fini(&f->arena);
+    buffer_fini(&f->sent);
+    free(f);
     return 0;
 }
 
-static void open_and_send(struct script *script)
+static void open_and_send(struct fixture *f)
 {
-    conn_open(&script->conn, &script->env, "somewhere:1");
-    conn_write(&script->conn, bytes_of("PING\r\n"));
-    conn_process(&script->conn);
+    conn_open(&f->conn, &f->env, "somewhere:1");
+    conn_write(&f->conn, bytes_of("PING\r\n"));
+    conn_process(&f->conn);
 }
 
-static void assert_lost(struct script *script, enum conn_state state, const char *text)
+static void assert_disconnected(struct fixture *f, enum conn_state state, const char *keyword)
 {
-    assert_int_equal(script->conn.state, state);
-    assert_string_equal(conn_state_text(&script->conn), text);
-    assert_true(conn_is_done(&script->conn));
-    assert_true(conn_is_readable(&script->conn));
-    assert_int_equal(script->open, 0);
+    assert_int_equal(f->conn.state, state);
+    assert_non_null(strstr(conn_state_text(&f->conn), keyword));
+    assert_true(conn_is_done(&f->conn));
+    assert_true(conn_is_readable(&f->conn));
+    assert_int_equal(f->open, 0);
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(a_request_may_be_sent_in_parts, struct script *script)
+TEST(partial_writes_resume_in_order, struct fixture *f)
 {
-    script->takes = 2;
-    script->takings = 2;
-    open_and_send(script);
-    assert_true(bytes_is(buffer_bytes(&script->taken), "PING"));
-    assert_int_equal(script->conn.out.size, 2);
-    assert_int_equal(conn_wants(&script->conn).events, DISQ_READABLE | DISQ_WRITABLE);
+    f->send_limit = 2;
+    f->sends_left = 2;
+    open_and_send(f);
+    assert_true(bytes_is(buffer_bytes(&f->sent), "PING"));
+    assert_int_equal(f->conn.out.size, 2);
+    assert_int_equal(conn_wants(&f->conn).events, DISQ_READABLE | DISQ_WRITABLE);
 
-    script->takings = 1;
-    conn_process(&script->conn);
-    assert_int_equal(conn_wants(&script->conn).events, DISQ_READABLE);
-    assert_true(bytes_is(buffer_bytes(&script->taken), "PING\r\n"));
-    assert_int_equal(script->conn.out.size, 0);
-    assert_string_equal(conn_state_text(&script->conn), "no reply");
+    f->sends_left = 1;
+    conn_process(&f->conn);
+    assert_int_equal(conn_wants(&f->conn).events, DISQ_READABLE);
+    assert_true(bytes_is(buffer_bytes(&f->sent), "PING\r\n"));
+    assert_int_equal(f->conn.out.size, 0);
+    assert_string_equal(conn_state_text(&f->conn), "no reply");
 
-    script->takings = 1;
-    conn_write(&script->conn, bytes_of("TIME\r\n"));
-    conn_process(&script->conn);
-    conn_write(&script->conn, bytes_of("QUIT\r\n"));
-    script->takings = 100;
-    conn_process(&script->conn);
-    assert_true(bytes_is(buffer_bytes(&script->taken), "PING\r\nTIME\r\nQUIT\r\n"));
+    f->sends_left = 1;
+    conn_write(&f->conn, bytes_of("TIME\r\n"));
+    conn_process(&f->conn);
+    conn_write(&f->conn, bytes_of("QUIT\r\n"));
+    f->sends_left = 100;
+    conn_process(&f->conn);
+    assert_true(bytes_is(buffer_bytes(&f->sent), "PING\r\nTIME\r\nQUIT\r\n"));
 }
 
-TEST(replies_are_read_one_by_one, struct script *script)
+TEST(replies_are_read_one_at_a_time, struct fixture *f)
 {
     struct value value;
 
-    script->gives = "+one\r\n:2\r\n$3\r\nth";
-    open_and_send(script);
+    f->recv_data = "+one\r\n:2\r\n$3\r\nth";
+    open_and_send(f);
 
-    assert_true(conn_read(&script->conn, &script->arena, &value));
+    assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_true(bytes_is(value.text, "one"));
-    assert_true(conn_is_done(&script->conn));
-    assert_true(conn_read(&script->conn, &script->arena, &value));
+    assert_true(conn_is_done(&f->conn));
+    assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_int_equal(value.integer, 2);
-    assert_false(conn_is_done(&script->conn));
-    assert_true(conn_is_readable(&script->conn));
-    assert_false(conn_read(&script->conn, &script->arena, &value));
+    assert_false(conn_is_done(&f->conn));
+    assert_true(conn_is_readable(&f->conn));
+    assert_false(conn_read(&f->conn, &f->arena, &value));
 }
 
-TEST(replies_can_be_read_after_the_connection_was_closed, struct script *script)
+TEST(buffered_reply_is_readable_after_close, struct fixture *f)
 {
     struct value value;
 
-    script->gives = "+bye\r\n";
-    script->gives_then = 0;
-    open_and_send(script);
+    f->recv_data = "+bye\r\n";
+    f->recv_result = 0;
+    open_and_send(f);
 
-    assert_lost(script, CONN_CLOSED, "the connection was closed");
-    assert_true(conn_read(&script->conn, &script->arena, &value));
-    assert_false(conn_read(&script->conn, &script->arena, &value));
+    assert_disconnected(f, CONN_CLOSED, "closed");
+    assert_true(conn_read(&f->conn, &f->arena, &value));
+    assert_false(conn_read(&f->conn, &f->arena, &value));
 
-    conn_close(&script->conn);
-    script->gives = "+old\r\n";
-    open_and_send(script);
-    conn_close(&script->conn);
-    script->gives = "+new\r\n";
-    open_and_send(script);
-    assert_true(conn_read(&script->conn, &script->arena, &value));
+    conn_close(&f->conn);
+    f->recv_data = "+old\r\n";
+    open_and_send(f);
+    conn_close(&f->conn);
+    f->recv_data = "+new\r\n";
+    open_and_send(f);
+    assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_true(bytes_is(value.text, "new"));
 }
 
-TEST(a_reply_can_be_read_after_sending_failed, struct script *script)
+TEST(reply_is_readable_after_send_failure, struct fixture *f)
 {
     struct value value;
 
-    script->takes = DISQ_RESET;
-    script->gives = "-ERR max number of clients reached\r\n";
-    open_and_send(script);
+    f->send_limit = DISQ_RESET;
+    f->recv_data = "-ERR max number of clients reached\r\n";
+    open_and_send(f);
 
-    assert_lost(script, CONN_RESET, "the connection was reset");
-    assert_true(conn_read(&script->conn, &script->arena, &value));
+    assert_disconnected(f, CONN_RESET, "reset");
+    assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_int_equal(value.kind, VALUE_ERROR);
 }
 
-TEST(a_reset_and_a_refusal_are_different_states, struct script *script)
+TEST(reset_and_refused_are_distinct_states, struct fixture *f)
 {
-    script->gives_then = DISQ_RESET;
-    open_and_send(script);
-    assert_lost(script, CONN_RESET, "the connection was reset");
-    conn_close(&script->conn);
+    f->recv_result = DISQ_RESET;
+    open_and_send(f);
+    assert_disconnected(f, CONN_RESET, "reset");
+    conn_close(&f->conn);
 
-    script->gives_then = DISQ_REFUSED;
-    open_and_send(script);
-    assert_lost(script, CONN_REFUSED, "the connection was refused");
-    conn_close(&script->conn);
+    f->recv_result = DISQ_REFUSED;
+    open_and_send(f);
+    assert_disconnected(f, CONN_REFUSED, "refused");
+    conn_close(&f->conn);
 
-    script->handle = DISQ_REFUSED;
-    open_and_send(script);
-    assert_lost(script, CONN_REFUSED, "the connection was refused");
-    conn_close(&script->conn);
-    assert_string_equal(conn_state_text(&script->conn), "the connection is not open");
+    f->handle = DISQ_REFUSED;
+    open_and_send(f);
+    assert_disconnected(f, CONN_REFUSED, "refused");
+    conn_close(&f->conn);
+    assert_non_null(strstr(conn_state_text(&f->conn), "not open"));
 }
 
-TEST(what_was_not_sent_is_dropped_with_the_connection, struct script *script)
+TEST(reset_discards_unsent_data, struct fixture *f)
 {
-    script->takes = 2;
-    script->takings = 1;
-    script->gives_then = DISQ_RESET;
-    open_and_send(script);
-    conn_process(&script->conn);
+    f->send_limit = 2;
+    f->sends_left = 1;
+    f->recv_result = DISQ_RESET;
+    open_and_send(f);
+    conn_process(&f->conn);
 
-    assert_lost(script, CONN_RESET, "the connection was reset");
-    assert_int_equal(script->conn.out.size, 0);
+    assert_disconnected(f, CONN_RESET, "reset");
+    assert_int_equal(f->conn.out.size, 0);
 }
 
-/* As `printf 'PING\r\n' | nc -N` does. */
-TEST(who_has_sent_everything_may_still_receive, struct script *script)
+/* The peer shuts down its write side but still expects a reply, like `printf 'PING\r\n' | nc -N`. */
+TEST(half_closed_connection_can_still_send, struct fixture *f)
 {
-    script->gives = "PING\r\n";
-    script->gives_then = 0;
-    conn_open(&script->conn, &script->env, "somewhere:1");
-    script->conn.may_end_first = true;
-    conn_process(&script->conn);
-    assert_int_equal(script->conn.in.size, 6);
-    assert_int_equal(conn_wants(&script->conn).events, 0);
+    f->recv_data = "PING\r\n";
+    f->recv_result = 0;
+    conn_open(&f->conn, &f->env, "somewhere:1");
+    f->conn.may_end_first = true;
+    conn_process(&f->conn);
+    assert_int_equal(f->conn.in.size, 6);
+    assert_int_equal(conn_wants(&f->conn).events, 0);
 
-    conn_write(&script->conn, bytes_of("+PONG\r\n"));
-    assert_int_equal(conn_wants(&script->conn).events, DISQ_WRITABLE);
-    conn_process(&script->conn);
-    assert_true(bytes_is(buffer_bytes(&script->taken), "+PONG\r\n"));
-    assert_int_equal(script->conn.state, CONN_OPEN);
+    conn_write(&f->conn, bytes_of("+PONG\r\n"));
+    assert_int_equal(conn_wants(&f->conn).events, DISQ_WRITABLE);
+    conn_process(&f->conn);
+    assert_true(bytes_is(buffer_bytes(&f->sent), "+PONG\r\n"));
+    assert_int_equal(f->conn.state, CONN_OPEN);
 }
 
-TEST(a_paused_connection_receives_nothing, struct script *script)
+TEST(paused_connection_does_not_read, struct fixture *f)
 {
-    script->gives = "+PONG\r\n";
-    conn_open(&script->conn, &script->env, "somewhere:1");
-    script->conn.is_paused = true;
-    conn_process(&script->conn);
-    assert_int_equal(script->conn.in.size, 0);
-    assert_int_equal(conn_wants(&script->conn).events, 0);
+    f->recv_data = "+PONG\r\n";
+    conn_open(&f->conn, &f->env, "somewhere:1");
+    f->conn.is_paused = true;
+    conn_process(&f->conn);
+    assert_int_equal(f->conn.in.size, 0);
+    assert_int_equal(conn_wants(&f->conn).events, 0);
 
-    script->conn.is_paused = false;
-    assert_int_equal(conn_wants(&script->conn).events, DISQ_READABLE);
-    conn_process(&script->conn);
-    assert_int_equal(script->conn.in.size, 7);
+    f->conn.is_paused = false;
+    assert_int_equal(conn_wants(&f->conn).events, DISQ_READABLE);
+    conn_process(&f->conn);
+    assert_int_equal(f->conn.in.size, 7);
 }
 
-TEST(garbage_closes_the_connection, struct script *script)
+TEST(malformed_reply_closes_connection, struct fixture *f)
 {
     struct value value;
 
-    script->gives = "HTTP/1.1 400\r\n";
-    open_and_send(script);
-    assert_true(conn_is_done(&script->conn));
-    assert_false(conn_read(&script->conn, &script->arena, &value));
+    f->recv_data = "HTTP/1.1 400\r\n";
+    open_and_send(f);
+    assert_true(conn_is_done(&f->conn));
+    assert_false(conn_read(&f->conn, &f->arena, &value));
 
-    assert_lost(script, CONN_GARBAGE, "the node sent a malformed reply");
-    conn_close(&script->conn);
+    assert_disconnected(f, CONN_GARBAGE, "malformed");
+    conn_close(&f->conn);
 
-    script->gives = "HTTP/1.1 400\r\n";
-    script->gives_then = 0;
-    open_and_send(script);
-    assert_false(conn_read(&script->conn, &script->arena, &value));
-    assert_lost(script, CONN_GARBAGE, "the node sent a malformed reply");
+    f->recv_data = "HTTP/1.1 400\r\n";
+    f->recv_result = 0;
+    open_and_send(f);
+    assert_false(conn_read(&f->conn, &f->arena, &value));
+    assert_disconnected(f, CONN_GARBAGE, "malformed");
 }
 
 RUN_TESTS

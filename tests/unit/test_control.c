@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the control port answers, word by word and to the microsecond. Real time is simulated too. */
+/* Tests the exact text and timing of control port replies. Real time is simulated as well as cluster time. */
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
 #include "mockd/cluster/cluster.h"
@@ -20,30 +20,30 @@ struct fixture {
     struct control *control;
     struct mockd_conn *conn, *clients[4];
     struct control_host host;
-    struct buffer said;
-    char renewed[200]; /* what `new` has asked the host for */
+    struct buffer reply;
+    char new_options[200]; /* options that the last `new` command passed to the host */
 };
 
 static void ignore_event(void *ctx, const char *line)
 {
 }
 
-/* Only notes the options: the steps after `then` run on the old cluster. */
-static bool renew(void *ctx, const struct mockd_options *options, bool is_elsewhere,
+/* Records the options without creating a cluster, so any steps after `then` run on the old cluster. */
+static bool renew(void *ctx, const struct mockd_options *options, bool fresh_ports,
                   char error[CONTROL_ERROR_SIZE])
 {
     struct fixture *f = ctx;
 
-    snprintf(f->renewed, sizeof(f->renewed), "%s%d nodes, seed %d, clock %d, %s",
-             is_elsewhere ? "elsewhere, " : "", options->nodes, (int)options->seed, (int)options->clock,
+    snprintf(f->new_options, sizeof(f->new_options), "%s%d nodes, seed %d, clock %d, %s",
+             fresh_ports ? "elsewhere, " : "", options->nodes, (int)options->seed, (int)options->clock,
              options->config != NULL ? options->config : "no configuration");
     snprintf(error, CONTROL_ERROR_SIZE, "there is no room for %d nodes", options->nodes);
     return options->nodes < 9;
 }
 
-static bool save(void *ctx, const char *path, struct buffer *answer)
+static bool save(void *ctx, const char *path, struct buffer *result)
 {
-    buffer_printf(answer, strcmp(path, "full.scn") == 0 ? "cannot save %s" : "/folder/%s", path);
+    buffer_printf(result, strcmp(path, "full.scn") == 0 ? "cannot save %s" : "/folder/%s", path);
     return strcmp(path, "full.scn") != 0;
 }
 
@@ -88,40 +88,41 @@ static int tear_down(void **state)
     control_free(f->control);
     mockd_free(f->cluster);
     loop_free(f->loop);
-    buffer_fini(&f->said);
+    buffer_fini(&f->reply);
     free(f);
     return 0;
 }
 
-/* Lets real time pass. The cluster's clock moves only for `advance`, and for steps that wait. */
-static void serve(struct fixture *f, int64_t duration_us)
+/* Runs the event loop for `duration_us` of simulated real time, which is separate from cluster time. */
+static void run_loop(struct fixture *f, int64_t duration_us)
 {
-    int64_t end_us = f->real_us + duration_us, again_at_us;
+    int64_t end_us = f->real_us + duration_us, wakeup_at_us;
 
     do {
-        again_at_us = loop_serve_at(f->loop, f->real_us);
-        if (again_at_us > f->real_us)
-            f->real_us = again_at_us < end_us ? again_at_us : end_us;
-    } while (f->real_us < end_us || again_at_us <= end_us);
+        wakeup_at_us = loop_serve_at(f->loop, f->real_us);
+        if (wakeup_at_us > f->real_us)
+            f->real_us = wakeup_at_us < end_us ? wakeup_at_us : end_us;
+    } while (f->real_us < end_us || wakeup_at_us <= end_us);
 }
 
-/* Sends a line and lets real time pass. Returns what has come, as a scenario has it; "" is nothing. */
-static const char *ask(struct fixture *f, struct mockd_conn *conn, const char *line, int64_t duration_us)
+/* Sends `line` and runs the loop for `duration_us`. Returns the reply in scenario syntax, or "" if none. */
+static const char *send_line(struct fixture *f, struct mockd_conn *conn, const char *line,
+                             int64_t duration_us)
 {
-    static const char *const changing[] = {"id", NULL};
-    char got[16384];
+    static const char *const masked_fields[] = {"id", NULL};
+    char received[16384];
     ssize_t size;
 
     mockd_send(conn, line, strlen(line));
     mockd_send(conn, "\r\n", line[0] != '\0' ? 2 : 0);
-    serve(f, duration_us);
-    size = mockd_recv(conn, got, sizeof(got));
-    buffer_fini(&f->said);
-    if (size > 0 && reply_size((struct bytes){got, (size_t)size}) > 0)
-        assert_int_equal(reply_size((struct bytes){got, (size_t)size}), size); /* one reply */
+    run_loop(f, duration_us);
+    size = mockd_recv(conn, received, sizeof(received));
+    buffer_fini(&f->reply);
+    if (size > 0 && reply_size((struct bytes){received, (size_t)size}) > 0)
+        assert_int_equal(reply_size((struct bytes){received, (size_t)size}), size); /* exactly one reply */
     if (size > 0)
-        reply_print((struct bytes){got, (size_t)size}, changing, &f->said);
-    return buffer_bytes(&f->said).data;
+        reply_print((struct bytes){received, (size_t)size}, masked_fields, &f->reply);
+    return buffer_bytes(&f->reply).data;
 }
 
 struct exchange {
@@ -131,7 +132,7 @@ struct exchange {
 static void assert_exchanges(struct fixture *f, const struct exchange *rows, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        const char *reply = ask(f, f->conn, rows[i].line, 0);
+        const char *reply = send_line(f, f->conn, rows[i].line, 0);
 
         if (strcmp(reply, rows[i].reply) != 0)
             fail_msg("%s\nexpected %s\ngot      %s", rows[i].line, rows[i].reply, reply);
@@ -141,8 +142,8 @@ static void assert_exchanges(struct fixture *f, const struct exchange *rows, siz
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-/* "OK", the result of the last step, what is wrong with a word, or why a step has failed. */
-TEST(steps_have_an_answer)
+/* A step replies with +OK or its result on success, -ERR if it is invalid, and -FAILED if it fails. */
+TEST(steps_reply_with_result_or_error)
 {
     static const struct exchange rows[] = {
         {"crash B", "+OK"},
@@ -172,7 +173,7 @@ TEST(steps_have_an_answer)
     assert_exchanges(*state, rows, ARRAY_LEN(rows));
 }
 
-TEST(questions_have_an_answer, struct fixture *f)
+TEST(queries_report_cluster_state, struct fixture *f)
 {
     static const struct exchange rows[] = {
         {"announce A localhost:1 then announce none", "+OK"},
@@ -190,7 +191,7 @@ TEST(questions_have_an_answer, struct fixture *f)
                    "[\"name\", \"\", \"step\", \"drop A->B SETACK x2\", \"hits\", 0]]"},
         {"log 1", "[\"1700000000.000000 fault 5 ends\"]"},
         {"log 0", "[]"},
-        {"requests", "[]"}, /* not those of clients in the background */
+        {"requests", "[]"}, /* excludes requests from background clients */
         {"save x.scn", "\"/folder/x.scn\""},
         {"crash B", "+OK"},
         {"nodes", "[[\"name\", \"A\", \"id\", _, \"host\", \"127.0.0.1\", \"port\", 7711, \"state\", \"up\", "
@@ -208,15 +209,15 @@ TEST(questions_have_an_answer, struct fixture *f)
         {"save full.scn", "-ERR cannot save full.scn"},
     };
 
-    const char *why;
+    const char *diagnoses;
 
     assert_exchanges(f, rows, ARRAY_LEN(rows));
-    why = ask(f, f->conn, "why", 0);
-    assert_memory_equal(why, "[\"note A.waits: ", 16);
-    assert_non_null(strstr(why, ", \"leftover D-"));
+    diagnoses = send_line(f, f->conn, "why", 0);
+    assert_memory_equal(diagnoses, "[\"note A.waits: ", 16);
+    assert_non_null(strstr(diagnoses, ", \"leftover D-"));
 }
 
-TEST(the_requests_of_clients_are_told, struct fixture *f)
+TEST(client_requests_are_recorded, struct fixture *f)
 {
 #define FIRST  "\"A.1> QLEN q\", \"  0\""
 #define SECOND "\"A.w> QLEN r\", \"  0\""
@@ -236,27 +237,27 @@ TEST(the_requests_of_clients_are_told, struct fixture *f)
 
     for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
         f->clients[i] = mockd_connect(f->cluster, clients[i][0]);
-        ask(f, f->clients[i], clients[i][1], 0);
+        send_line(f, f->clients[i], clients[i][1], 0);
     }
     assert_exchanges(f, rows, ARRAY_LEN(rows));
 }
 
-TEST(a_request_is_told_with_its_fault, struct fixture *f)
+TEST(recorded_request_includes_its_fault, struct fixture *f)
 {
     f->clients[0] = mockd_connect(f->cluster, "B");
-    assert_string_equal(ask(f, f->conn, "fault B after 1 : error -NO", 0), "+OK");
-    assert_string_equal(ask(f, f->clients[0], "FROB", 0), "-ERR unknown command 'FROB'");
-    assert_string_equal(ask(f, f->clients[0], "time", 0), "-NO");
-    mockd_record_refused(f->cluster, "B", "*1\r\n$4\r\nPING\r\n", 14); /* it has not reached the node */
+    assert_string_equal(send_line(f, f->conn, "fault B after 1 : error -NO", 0), "+OK");
+    assert_string_equal(send_line(f, f->clients[0], "FROB", 0), "-ERR unknown command 'FROB'");
+    assert_string_equal(send_line(f, f->clients[0], "time", 0), "-NO");
+    mockd_record_refused(f->cluster, "B", "*1\r\n$4\r\nPING\r\n", 14); /* never reaches the node */
     assert_string_equal(
-        ask(f, f->conn, "requests", 0),
+        send_line(f, f->conn, "requests", 0),
         "[[\"conn\", 1, \"opened-after\", 0, \"node\", \"B\", \"command\", \"\", \"fault\", \"\"], "
         "[\"conn\", 1, \"opened-after\", 0, \"node\", \"B\", \"command\", \"time\", \"fault\", "
         "\"fault B after 1 : error -NO\"]]");
 }
 
-/* The oldest requests are forgotten when there are 16 MB of them. */
-TEST(too_many_requests_are_not_told, struct fixture *f)
+/* The oldest requests are discarded once the recording reaches 16 MB. */
+TEST(requests_returns_nil_after_recording_overflow, struct fixture *f)
 {
     enum { SIZE = 1 << 20, COUNT = 20 };
     char *request = malloc(SIZE);
@@ -266,13 +267,13 @@ TEST(too_many_requests_are_not_told, struct fixture *f)
     for (int i = 0; i < COUNT; i++) {
         mockd_send(f->clients[0], "*2\r\n$4\r\nQLEN\r\n$1048576\r\n", 24);
         mockd_send(f->clients[0], request, SIZE);
-        assert_string_equal(ask(f, f->clients[0], "\r\n", 0), "0");
+        assert_string_equal(send_line(f, f->clients[0], "\r\n", 0), "0");
     }
     free(request);
-    assert_string_equal(ask(f, f->conn, "requests", 0), "nil[]");
+    assert_string_equal(send_line(f, f->conn, "requests", 0), "nil[]");
 }
 
-TEST(help_has_the_syntax_of_all_commands_and_steps, struct fixture *f)
+TEST(help_lists_all_commands_and_steps, struct fixture *f)
 {
     static const char *const commands[] = {"help",
                                            "steps",
@@ -299,12 +300,12 @@ TEST(help_has_the_syntax_of_all_commands_and_steps, struct fixture *f)
         string_print(bytes_of(mockd_step_usage(i)), &expected);
     }
     buffer_add_char(&expected, ']');
-    assert_string_equal(ask(f, f->conn, "help", 0), expected.data);
-    assert_string_equal(ask(f, f->conn, "steps", 0), expected.data);
+    assert_string_equal(send_line(f, f->conn, "help", 0), expected.data);
+    assert_string_equal(send_line(f, f->conn, "steps", 0), expected.data);
     buffer_fini(&expected);
 }
 
-TEST(what_client_libraries_send_has_an_answer, struct fixture *f)
+TEST(accepts_client_library_setup_commands, struct fixture *f)
 {
     static const struct exchange rows[] = {
         {"PING", "+PONG"},
@@ -325,30 +326,29 @@ TEST(what_client_libraries_send_has_an_answer, struct fixture *f)
     };
 
     assert_exchanges(f, rows, ARRAY_LEN(rows));
-    assert_memory_equal(ask(f, f->conn, "HELLO 3", 0), "\"%5\\r\\n$6\\r\\nserver", 19);
-    assert_string_equal(ask(f, f->conn, "QUIT", 0), "+OK");
+    assert_memory_equal(send_line(f, f->conn, "HELLO 3", 0), "\"%5\\r\\n$6\\r\\nserver", 19);
+    assert_string_equal(send_line(f, f->conn, "QUIT", 0), "+OK");
     assert_int_equal(mockd_recv(f->conn, &(char){0}, 1), 0);
 }
 
-/* A page in a browser can send it a request, in which further lines would be steps. */
-TEST(a_browser_is_not_answered, struct fixture *f)
+/* A web page can send an HTTP request to the control port, so its lines must not be executed as steps. */
+TEST(http_request_closes_connection, struct fixture *f)
 {
     static const char *const requests[] = {"POST / HTTP/1.1\r\ncrash A", "host: localhost\r\ncrash A"};
 
     for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
         f->clients[i] = control_connect(f->control);
-        assert_string_equal(ask(f, f->clients[i], requests[i], 0), "");
+        assert_string_equal(send_line(f, f->clients[i], requests[i], 0), "");
         assert_int_equal(mockd_recv(f->clients[i], &(char){0}, 1), 0);
     }
     assert_true(mockd_node_is_up(f->cluster, 0));
 }
 
-/* Options that are left out are those of the command line; without any, they are those of the last cluster.
- */
-TEST(new_asks_the_host_for_a_cluster, struct fixture *f)
+/* Omitted options default to their command-line values. A bare `new` reuses the previous options. */
+TEST(new_requests_cluster_from_host, struct fixture *f)
 {
     static const struct {
-        const char *line, *reply, *renewed;
+        const char *line, *reply, *new_options;
     } rows[] = {
         {"new", "+OK", "2 nodes, seed 7, clock 1, no configuration"},
         {"new 3 clock=auto config.hz=20", "+OK", "3 nodes, seed 7, clock 2, hz 20\n"},
@@ -373,46 +373,46 @@ TEST(new_asks_the_host_for_a_cluster, struct fixture *f)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const char *reply = ask(f, f->conn, rows[i].line, 0);
+        const char *reply = send_line(f, f->conn, rows[i].line, 0);
 
-        if (strcmp(reply, rows[i].reply) != 0 || strcmp(f->renewed, rows[i].renewed) != 0)
-            fail_msg("%s: %s, %s", rows[i].line, reply, f->renewed);
+        if (strcmp(reply, rows[i].reply) != 0 || strcmp(f->new_options, rows[i].new_options) != 0)
+            fail_msg("%s: got reply %s and options %s", rows[i].line, reply, f->new_options);
     }
 }
 
-TEST(steps_that_wait_end_with_their_cluster, struct fixture *f)
+TEST(new_aborts_blocked_steps, struct fixture *f)
 {
     f->clients[0] = control_connect(f->control);
     f->clients[1] = control_connect(f->control);
     for (int i = 0; i < 2; i++)
-        assert_string_equal(ask(f, f->clients[i], "expect A PING within 1h", 0), "");
-    assert_string_equal(ask(f, f->conn, "new", 0), "+OK");
-    assert_string_equal(ask(f, f->clients[0], "", 0), "-FAILED the cluster was replaced");
-    assert_string_equal(ask(f, f->clients[1], "", 0), "-FAILED the cluster was replaced");
+        assert_string_equal(send_line(f, f->clients[i], "expect A PING within 1h", 0), "");
+    assert_string_equal(send_line(f, f->conn, "new", 0), "+OK");
+    assert_string_equal(send_line(f, f->clients[0], "", 0), "-FAILED the cluster was replaced");
+    assert_string_equal(send_line(f, f->clients[1], "", 0), "-FAILED the cluster was replaced");
 }
 
-TEST(advance_lets_time_pass, struct fixture *f)
+TEST(advance_moves_cluster_clock, struct fixture *f)
 {
-    assert_string_equal(ask(f, f->conn, "advance 1500ms", 0), "+OK");
+    assert_string_equal(send_line(f, f->conn, "advance 1500ms", 0), "+OK");
     assert_int_equal(mockd_now_us(f->cluster), MOCKD_EPOCH_US + 1500000);
-    assert_string_equal(ask(f, f->conn, "advance 1s now", 0), "-ERR expected no more arguments, got \"now\"");
+    assert_string_equal(send_line(f, f->conn, "advance 1s now", 0),
+                        "-ERR expected no more arguments, got \"now\"");
 }
 
-/* That is what a client would wait for. */
-TEST_WITH(with_an_automatic_clock_drain_lets_time_pass_until_jobs_are_queued, set_up_auto, tear_down,
-          struct fixture *f)
+/* `drain` advances the automatic clock until delayed jobs are queued, just as a blocked client would. */
+TEST_WITH(drain_advances_auto_clock, set_up_auto, tear_down, struct fixture *f)
 {
     f->clients[0] = mockd_connect(f->cluster, "A.w");
-    assert_int_equal(ask(f, f->clients[0], "ADDJOB q a 0 REPLICATE 1 DELAY 100", 0)[0], '+');
-    assert_int_equal(ask(f, f->clients[0], "ADDJOB q b 0 REPLICATE 1 DELAY 300", 0)[0], '+');
-    assert_int_equal(ask(f, f->clients[0], "ADDJOB q c 0 REPLICATE 1", 0)[0], '+');
-    assert_memory_equal(ask(f, f->conn, "drain within 20s", 20 * SECONDS), "-FAILED", 7);
+    assert_int_equal(send_line(f, f->clients[0], "ADDJOB q a 0 REPLICATE 1 DELAY 100", 0)[0], '+');
+    assert_int_equal(send_line(f, f->clients[0], "ADDJOB q b 0 REPLICATE 1 DELAY 300", 0)[0], '+');
+    assert_int_equal(send_line(f, f->clients[0], "ADDJOB q c 0 REPLICATE 1", 0)[0], '+');
+    assert_memory_equal(send_line(f, f->conn, "drain within 20s", 20 * SECONDS), "-FAILED", 7);
     assert_in_range(mockd_now_us(f->cluster) - MOCKD_EPOCH_US, 300 * SECONDS, 301 * SECONDS);
 }
 
-/* Each row: a step that fails in the end; and after how much real time. Until then it answers nothing, and
- * the cluster's clock stands still. Then that moves as long as the step waits. */
-TEST(a_step_that_waits_for_clients_first_gives_them_real_time, struct fixture *f)
+/* Each step eventually fails. It first waits `real_ms` of real time for clients, with the cluster clock
+ * paused, and then advances the cluster clock by `cluster_ms`. */
+TEST(blocking_step_first_waits_in_real_time, struct fixture *f)
 {
     static const struct {
         const char *step;
@@ -426,22 +426,22 @@ TEST(a_step_that_waits_for_clients_first_gives_them_real_time, struct fixture *f
         {"drain", 60000, 0},
         {"settle", 0, 60000},
         {"produce A queue=r count=2 every=1h replicate=1 then expect A PING within 20s", 0,
-         20000}, /* it needs none */
+         20000}, /* does not wait in real time */
     };
 
     f->clients[0] = mockd_connect(f->cluster, "A.w");
-    assert_int_equal(ask(f, f->clients[0], "ADDJOB q body 0 REPLICATE 1", 0)[0], '+');
-    assert_string_equal(ask(f, f->conn, "fault none = A on HELLO : close", 0), "+OK");
-    assert_string_equal(ask(f, f->conn, "link A->B loss=100%", 0), "+OK");
+    assert_int_equal(send_line(f, f->clients[0], "ADDJOB q body 0 REPLICATE 1", 0)[0], '+');
+    assert_string_equal(send_line(f, f->conn, "fault none = A on HELLO : close", 0), "+OK");
+    assert_string_equal(send_line(f, f->conn, "link A->B loss=100%", 0), "+OK");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         int64_t start_us = mockd_now_us(f->cluster), real_us = f->real_us;
-        const char *reply = ask(f, f->conn, rows[i].step, 0);
+        const char *reply = send_line(f, f->conn, rows[i].step, 0);
 
         while (reply[0] == '\0' && f->real_us < real_us + 100 * SECONDS)
-            reply = ask(f, f->conn, "", 1000);
+            reply = send_line(f, f->conn, "", 1000);
         if (strncmp(reply, "-FAILED ", 8) != 0 || (f->real_us - real_us) / 1000 != rows[i].real_ms ||
             mockd_now_us(f->cluster) - start_us != rows[i].cluster_ms * INT64_C(1000))
-            fail_msg("%s: %s after %d ms, and %d ms of the cluster", rows[i].step, reply,
+            fail_msg("%s: got %s after %d ms of real time and %d ms of cluster time", rows[i].step, reply,
                      (int)(f->real_us - real_us) / 1000, (int)(mockd_now_us(f->cluster) - start_us) / 1000);
     }
 }

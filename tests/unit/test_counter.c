@@ -49,8 +49,8 @@ static void assert_max(struct disq_counter *counter, int64_t now_us, const char 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-/* Wherever in its slot the job came. */
-TEST(a_job_counts_for_31_of_32_slots_and_never_for_the_whole_window)
+/* A job is counted for at least 31 of the 32 slots, regardless of when it arrives within its slot. */
+TEST(job_expires_during_last_slot_of_window)
 {
     int64_t at_us = 10 * WINDOW_US;
 
@@ -61,7 +61,7 @@ TEST(a_job_counts_for_31_of_32_slots_and_never_for_the_whole_window)
     }
 }
 
-TEST(among_equals_the_node_known_longest_is_the_maximum)
+TEST(max_prefers_oldest_node_on_tie)
 {
     add(*state, b, 0);
     add(*state, a, 1);
@@ -74,7 +74,7 @@ TEST(among_equals_the_node_known_longest_is_the_maximum)
     assert_max(*state, 3, a, 2);
 }
 
-TEST(when_the_jobs_of_the_maximum_expire_the_next_one_follows)
+TEST(max_changes_when_jobs_expire)
 {
     add(*state, a, 0);
     add(*state, a, 0);
@@ -86,7 +86,7 @@ TEST(when_the_jobs_of_the_maximum_expire_the_next_one_follows)
     assert_max(*state, WINDOW_US, b, 2);
 }
 
-TEST(a_node_that_comes_back_is_new)
+TEST(expired_node_loses_tie_break_priority)
 {
     add(*state, a, 0);
     add(*state, b, SLOT_US);
@@ -95,7 +95,7 @@ TEST(a_node_that_comes_back_is_new)
     assert_max(*state, WINDOW_US, b, 1);
 }
 
-TEST(a_node_that_never_left_keeps_its_place)
+TEST(active_node_keeps_tie_break_priority)
 {
     add(*state, a, 0);
     add(*state, b, SLOT_US);
@@ -104,7 +104,7 @@ TEST(a_node_that_never_left_keeps_its_place)
     assert_max(*state, WINDOW_US, a, 1);
 }
 
-TEST(a_clock_that_goes_back_stands_still)
+TEST(backward_clock_jump_is_ignored)
 {
     add(*state, a, WINDOW_US);
     add(*state, a, 10);
@@ -114,8 +114,8 @@ TEST(a_clock_that_goes_back_stands_still)
     assert_int_equal(disq_counter_count(*state, a, 2 * WINDOW_US), 0);
 }
 
-/* There are more of them than buckets. Every other one is forgotten. */
-TEST(forgetting_a_node_keeps_the_others)
+/* Adds more nodes than there are hash buckets, then lets every second node expire. */
+TEST(expiring_nodes_preserves_other_nodes)
 {
     enum { NODES = 500 };
     char prefix[DISQ_PREFIX_SIZE + 1];
@@ -132,7 +132,7 @@ TEST(forgetting_a_node_keeps_the_others)
     assert_int_equal(node_count(*state, WINDOW_US), NODES / 2);
 }
 
-TEST(with_room_for_fewer_the_first_ones_are_written)
+TEST(keys_truncates_to_output_capacity)
 {
     struct disq_origin origins[3] = {{.jobs = -1}, {.jobs = -1}, {.jobs = -1}};
 

@@ -32,12 +32,12 @@ static bool is_held(void *ctx, const struct job_id *id)
 
 static int set_up(void **state)
 {
-    static struct fixture fixture;
+    static struct fixture f;
 
     assert_true(job_id_parse(bytes_of("D-aaaaaaaa-aaaaaaaaaaaaaaaaaaaaaaaa-05a1"), &job_id));
-    fixture = (struct fixture){.had_no_fault = true, .now_us = 10};
-    fixture.delivery_check = delivery_check_new(LINK_DELAY_US, had_no_fault, is_held, &fixture);
-    *state = &fixture;
+    f = (struct fixture){.had_no_fault = true, .now_us = 10};
+    f.delivery_check = delivery_check_new(LINK_DELAY_US, had_no_fault, is_held, &f);
+    *state = &f;
     return 0;
 }
 
@@ -47,8 +47,8 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* An ADDJOB on node 2 that has no reply yet. The job expires after `etime_s`. */
-static void begin_addjob(struct delivery_check *check, int64_t now_us, const struct job *job)
+/* Records an ADDJOB on node 2 that has not yet received a reply. The job expires at `etime_s`. */
+static void start_addjob(struct delivery_check *check, int64_t now_us, const struct job *job)
 {
     struct node node = {0};
     struct job added = *job;
@@ -57,125 +57,125 @@ static void begin_addjob(struct delivery_check *check, int64_t now_us, const str
     delivery_check_take(check, now_us, 2, ADDED_BY_CLIENT, &added.id);
 }
 
-/* An ADDJOB that was answered. */
-static void add(struct fixture *fixture, uint32_t retry_s, uint16_t repl)
+/* Records an ADDJOB and its reply. */
+static void add_job(struct fixture *f, uint32_t retry_s, uint16_t repl)
 {
-    begin_addjob(fixture->delivery_check, 5,
+    start_addjob(f->delivery_check, 5,
                  &(struct job){.id = job_id, .retry_s = retry_s, .repl = repl, .etime_s = 1});
-    delivery_check_take(fixture->delivery_check, fixture->now_us, 0, ADDJOB_REPLIED, &job_id);
+    delivery_check_take(f->delivery_check, f->now_us, 0, ADDJOB_REPLIED, &job_id);
 }
 
-/* After an ACK, waits until all nodes know of it. */
-static void take(struct fixture *fixture, enum node_event event)
+/* Records `event`. After an ACK, advances the clock until the ACK has reached every node. */
+static void record_event(struct fixture *f, enum node_event event)
 {
-    delivery_check_take(fixture->delivery_check, fixture->now_us, 0, event, &job_id);
+    delivery_check_take(f->delivery_check, f->now_us, 0, event, &job_id);
     if (event == ACKED_BY_CLIENT)
-        fixture->now_us += LINK_DELAY_US + 1;
+        f->now_us += LINK_DELAY_US + 1;
 }
 
-static uint64_t found(struct fixture *fixture, enum delivery_finding finding)
+static uint64_t count_findings(struct fixture *f, enum delivery_finding finding)
 {
-    delivery_check_report(fixture->delivery_check, fixture->now_us, &fixture->report);
-    if (fixture->report.found[finding] > 0)
-        assert_memory_equal(&fixture->report.first[finding], &job_id, sizeof(job_id));
-    return fixture->report.found[finding];
+    delivery_check_report(f->delivery_check, f->now_us, &f->report);
+    if (f->report.found[finding] > 0)
+        assert_memory_equal(&f->report.first[finding], &job_id, sizeof(job_id));
+    return f->report.found[finding];
 }
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(a_job_is_not_lost_after_its_ttl, struct fixture *fixture)
+TEST(expired_job_is_not_lost, struct fixture *f)
 {
-    add(fixture, 1, 1);
-    fixture->now_us = 999999;
-    assert_int_equal(found(fixture, DELIVERY_LOST), 1);
+    add_job(f, 1, 1);
+    f->now_us = 999999;
+    assert_int_equal(count_findings(f, DELIVERY_LOST), 1);
 
-    fixture->now_us = 1000000;
-    assert_int_equal(found(fixture, DELIVERY_LOST), 0);
+    f->now_us = 1000000;
+    assert_int_equal(count_findings(f, DELIVERY_LOST), 0);
 }
 
-TEST(a_job_is_not_lost_if_as_many_nodes_forgot_it_as_had_copies)
+TEST(job_with_all_replicas_discarded_is_not_lost)
 {
-    add(*state, 1, 2);
-    take(*state, GONE_FORGOTTEN);
-    assert_int_equal(found(*state, DELIVERY_LOST), 1);
+    add_job(*state, 1, 2);
+    record_event(*state, GONE_FORGOTTEN);
+    assert_int_equal(count_findings(*state, DELIVERY_LOST), 1);
 
-    take(*state, GONE_EVICTED);
-    assert_int_equal(found(*state, DELIVERY_LOST), 0);
+    record_event(*state, GONE_EVICTED);
+    assert_int_equal(count_findings(*state, DELIVERY_LOST), 0);
 
-    take(*state, ADDED_FROM_FILE);
-    assert_int_equal(found(*state, DELIVERY_LOST), 1);
+    record_event(*state, ADDED_FROM_FILE);
+    assert_int_equal(count_findings(*state, DELIVERY_LOST), 1);
 }
 
-TEST(a_delivery_without_an_addjob_is_unexpected)
+TEST(delivery_without_addjob_is_unexpected)
 {
-    take(*state, DELIVERED_TO_CLIENT);
-    assert_int_equal(found(*state, DELIVERY_UNEXPECTED), 1);
+    record_event(*state, DELIVERED_TO_CLIENT);
+    assert_int_equal(count_findings(*state, DELIVERY_UNEXPECTED), 1);
 
-    take(*state, DELIVERED_TO_CLIENT); /* the next one is one too many of a known job */
-    assert_int_equal(found(*state, DELIVERY_UNEXPECTED), 1);
-    assert_int_equal(found(*state, DELIVERY_DUPLICATE), 1);
+    record_event(*state, DELIVERED_TO_CLIENT); /* the job is now tracked, so this is a duplicate */
+    assert_int_equal(count_findings(*state, DELIVERY_UNEXPECTED), 1);
+    assert_int_equal(count_findings(*state, DELIVERY_DUPLICATE), 1);
 }
 
-TEST(a_delivery_of_a_job_from_the_append_only_file_is_expected)
+TEST(delivery_of_job_from_aof_is_expected)
 {
-    take(*state, ADDED_FROM_FILE);
-    take(*state, DELIVERED_TO_CLIENT);
+    record_event(*state, ADDED_FROM_FILE);
+    record_event(*state, DELIVERED_TO_CLIENT);
 
-    assert_int_equal(found(*state, DELIVERY_UNEXPECTED), 0);
+    assert_int_equal(count_findings(*state, DELIVERY_UNEXPECTED), 0);
 }
 
-TEST(the_first_ack_counts, struct fixture *fixture)
+TEST(resurrection_is_measured_from_first_ack, struct fixture *f)
 {
-    add(fixture, 1, 1);
-    take(fixture, DELIVERED_TO_CLIENT);
-    take(fixture, ACKED_BY_CLIENT);
-    take(fixture, ACKED_BY_CLIENT);
-    fixture->now_us--; /* nodes need not know of the second one yet */
-    take(fixture, DELIVERED_TO_CLIENT);
+    add_job(f, 1, 1);
+    record_event(f, DELIVERED_TO_CLIENT);
+    record_event(f, ACKED_BY_CLIENT);
+    record_event(f, ACKED_BY_CLIENT);
+    f->now_us--; /* the second ACK may still be in flight */
+    record_event(f, DELIVERED_TO_CLIENT);
 
-    assert_int_equal(found(fixture, DELIVERY_RESURRECTED), 1);
+    assert_int_equal(count_findings(f, DELIVERY_RESURRECTED), 1);
 }
 
-TEST(a_node_can_deliver_a_job_until_it_knows_of_the_ack, struct fixture *fixture)
+TEST(delivery_before_ack_propagates_is_duplicate, struct fixture *f)
 {
-    add(fixture, 1, 1);
-    take(fixture, DELIVERED_TO_CLIENT);
-    take(fixture, ACKED_BY_CLIENT);
-    fixture->now_us--;
-    take(fixture, DELIVERED_TO_CLIENT);
+    add_job(f, 1, 1);
+    record_event(f, DELIVERED_TO_CLIENT);
+    record_event(f, ACKED_BY_CLIENT);
+    f->now_us--;
+    record_event(f, DELIVERED_TO_CLIENT);
 
-    assert_int_equal(found(fixture, DELIVERY_RESURRECTED), 0);
-    assert_int_equal(found(fixture, DELIVERY_DUPLICATE), 1);
+    assert_int_equal(count_findings(f, DELIVERY_RESURRECTED), 0);
+    assert_int_equal(count_findings(f, DELIVERY_DUPLICATE), 1);
 }
 
-/* ---- How many jobs are tracked ---- */
+/* ---- Number of tracked jobs ---- */
 
 struct cluster {
     bool had_no_fault;
     bool is_held;
 };
 
-static bool is_cluster_calm(void *ctx, int64_t since_us)
+static bool cluster_had_no_fault(void *ctx, int64_t since_us)
 {
     return ((struct cluster *)ctx)->had_no_fault;
 }
 
-static bool is_held_in_cluster(void *ctx, const struct job_id *id)
+static bool cluster_holds_job(void *ctx, const struct job_id *id)
 {
     return ((struct cluster *)ctx)->is_held;
 }
 
-TEST(the_first_of_several_lost_jobs_is_named)
+TEST(report_identifies_first_lost_job)
 {
     struct cluster cluster = {.had_no_fault = true};
     struct delivery_check *check =
-        delivery_check_new(LINK_DELAY_US, is_cluster_calm, is_held_in_cluster, &cluster);
+        delivery_check_new(LINK_DELAY_US, cluster_had_no_fault, cluster_holds_job, &cluster);
     struct job job = {.id = job_id, .retry_s = 1, .repl = 1, .etime_s = 1};
     struct delivery_report report;
 
     for (; job.id.text[3] < 'a' + 4; job.id.text[3]++) {
-        begin_addjob(check, 5, &job);
+        start_addjob(check, 5, &job);
         delivery_check_take(check, 10, 0, ADDJOB_REPLIED, &job.id);
     }
     delivery_check_report(check, 10, &report);
@@ -184,11 +184,11 @@ TEST(the_first_of_several_lost_jobs_is_named)
     delivery_check_free(check);
 }
 
-/* Adds, delivers and acknowledges a job each second. Returns how many are tracked in the end. */
+/* Adds, delivers and acknowledges one job per second. Returns the number of jobs still tracked at the end. */
 static size_t soak(struct cluster *cluster, int jobs, int ttl_s)
 {
     struct delivery_check *delivery_check =
-        delivery_check_new(LINK_DELAY_US, is_cluster_calm, is_held_in_cluster, cluster);
+        delivery_check_new(LINK_DELAY_US, cluster_had_no_fault, cluster_holds_job, cluster);
     struct delivery_report report;
     size_t size;
 
@@ -196,7 +196,7 @@ static size_t soak(struct cluster *cluster, int jobs, int ttl_s)
         struct job job = {.retry_s = 1, .repl = 1, .etime_s = (uint32_t)(i + ttl_s)};
 
         snprintf(job.id.text, sizeof(job.id.text), "D-aaaaaaaa-%024" PRId64 "-05a", i);
-        begin_addjob(delivery_check, i * 1000000, &job);
+        start_addjob(delivery_check, i * 1000000, &job);
         delivery_check_take(delivery_check, 10, 0, ADDJOB_REPLIED, &job.id);
         delivery_check_take(delivery_check, 10, 0, DELIVERED_TO_CLIENT, &job.id);
         delivery_check_take(delivery_check, 10, 0, ACKED_BY_CLIENT, &job.id);
@@ -209,7 +209,7 @@ static size_t soak(struct cluster *cluster, int jobs, int ttl_s)
     return size;
 }
 
-TEST(acknowledged_jobs_are_not_tracked_for_long)
+TEST(acknowledged_jobs_are_pruned)
 {
     struct cluster cluster = {.had_no_fault = true};
 
@@ -217,9 +217,8 @@ TEST(acknowledged_jobs_are_not_tracked_for_long)
     assert_in_range(soak(&cluster, 200000, 86400), 0, 3 * 4096);
 }
 
-/* At a review, a message about a job that has just been finished may still be on its way. So it is dropped at
- * the next one. */
-TEST(jobs_are_dropped_at_the_second_review_after_their_end)
+/* A finished job survives one pruning pass because messages about it may still be in flight. */
+TEST(finished_jobs_are_pruned_on_second_pass)
 {
     struct cluster cluster = {.had_no_fault = true};
 
@@ -227,7 +226,7 @@ TEST(jobs_are_dropped_at_the_second_review_after_their_end)
     assert_int_equal(soak(&cluster, 2 * 4096 + 1, 86400), 4096 + 1);
 }
 
-TEST(after_a_fault_jobs_are_tracked_until_their_ttl_ends)
+TEST(fault_extends_tracking_until_ttl)
 {
     struct cluster cluster = {.had_no_fault = false};
 
@@ -235,18 +234,18 @@ TEST(after_a_fault_jobs_are_tracked_until_their_ttl_ends)
     assert_in_range(soak(&cluster, 200000, 20000), 20000, 80000);
 }
 
-TEST(jobs_that_a_node_has_are_tracked)
+TEST(jobs_held_by_nodes_remain_tracked)
 {
     struct cluster cluster = {.had_no_fault = true, .is_held = true};
 
     assert_int_equal(soak(&cluster, 20000, 1), 20000);
 }
 
-TEST(an_ack_of_an_unknown_job_is_ignored)
+TEST(ack_of_unknown_job_is_ignored)
 {
-    take(*state, ACKED_BY_CLIENT);
-    take(*state, GONE_DELJOB);
-    take(*state, GONE_TTL);
+    record_event(*state, ACKED_BY_CLIENT);
+    record_event(*state, GONE_DELJOB);
+    record_event(*state, GONE_TTL);
 
     assert_int_equal(((struct fixture *)*state)->delivery_check->count, 0);
 }

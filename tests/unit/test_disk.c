@@ -19,28 +19,28 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *fixture = xcalloc(1, sizeof(*fixture));
+    struct fixture *f = xcalloc(1, sizeof(*f));
 
-    snprintf(fixture->directory, sizeof(fixture->directory), "disk.XXXXXX");
-    assert_non_null(mkdtemp(fixture->directory));
-    snprintf(fixture->path, sizeof(fixture->path), "%s/jobs", fixture->directory);
-    *state = fixture;
+    snprintf(f->directory, sizeof(f->directory), "disk.XXXXXX");
+    assert_non_null(mkdtemp(f->directory));
+    snprintf(f->path, sizeof(f->path), "%s/jobs", f->directory);
+    *state = f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct fixture *fixture = *state;
+    struct fixture *f = *state;
 
-    disk_fini(&fixture->disk);
-    unlink(fixture->path);
-    rmdir(fixture->directory);
-    free(fixture);
+    disk_fini(&f->disk);
+    unlink(f->path);
+    rmdir(f->directory);
+    free(f);
     return 0;
 }
 
-/* Checks what the next process finds at the path; NULL: no file. */
-static void assert_found(const char *path, const char *expected)
+/* Asserts that a new process would read `expected` from `path`. NULL means that the file must not exist. */
+static void assert_file_contents(const char *path, const char *expected)
 {
     struct disk disk = {0};
 
@@ -53,32 +53,32 @@ static void assert_found(const char *path, const char *expected)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-/* A secret stays one, and a link leads to the same file. */
-TEST(a_file_that_is_replaced_keeps_its_mode_and_links, struct fixture *fixture)
+/* Replacing a file must not loosen its permissions or break a symbolic link to it. */
+TEST(replace_preserves_mode_and_symlinks, struct fixture *f)
 {
     char link[80];
     struct stat before, after;
 
-    snprintf(link, sizeof(link), "%s/link", fixture->directory);
-    assert_int_equal(host_file_load(&fixture->disk, DISK_CONFIG, link), 0);
-    close(open(fixture->path, O_CREAT | O_WRONLY, 0600));
-    assert_int_equal(chmod(fixture->path, 0662), 0);
-    assert_int_equal(stat(fixture->path, &before), 0);
+    snprintf(link, sizeof(link), "%s/link", f->directory);
+    assert_int_equal(host_file_load(&f->disk, DISK_CONFIG, link), 0);
+    close(open(f->path, O_CREAT | O_WRONLY, 0600));
+    assert_int_equal(chmod(f->path, 0662), 0);
+    assert_int_equal(stat(f->path, &before), 0);
     assert_int_equal(symlink("jobs", link), 0);
 
-    assert_int_equal(disk_replace(&fixture->disk, DISK_CONFIG, bytes_of("new")), 0);
+    assert_int_equal(disk_replace(&f->disk, DISK_CONFIG, bytes_of("new")), 0);
 
-    assert_found(fixture->path, "new");
-    assert_int_equal(stat(fixture->path, &after), 0);
+    assert_file_contents(f->path, "new");
+    assert_int_equal(stat(f->path, &after), 0);
     assert_int_equal(after.st_mode, before.st_mode);
     assert_int_equal(lstat(link, &after), 0);
     assert_true(S_ISLNK(after.st_mode));
     unlink(link);
 }
 
-TEST(a_file_without_a_path_is_in_memory_only, struct fixture *fixture)
+TEST(file_without_path_stays_in_memory, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
 
     assert_false(disk_has(disk, DISK_JOBS));
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("ab"));
@@ -90,75 +90,75 @@ TEST(a_file_without_a_path_is_in_memory_only, struct fixture *fixture)
     disk_delete(disk, DISK_JOBS);
     assert_false(disk_has(disk, DISK_JOBS));
     assert_int_equal(disk_bytes(disk, DISK_JOBS).size, 0);
-    assert_found(fixture->path, NULL);
+    assert_file_contents(f->path, NULL);
 }
 
-TEST(appended_bytes_are_at_the_path_after_a_flush, struct fixture *fixture)
+TEST(flush_writes_appended_bytes, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
-    assert_found(fixture->path, NULL);
+    assert_file_contents(f->path, NULL);
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("two\n"));
-    assert_found(fixture->path, "one\n");
+    assert_file_contents(f->path, "one\n");
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    assert_found(fixture->path, "one\ntwo\n");
+    assert_file_contents(f->path, "one\ntwo\n");
     disk_truncate(disk, DISK_JOBS, 5);
-    assert_found(fixture->path, "one\nt");
+    assert_file_contents(f->path, "one\nt");
 }
 
-TEST(the_next_process_appends_to_the_file, struct fixture *fixture)
+TEST(reopened_file_is_appended_to, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
 
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
+        assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
         buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("line\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
         disk_fini(disk);
         *disk = (struct disk){0};
     }
-    assert_found(fixture->path, "line\nline\n");
+    assert_file_contents(f->path, "line\nline\n");
 }
 
-TEST(disk_replace_replaces_the_whole_file, struct fixture *fixture)
+TEST(replace_overwrites_whole_file, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("never flushed"));
     assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
-    assert_found(fixture->path, "new\n");
+    assert_file_contents(f->path, "new\n");
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("more\n"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    assert_found(fixture->path, "new\nmore\n");
+    assert_file_contents(f->path, "new\nmore\n");
 }
 
-TEST(a_failed_write_is_repeated_by_the_next_flush, struct fixture *fixture)
+TEST(next_flush_retries_failed_write, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
-    assert_int_equal(rmdir(fixture->directory), 0);
+    assert_int_equal(rmdir(f->directory), 0);
     assert_int_equal(disk_flush(disk, DISK_JOBS), ENOENT);
     assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("lost")), ENOENT);
     assert_true(bytes_equal(disk_bytes(disk, DISK_JOBS), bytes_of("one\n")));
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("two\n"));
-    assert_int_equal(mkdir(fixture->directory, 0755), 0);
+    assert_int_equal(mkdir(f->directory, 0755), 0);
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    assert_found(fixture->path, "one\ntwo\n");
+    assert_file_contents(f->path, "one\ntwo\n");
 }
 
-/* A limit of the size of files has the same effect as a full disk. */
-TEST(a_write_that_fails_halfway_leaves_nothing_in_the_file, struct fixture *fixture)
+/* A file size limit simulates a full disk. */
+TEST(partial_write_is_rolled_back, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
     struct rlimit limit, small;
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("two\n"));
@@ -168,17 +168,17 @@ TEST(a_write_that_fails_halfway_leaves_nothing_in_the_file, struct fixture *fixt
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
     assert_int_equal(disk_flush(disk, DISK_JOBS), EFBIG);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
-    assert_found(fixture->path, "one\n");
+    assert_file_contents(f->path, "one\n");
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    assert_found(fixture->path, "one\ntwo\n");
+    assert_file_contents(f->path, "one\ntwo\n");
 }
 
-TEST(a_directory_is_not_a_file, struct fixture *fixture)
+TEST(load_rejects_directory, struct fixture *f)
 {
-    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, fixture->directory), EISDIR);
+    assert_int_equal(host_file_load(&f->disk, DISK_JOBS, f->directory), EISDIR);
 }
 
-static void write_own(const char *path, const char *text)
+static void write_file(const char *path, const char *text)
 {
     int fd = open(path, O_CREAT | O_TRUNC | O_WRONLY | O_CLOEXEC, 0644);
 
@@ -186,50 +186,50 @@ static void write_own(const char *path, const char *text)
     close(fd);
 }
 
-TEST(what_follows_a_truncated_file_is_appended_there, struct fixture *fixture)
+TEST(append_after_truncate_starts_at_new_end, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
+    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     for (int i = 0; i < 2; i++) {
         buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\ntwo\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
         disk_truncate(disk, DISK_JOBS, 4);
         buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("three\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-        assert_found(fixture->path, "one\nthree\n");
+        assert_file_contents(f->path, "one\nthree\n");
         disk_delete(disk, DISK_JOBS);
-        assert_found(fixture->path, "");
+        assert_file_contents(f->path, "");
     }
 }
 
-TEST(only_one_server_claims_a_file, struct fixture *fixture)
+TEST(file_claim_is_exclusive, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk, other = {0};
+    struct disk *disk = &f->disk, other = {0};
 
-    write_own(fixture->path, "old\n");
-    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
-    assert_int_equal(host_file_load(&other, DISK_JOBS, fixture->path), 0);
+    write_file(f->path, "old\n");
+    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
+    assert_int_equal(host_file_load(&other, DISK_JOBS, f->path), 0);
     for (int i = 0; i < 2; i++) {
         assert_true(disk_claim(disk, DISK_JOBS));
         assert_false(disk_claim(&other, DISK_JOBS));
-        /* The next file at the path is claimed as well. */
+        /* The claim also covers a replacement file at the same path. */
         assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
         assert_false(disk_claim(&other, DISK_JOBS));
-        unlink(fixture->path);
+        unlink(f->path);
     }
     assert_true(disk_claim(&other, DISK_JOBS));
     assert_false(disk_claim(disk, DISK_JOBS));
     assert_int_equal(disk_replace(&other, DISK_JOBS, bytes_of("other\n")), 0);
-    assert_found(fixture->path, "other\n");
+    assert_file_contents(f->path, "other\n");
     disk_fini(&other);
     assert_true(disk_claim(disk, DISK_JOBS));
-    unlink(fixture->path);
-    rmdir(fixture->directory);
-    assert_true(disk_claim(disk, DISK_JOBS)); /* nobody has it, as it cannot be made */
+    unlink(f->path);
+    rmdir(f->directory);
+    assert_true(disk_claim(disk, DISK_JOBS)); /* the file cannot be created, so there is no conflict */
 }
 
-TEST(only_one_server_opens_nodes_conf, struct fixture *fixture)
+TEST(nodes_conf_is_locked_exclusively, struct fixture *f)
 {
     struct disk disk = {0};
 
@@ -239,69 +239,69 @@ TEST(only_one_server_opens_nodes_conf, struct fixture *fixture)
         struct disk other = {0};
 
         disk = (struct disk){0};
-        assert_int_equal(host_file_load(&disk, DISK_NODES_CONF, fixture->path), 0);
+        assert_int_equal(host_file_load(&disk, DISK_NODES_CONF, f->path), 0);
         assert_int_equal(disk_has(&disk, DISK_NODES_CONF), i == 2);
-        assert_int_equal(access(fixture->path, F_OK), 0);
-        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, fixture->path), EWOULDBLOCK);
+        assert_int_equal(access(f->path, F_OK), 0);
+        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, f->path), EWOULDBLOCK);
         if (i == 1)
             assert_int_equal(disk_replace(&disk, DISK_NODES_CONF, bytes_of("an ID\n")), 0);
-        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, fixture->path), EWOULDBLOCK);
+        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, f->path), EWOULDBLOCK);
         disk_fini(&other);
         disk_fini(&disk);
     }
-    assert_found(fixture->path, "an ID\n");
+    assert_file_contents(f->path, "an ID\n");
 }
 
-TEST(a_file_that_cannot_be_replaced_leaves_nothing_beside_it, struct fixture *fixture)
+TEST(failed_replace_removes_temporary_file, struct fixture *f)
 {
-    struct disk *disk = &fixture->disk;
+    struct disk *disk = &f->disk;
     struct rlimit limit, small;
-    char draft[80];
+    char temp_path[80];
 
-    write_own(fixture->path, "old\n");
-    assert_int_equal(host_file_load(disk, DISK_JOBS, fixture->path), 0);
-    snprintf(draft, sizeof(draft), "%s.mockd-tmp", fixture->path);
+    write_file(f->path, "old\n");
+    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
+    snprintf(temp_path, sizeof(temp_path), "%s.mockd-tmp", f->path);
     signal(SIGXFSZ, SIG_IGN);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
     small = (struct rlimit){2, limit.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
     assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), EFBIG);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
-    assert_int_equal(access(draft, F_OK), -1);
-    assert_found(fixture->path, "old\n");
+    assert_int_equal(access(temp_path, F_OK), -1);
+    assert_file_contents(f->path, "old\n");
 }
 
-/* In this mode a pipe keeps apart what is written to it. */
-TEST(a_text_that_comes_in_parts_is_read_to_its_end)
+/* With O_DIRECT, a pipe preserves write boundaries, so the data arrives in two reads. */
+TEST(read_all_handles_short_reads)
 {
     struct buffer text = {0};
-    int ends[2];
+    int fds[2];
 
-    assert_int_equal(pipe2(ends, O_DIRECT | O_CLOEXEC), 0);
-    assert_int_equal(write(ends[1], "one, ", 5), 5);
-    assert_int_equal(write(ends[1], "two", 3), 3);
-    close(ends[1]);
-    assert_int_equal(host_file_read_all(ends[0], &text), 0);
+    assert_int_equal(pipe2(fds, O_DIRECT | O_CLOEXEC), 0);
+    assert_int_equal(write(fds[1], "one, ", 5), 5);
+    assert_int_equal(write(fds[1], "two", 3), 3);
+    close(fds[1]);
+    assert_int_equal(host_file_read_all(fds[0], &text), 0);
     assert_true(bytes_is(buffer_bytes(&text), "one, two"));
-    close(ends[0]);
+    close(fds[0]);
     buffer_fini(&text);
 }
 
-TEST(a_text_is_read_to_its_end, struct fixture *fixture)
+TEST(read_appends_whole_file_to_buffer, struct fixture *f)
 {
     enum { LONG = 200000 };
     struct buffer text = {0};
-    int fd = open(fixture->path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
+    int fd = open(f->path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
 
     buffer_add_text(&text, "before ");
-    assert_int_equal(host_file_read(fixture->path, &text), 0); /* it is empty */
+    assert_int_equal(host_file_read(f->path, &text), 0); /* the file is still empty */
     assert_int_equal(ftruncate(fd, LONG), 0);
-    assert_int_equal(host_file_read(fixture->path, &text), 0);
+    assert_int_equal(host_file_read(f->path, &text), 0);
     assert_int_equal(text.size, strlen("before ") + LONG);
     assert_memory_equal(text.data, "before \0", 8);
     close(fd);
-    unlink(fixture->path);
-    assert_int_equal(host_file_read(fixture->path, &text), ENOENT);
+    unlink(f->path);
+    assert_int_equal(host_file_read(f->path, &text), ENOENT);
     assert_int_equal(text.size, strlen("before ") + LONG);
     buffer_fini(&text);
 }

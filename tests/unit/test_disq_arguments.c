@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Invalid arguments: each is an error, nothing is sent, and the client still works. */
+/* Tests that calls with invalid arguments fail, send nothing and leave the client usable. */
 #include "client/state/client.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
@@ -11,8 +11,8 @@
 
 #define ID "D-aaaaaaaa-000000000000000000000007-05a1"
 
-/* Nothing was sent, and the client still works. */
-static void check_unharmed(struct client_fixture *f)
+/* Asserts that no request was sent and that the client is still usable. */
+static void assert_client_usable(struct client_fixture *f)
 {
     assert_string_equal(scripted_requests(f->a), "");
     scripted_reply(f->a, "+PONG\r\n");
@@ -22,9 +22,9 @@ static void check_unharmed(struct client_fixture *f)
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
 
-TEST(acks_check_every_id, struct client_fixture *f)
+TEST(ack_commands_validate_every_id, struct client_fixture *f)
 {
-    static const char *const wrong[] = {
+    static const char *const invalid[] = {
         "",
         "x",
         "X-aaaaaaaa-000000000000000000000007-05a1",
@@ -36,16 +36,16 @@ TEST(acks_check_every_id, struct client_fixture *f)
     };
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-        const char *const ids[] = {ID, wrong[i]};
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        const char *const ids[] = {ID, invalid[i]};
 
         assert_int_equal(disq_ackjob(client, ids, 2, NULL), DISQ_BADID);
         assert_int_equal(disq_fastack(client, ids, 2, NULL), DISQ_BADID);
-        assert_int_equal(disq_nack(client, (const char *const[]){wrong[i], ID}, 2, NULL), DISQ_BADID);
+        assert_int_equal(disq_nack(client, (const char *const[]){invalid[i], ID}, 2, NULL), DISQ_BADID);
     }
     assert_int_equal(disq_ackjob(client, NULL, 1, NULL), DISQ_INVALID);
     assert_int_equal(disq_ackjob(client, &(const char *){NULL}, 1, NULL), DISQ_INVALID);
-    check_unharmed(f);
+    assert_client_usable(f);
 }
 
 static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
@@ -53,17 +53,17 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
     return DISQ_JOB_DONE;
 }
 
-/* A program that does not check what disq_new has returned gets errors, and the reason. */
-TEST(calls_of_a_client_that_could_not_be_created_fail)
+/* If a program does not check the result of disq_new, later calls fail and report the reason. */
+TEST(calls_fail_on_null_or_invalid_client)
 {
     struct disq *const clients[] = {NULL, disq_new(&(struct disq_options){.nodes = "a:x"})};
-    const struct disq_worker_options work = {.queue = "q", .handle = handle};
+    const struct disq_worker_options options = {.queue = "q", .handle = handle};
     struct disq_job *job;
     const char *id = ID;
 
     for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
         struct disq *client = clients[i];
-        struct disq_worker *worker = disq_worker_new(client, &work);
+        struct disq_worker *worker = disq_worker_new(client, &options);
 
         assert_null(worker);
         assert_int_equal(disq_worker_run(worker), DISQ_INVALID);
@@ -106,15 +106,15 @@ TEST(calls_of_a_client_that_could_not_be_created_fail)
     assert_int_equal(disq_set_timeout(NULL, 1), DISQ_INVALID);
 }
 
-TEST(an_impossible_size_is_out_of_memory, struct client_fixture *f)
+TEST(oversized_body_returns_no_memory, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     assert_int_equal(disq_addjob(client, "q", "x", SIZE_MAX / 2, NULL, NULL), DISQ_NO_MEMORY);
-    check_unharmed(f);
+    assert_client_usable(f);
 }
 
-TEST(finish_refuses_the_wrong_type_of_result, struct client_fixture *f)
+TEST(finish_rejects_mismatched_result_type, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -131,7 +131,7 @@ TEST(finish_refuses_the_wrong_type_of_result, struct client_fixture *f)
     assert_int_equal(disq_finish(client), DISQ_INVALID);
 }
 
-TEST(a_handle_can_be_freed_during_a_call, struct client_fixture *f)
+TEST(client_can_be_freed_with_pending_calls, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -145,7 +145,7 @@ TEST(a_handle_can_be_freed_during_a_call, struct client_fixture *f)
     assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(pointers_for_results_may_be_null, struct client_fixture *f)
+TEST(output_pointers_may_be_null, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -156,7 +156,7 @@ TEST(pointers_for_results_may_be_null, struct client_fixture *f)
     assert_int_equal(disq_command(client, &(struct disq_bytes){"NONE", 4}, 1, NULL), DISQ_TIMEOUT);
 }
 
-TEST(a_handle_has_copies_of_its_options, struct client_fixture *f)
+TEST(client_copies_its_options, struct client_fixture *f)
 {
     char nodes[] = "b:1", password[] = "secret";
     struct disq_env env = *scripted_env(f->world);
@@ -175,13 +175,13 @@ TEST(a_handle_has_copies_of_its_options, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->b), "AUTH secret|HELLO|PING|");
 }
 
-/* The text names the argument and its value. */
-TEST(the_text_of_an_invalid_call_names_what_is_wrong, struct client_fixture *f)
+/* The error message names the invalid argument and its value. */
+TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     const struct disq_bytes two[] = {{"q", 1}, {NULL, 1}};
 
-#define REFUSED(call, text)                                                                                  \
+#define REJECTS(call, text)                                                                                  \
     assert_true((call) < 0);                                                                                 \
     assert_non_null(strstr(disq_error_text(client), text))
 #define ADDJOB(...) disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){__VA_ARGS__}, NULL)
@@ -191,48 +191,48 @@ TEST(the_text_of_an_invalid_call_names_what_is_wrong, struct client_fixture *f)
 #define JSCAN(...)  disq_jscan_start(client, "0", &(struct disq_jscan_options){__VA_ARGS__})
 #define WORKER(...) (disq_worker_new(client, &(struct disq_worker_options){__VA_ARGS__}) == NULL ? -1 : 0)
 
-    REFUSED(disq_addjob(client, NULL, "x", 1, NULL, NULL), "queue is NULL");
-    REFUSED(disq_addjob(client, "q", NULL, 1, NULL, NULL), "body is NULL");
-    REFUSED(ADDJOB(.timeout_ms = -2), "timeout_ms must be from -1 to 1000000000000, got -2");
-    REFUSED(ADDJOB(.replicate = 65536), "replicate must be from 0 to 65535, got 65536");
-    REFUSED(ADDJOB(.ttl_s = -1), "ttl_s must be from 0 to 4294967295, got -1");
-    REFUSED(ADDJOB(.retry_s = -3), "retry_s must be from 0 to 4294967295, got -3");
-    REFUSED(ADDJOB(.delay_s = -1), "delay_s must be from 0 to 4294967295, got -1");
-    REFUSED(ADDJOB(.maxlen = -1), "maxlen must be from 0 to 9223372036854775807, got -1");
-    REFUSED(ADDJOB(.at_most_once = true, .retry_s = 1), "retry_s");
-    REFUSED(ADDJOB(.at_most_once = true, .replicate = 2), "1, got 2");
-    REFUSED(disq_getjob(client, NULL, NULL, NULL), "one queue");
-    REFUSED(GETJOB(.queues = two, .queue_count = 2), "2 of .queues");
-    REFUSED(GETJOB(.timeout_ms = -1), "timeout_ms must be from 0 to 1000000000000, got -1");
-    REFUSED(GETJOB(.count = -4), "count must be from 0 to 2147483647, got -4");
-    REFUSED(ACKJOB("D-x"), "\"D-x\"");
-    REFUSED(ACKJOB(NULL), "job ID 2 is NULL");
-    REFUSED(disq_qlen(client, NULL, 0, NULL), "argument 1 of QLEN is NULL");
-    REFUSED(disq_command(client, two, 2, NULL), "argument 2 of the command is NULL");
-    REFUSED(disq_command(client, two, 0, NULL), "command name");
-    REFUSED(disq_pause(client, "q", 0, 9, false, NULL), "state must be from 0 to 4, got 9");
-    REFUSED(disq_auth(client, NULL), "password");
-    REFUSED(disq_qscan_start(client, "x", NULL), "cursor");
-    REFUSED(QSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
-    REFUSED(QSCAN(.min_length = -5), "min_length must be from 0 to 9223372036854775807, got -5");
-    REFUSED(QSCAN(.max_length = -6), "max_length must be from 0 to 9223372036854775807, got -6");
-    REFUSED(QSCAN(.import_rate = -7), "import_rate must be from 0 to 9223372036854775807, got -7");
-    REFUSED(disq_addjob_start(client, "q", "x", 1, &(struct disq_addjob_options){.reserved = {1}}),
+    REJECTS(disq_addjob(client, NULL, "x", 1, NULL, NULL), "queue is NULL");
+    REJECTS(disq_addjob(client, "q", NULL, 1, NULL, NULL), "body is NULL");
+    REJECTS(ADDJOB(.timeout_ms = -2), "timeout_ms must be from -1 to 1000000000000, got -2");
+    REJECTS(ADDJOB(.replicate = 65536), "replicate must be from 0 to 65535, got 65536");
+    REJECTS(ADDJOB(.ttl_s = -1), "ttl_s must be from 0 to 4294967295, got -1");
+    REJECTS(ADDJOB(.retry_s = -3), "retry_s must be from 0 to 4294967295, got -3");
+    REJECTS(ADDJOB(.delay_s = -1), "delay_s must be from 0 to 4294967295, got -1");
+    REJECTS(ADDJOB(.maxlen = -1), "maxlen must be from 0 to 9223372036854775807, got -1");
+    REJECTS(ADDJOB(.at_most_once = true, .retry_s = 1), "retry_s");
+    REJECTS(ADDJOB(.at_most_once = true, .replicate = 2), "1, got 2");
+    REJECTS(disq_getjob(client, NULL, NULL, NULL), "one queue");
+    REJECTS(GETJOB(.queues = two, .queue_count = 2), "2 of .queues");
+    REJECTS(GETJOB(.timeout_ms = -1), "timeout_ms must be from 0 to 1000000000000, got -1");
+    REJECTS(GETJOB(.count = -4), "count must be from 0 to 2147483647, got -4");
+    REJECTS(ACKJOB("D-x"), "\"D-x\"");
+    REJECTS(ACKJOB(NULL), "job ID 2 is NULL");
+    REJECTS(disq_qlen(client, NULL, 0, NULL), "argument 1 of QLEN is NULL");
+    REJECTS(disq_command(client, two, 2, NULL), "argument 2 of the command is NULL");
+    REJECTS(disq_command(client, two, 0, NULL), "command name");
+    REJECTS(disq_pause(client, "q", 0, 9, false, NULL), "state must be from 0 to 4, got 9");
+    REJECTS(disq_auth(client, NULL), "password");
+    REJECTS(disq_qscan_start(client, "x", NULL), "cursor");
+    REJECTS(QSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
+    REJECTS(QSCAN(.min_length = -5), "min_length must be from 0 to 9223372036854775807, got -5");
+    REJECTS(QSCAN(.max_length = -6), "max_length must be from 0 to 9223372036854775807, got -6");
+    REJECTS(QSCAN(.import_rate = -7), "import_rate must be from 0 to 9223372036854775807, got -7");
+    REJECTS(disq_addjob_start(client, "q", "x", 1, &(struct disq_addjob_options){.reserved = {1}}),
             "reserved");
-    REFUSED(disq_jscan_start(client, "", NULL), "cursor");
-    REFUSED(JSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
-    REFUSED(JSCAN(.states = 16), "states must be from 0 to 15, got 16");
-    REFUSED(disq_finish(client), "pending");
-    REFUSED(WORKER(.queue = "q", .batch = -7), "batch must be from 0 to 1048576, got -7");
-    REFUSED(WORKER(.queue = "q"), "handle");
-    REFUSED(WORKER(.queue = "q", .handle = handle, .deliveries_max = 1, .dead_queue = "q"), "got \"q\"");
-    check_unharmed(f);
+    REJECTS(disq_jscan_start(client, "", NULL), "cursor");
+    REJECTS(JSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
+    REJECTS(JSCAN(.states = 16), "states must be from 0 to 15, got 16");
+    REJECTS(disq_finish(client), "pending");
+    REJECTS(WORKER(.queue = "q", .batch = -7), "batch must be from 0 to 1048576, got -7");
+    REJECTS(WORKER(.queue = "q"), "handle");
+    REJECTS(WORKER(.queue = "q", .handle = handle, .deliveries_max = 1, .dead_queue = "q"), "got \"q\"");
+    assert_client_usable(f);
     assert_string_equal(disq_error_text(client), "");
     assert_int_equal(disq_ping_start(client), 0);
-    REFUSED(disq_finish_id(client, NULL), "PING");
+    REJECTS(disq_finish_id(client, NULL), "PING");
 }
 
-TEST(the_header_has_the_version_of_the_library)
+TEST(header_version_matches_library)
 {
     char version[32];
 
@@ -241,13 +241,13 @@ TEST(the_header_has_the_version_of_the_library)
     assert_string_equal(version, MOCKD_VERSION);
 }
 
-/* A program that was built with an earlier header has structs of these sizes, and `reserved` behind this
- * field. A new field takes the place in which `reserved` begins; see "A program that was built" in disq.h. */
-TEST(structs_that_programs_create_keep_their_size)
+/* Programs built with an older header depend on these sizes and offsets, so a new field must replace the
+ * first `reserved` slot. See "ABI stability" in disq.h. */
+TEST(public_struct_layout_is_stable)
 {
     static const struct {
         size_t size, expected;
-        size_t last, expected_last; /* where the field before `reserved` is, if there is one */
+        size_t last, expected_last; /* offset of the field before `reserved`, or 0 if none */
     } rows[] = {
         {sizeof(struct disq_env), 120, offsetof(struct disq_env, no_loop), 80},
         {sizeof(struct disq_options), 232, offsetof(struct disq_options, max_pending), 176},
@@ -276,23 +276,23 @@ TEST(structs_that_programs_create_keep_their_size)
 
 /* ---- Errors ---- */
 
-TEST(every_error_has_its_own_name)
+TEST(error_names_are_unique)
 {
-    static const int none[] = {DISQ_ERROR_END, 1, -1000, INT_MIN, INT_MAX};
+    static const int unknown[] = {DISQ_ERROR_END, 1, -1000, INT_MIN, INT_MAX};
 
     for (int error = 0; error > DISQ_ERROR_END; error--) {
         assert_true(strlen(disq_strerror(error)) > 3);
         for (int other = 0; other > error; other--)
             assert_string_not_equal(disq_error_name(error), disq_error_name(other));
     }
-    for (size_t i = 0; i < sizeof(none) / sizeof(none[0]); i++) {
-        assert_string_equal(disq_strerror(none[i]), "unknown error");
-        assert_string_equal(disq_error_name(none[i]), "unknown");
+    for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++) {
+        assert_string_equal(disq_strerror(unknown[i]), "unknown error");
+        assert_string_equal(disq_error_name(unknown[i]), "unknown");
     }
 }
 
-/* The call was not carried out, and what is in its way may end by itself. No other error suggests a retry. */
-TEST(refusals_that_may_end_are_retriable)
+/* An error is retriable only if the call had no effect and the cause may be temporary. */
+TEST(only_transient_errors_are_retriable)
 {
     static const int retriable[] = {DISQ_AGAIN,   DISQ_REFUSED,     DISQ_NO_MEMORY, DISQ_CANNOT_CONNECT,
                                     DISQ_PAUSED,  DISQ_MAXLEN,      DISQ_LEAVING,   DISQ_OOM,
@@ -310,7 +310,7 @@ TEST(refusals_that_may_end_are_retriable)
 
 TEST(options_are_set_by_name)
 {
-    static const char *const good[][2] = {
+    static const char *const valid[][2] = {
         {"nodes", "A:1"},           {"password", "x"},          {"call_timeout", "2s"},
         {"connect_timeout", "100"}, {"backoff_initial", "5ms"}, {"backoff_max", "1m"},
         {"connect_attempts", "3"},  {"hello_interval", "1h"},   {"reply_max", "1000"},
@@ -320,10 +320,10 @@ TEST(options_are_set_by_name)
     };
     struct disq_options options = {0};
 
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
-        assert_int_equal(disq_options_set(&options, good[i][0], good[i][1]), 0);
+    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
+        assert_int_equal(disq_options_set(&options, valid[i][0], valid[i][1]), 0);
     assert_int_equal(disq_options_set(&options, "colour", "red"), DISQ_UNKNOWN);
-    assert_int_equal(disq_options_set(&options, "nodes", NULL), DISQ_INVALID); /* as getenv may return */
+    assert_int_equal(disq_options_set(&options, "nodes", NULL), DISQ_INVALID); /* NULL, as from getenv */
     assert_string_equal(options.nodes, "A:1");
     assert_string_equal(options.password, "x");
     assert_int_equal(options.call_timeout_ms, 2000);
@@ -343,19 +343,19 @@ TEST(options_are_set_by_name)
     assert_int_equal(disq_options_check(&options, NULL, 0), 0);
 }
 
-TEST(addresses_of_all_kinds_are_accepted)
+TEST(options_accept_all_address_formats)
 {
-    static const char *const good[] = {
+    static const char *const valid[] = {
         "a:1",         "a.example:65535,b:2", "[::1]:7711", "[fe80::1%eth0]:7711", "10.0.0.1:7711",
         "unix:/tmp/s", "disque://a:1,b:2/",   "a",          "10.0.0.1,[::1]",      "disque://a"};
 
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
-        assert_int_equal(disq_options_check(&(struct disq_options){.nodes = good[i]}, NULL, 0), 0);
+    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
+        assert_int_equal(disq_options_check(&(struct disq_options){.nodes = valid[i]}, NULL, 0), 0);
 }
 
-TEST(invalid_options_make_no_handle)
+TEST(options_check_rejects_invalid_values)
 {
-    static const struct disq_options wrong[] = {
+    static const struct disq_options invalid[] = {
         {.nodes = ""},
         {.nodes = "a:1,"},
         {.nodes = "a:1, b:1"},
@@ -394,9 +394,9 @@ TEST(invalid_options_make_no_handle)
     };
     char address[DISQ_ADDRESS_SIZE + 1];
 
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
-        assert_int_equal(disq_options_check(&wrong[i], NULL, 0), DISQ_INVALID);
-    /* The first is as long as possible, the second one too long. */
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+        assert_int_equal(disq_options_check(&invalid[i], NULL, 0), DISQ_INVALID);
+    /* Check an address of the maximum length, then one that is a byte too long. */
     for (int size = DISQ_ADDRESS_SIZE - 1; size <= DISQ_ADDRESS_SIZE; size++) {
         snprintf(address, sizeof(address), "%0*d:1", size - 2, 0);
         assert_int_equal(disq_options_check(&(struct disq_options){.nodes = address}, NULL, 0),
@@ -405,11 +405,11 @@ TEST(invalid_options_make_no_handle)
     assert_int_equal(disq_options_check(NULL, NULL, 0), 0);
 }
 
-TEST(disq_options_check_says_what_is_wrong)
+TEST(options_check_describes_error)
 {
     const struct {
         struct disq_options options;
-        const char *why;
+        const char *message;
     } rows[] = {
         {{.call_timeout_ms = -1}, "call_timeout_ms must be from 0 to 1000000000000, got -1"},
         {{.move_margin_percent = -2}, "move_margin_percent must be from -1 to 32767, got -2"},
@@ -423,20 +423,21 @@ TEST(disq_options_check_says_what_is_wrong)
         {{.nodes = "disque://:secret@a:1/?move_dwell=1s"}, ""},
         {{0}, ""},
     };
-    char why[200];
+    char message[200];
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        assert_int_equal(disq_options_check(&rows[i].options, why, sizeof(why)),
-                         rows[i].why[0] != '\0' ? DISQ_INVALID : 0);
-        assert_true(rows[i].why[0] != '\0' ? strstr(why, rows[i].why) != NULL : why[0] == '\0');
+        assert_int_equal(disq_options_check(&rows[i].options, message, sizeof(message)),
+                         rows[i].message[0] != '\0' ? DISQ_INVALID : 0);
+        assert_true(rows[i].message[0] != '\0' ? strstr(message, rows[i].message) != NULL
+                                               : message[0] == '\0');
     }
-    assert_int_equal(disq_options_check(NULL, why, sizeof(why)), 0);
-    assert_string_equal(why, "");
-    assert_int_equal(disq_options_check(&rows[0].options, why, 5), DISQ_INVALID);
-    assert_string_equal(why, "call");
+    assert_int_equal(disq_options_check(NULL, message, sizeof(message)), 0);
+    assert_string_equal(message, "");
+    assert_int_equal(disq_options_check(&rows[0].options, message, 5), DISQ_INVALID);
+    assert_string_equal(message, "call");
 }
 
-TEST(another_environment_accepts_all_addresses_but_empty_ones, struct client_fixture *f)
+TEST(custom_env_accepts_any_nonempty_address, struct client_fixture *f)
 {
     static const struct {
         const char *nodes;
@@ -450,7 +451,7 @@ TEST(another_environment_accepts_all_addresses_but_empty_ones, struct client_fix
     }
 }
 
-TEST(an_environment_needs_all_its_functions)
+TEST(env_requires_mandatory_callbacks)
 {
     struct disq_env env;
     struct disq_options options = {.env = &env};
@@ -467,7 +468,7 @@ TEST(an_environment_needs_all_its_functions)
                      DISQ_INVALID);
 }
 
-TEST(a_custom_recv_or_wait_is_not_bypassed, struct client_fixture *f)
+TEST(custom_recv_or_wait_disables_recv_until, struct client_fixture *f)
 {
     struct disq_env env;
     struct disq_settings settings;
@@ -489,7 +490,7 @@ TEST(a_custom_recv_or_wait_is_not_bypassed, struct client_fixture *f)
     disq_settings_fini(&settings);
 }
 
-TEST(a_url_sets_options, struct client_fixture *f)
+TEST(url_sets_options, struct client_fixture *f)
 {
     struct disq *client = fixture_client(
         f, (struct disq_options){.nodes = "disque://:p@%40%2fss@a:1,b:1?call_timeout=1s&connect_attempts=1"});
@@ -506,17 +507,17 @@ TEST(a_url_sets_options, struct client_fixture *f)
     assert_int_equal(fixture_ms(f), 1000);
 }
 
-TEST(numbers_in_options_are_parsed_strictly)
+TEST(numeric_options_are_parsed_strictly)
 {
-    /* The last one would be less than a day if it were counted in 64 bits. */
-    static const char *const wrong[] = {
+    /* The last value would wrap around to less than a day in 64-bit arithmetic. */
+    static const char *const invalid[] = {
         "", "-", "1 ", "1sm", "99999999999999999999", "9999999999999d", "+1", "-1", "213503982335d"};
     struct disq_options options = {0};
 
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
-        assert_int_equal(disq_options_set(&options, "call_timeout", wrong[i]), DISQ_INVALID);
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+        assert_int_equal(disq_options_set(&options, "call_timeout", invalid[i]), DISQ_INVALID);
     assert_int_equal(disq_options_set(&options, "connect_attempts", "1s"),
-                     DISQ_INVALID); /* this is no time */
+                     DISQ_INVALID); /* a count has no time unit */
     assert_int_equal(disq_options_set(&options, "move_dwell", "-1"), 0);
     assert_int_equal(options.move_dwell_ms, -1);
     assert_int_equal(disq_options_set(&options, "count_origins", "0"), 0);
@@ -529,7 +530,7 @@ TEST(numbers_in_options_are_parsed_strictly)
     assert_false(options.no_ack_origin);
 }
 
-TEST(a_time_has_a_unit)
+TEST(duration_options_accept_units)
 {
     static const struct {
         const char *text;
@@ -544,7 +545,7 @@ TEST(a_time_has_a_unit)
     }
 }
 
-TEST(each_number_has_a_largest_value)
+TEST(numeric_options_enforce_maximum)
 {
     static const struct {
         const char *name, *largest, *too_large;
@@ -568,9 +569,9 @@ TEST(each_number_has_a_largest_value)
 
         if (disq_options_set(&options, rows[i].name, rows[i].largest) != 0 ||
             disq_options_check(&options, NULL, 0) != 0)
-            fail_msg("%s does not accept %s", rows[i].name, rows[i].largest);
+            fail_msg("%s should accept %s", rows[i].name, rows[i].largest);
         if (disq_options_set(&options, rows[i].name, rows[i].too_large) != DISQ_INVALID)
-            fail_msg("%s accepts %s", rows[i].name, rows[i].too_large);
+            fail_msg("%s should reject %s", rows[i].name, rows[i].too_large);
     }
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* SHOW, QSTAT, scans, INFO, AUTH and administration. */
+/* Tests the client's SHOW, QSTAT, scan, INFO, AUTH and administrative commands. */
 #include "client/lab/lab.h"
 #include "client/state/call.h"
 #include "tests/support/client_fixture.h"
@@ -11,22 +11,22 @@
 
 #define ID "D-aaaaaaaa-000000000000000000000007-05a1"
 
-/* ---- SHOW and QSTAT, over a cluster in process ---- */
+/* ---- Scans against an in-process cluster ---- */
 
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
 
-TEST_NO_FIXTURE(a_scan_returns_every_queue_and_job)
+TEST_NO_FIXTURE(scan_returns_every_queue_and_job)
 {
     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    const struct disq_jscan_options of_queue = {
+    const struct disq_jscan_options filter = {
         .queue = "q7 and more", .queue_size = 2, .states = DISQ_STATE_QUEUED, .full_jobs = true};
-    const struct disq_addjob_options two = {.queue_size = 3};
+    const struct disq_addjob_options with_size = {.queue_size = 3};
     const struct disq_reply *item;
     struct disq_scan *scan;
     struct disq_show show;
-    char name[8], changing[] = "t\0o";
+    char name[8], nul_name[] = "t\0o";
     int64_t length;
     int count = 0;
 
@@ -35,17 +35,18 @@ TEST_NO_FIXTURE(a_scan_returns_every_queue_and_job)
         assert_int_equal(disq_addjob(client, name, "x", 1, NULL, NULL), 0);
     }
     for (int i = 0; i < 2; i++)
-        assert_int_equal(disq_addjob(client, "t\0o", "x", 1, &two, NULL), 0);
+        assert_int_equal(disq_addjob(client, "t\0o", "x", 1, &with_size, NULL), 0);
     scan = disq_qscan(client, &(struct disq_qscan_options){.count = 3, .min_length = 1, .max_length = 1});
     while (disq_scan_next(scan, &item) == 0 && item != NULL) {
-        assert_int_equal(disq_qlen(client, item->text, item->size, &length), 0); /* the item stays valid */
+        assert_int_equal(disq_qlen(client, item->text, item->size, &length),
+                         0); /* `item` must remain valid */
         assert_int_equal(length, 1);
         count++;
     }
     disq_scan_free(scan);
     assert_int_equal(count, 20);
 
-    scan = disq_jscan(client, &of_queue);
+    scan = disq_jscan(client, &filter);
     assert_int_equal(disq_scan_next(scan, &item), 0);
     assert_int_equal(disq_show_parse(item, &show), 0);
     assert_string_equal(show.queue.data, "q7");
@@ -55,8 +56,8 @@ TEST_NO_FIXTURE(a_scan_returns_every_queue_and_job)
     assert_null(item);
     disq_scan_free(scan);
 
-    scan = disq_jscan(client, &(struct disq_jscan_options){.queue = changing, .queue_size = 3});
-    changing[0] = 'x'; /* the scan has a copy of the name */
+    scan = disq_jscan(client, &(struct disq_jscan_options){.queue = nul_name, .queue_size = 3});
+    nul_name[0] = 'x'; /* the scan keeps its own copy of the name */
     for (count = 0; disq_scan_next(scan, &item) == 0 && item != NULL; count++)
         continue;
     disq_scan_free(scan);
@@ -80,7 +81,7 @@ TEST_NO_FIXTURE(a_scan_returns_every_queue_and_job)
 
 /* ---- Memory ---- */
 
-TEST_NO_FIXTURE(the_buffer_of_a_large_request_is_freed)
+TEST_NO_FIXTURE(large_request_buffer_is_freed)
 {
     enum { BODY_SIZE = 1 << 20, SMALL = 1 << 17 };
     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
@@ -98,7 +99,7 @@ TEST_NO_FIXTURE(the_buffer_of_a_large_request_is_freed)
     lab_free(lab);
 }
 
-/* ---- In a scripted world ---- */
+/* ---- Scripted servers ---- */
 
 static int show(struct disq *client)
 {
@@ -122,7 +123,7 @@ static int pause_queue(struct disq *client)
     return disq_pause(client, "q", 0, DISQ_PAUSE_IN, true, NULL);
 }
 
-static int time_of_node(struct disq *client)
+static int node_time(struct disq *client)
 {
     return disq_time(client, NULL);
 }
@@ -147,10 +148,10 @@ static int scan(struct disq *client)
     return rc;
 }
 
-TEST(a_malformed_reply_is_an_error, struct client_fixture *f)
+TEST(malformed_reply_is_protocol_error, struct client_fixture *f)
 {
     static const struct {
-        int (*make)(struct disq *client);
+        int (*call)(struct disq *client);
         const char *reply;
     } cases[] = {
         {show, "+OK\r\n"},
@@ -171,12 +172,12 @@ TEST(a_malformed_reply_is_an_error, struct client_fixture *f)
         {qstat, "*2\r\n$11\r\nimport-from\r\n$-1\r\n"},
         {qpeek, ":1\r\n"},
         {pause_queue, "+maybe\r\n"},
-        {time_of_node, "*1\r\n$1\r\n1\r\n"},
-        {time_of_node, "*3\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n"},
-        {time_of_node, "*2\r\n$1\r\n1\r\n$7\r\n1000000\r\n"},
-        {time_of_node, "*2\r\n$1\r\n1\r\n:-1\r\n"},
-        {time_of_node, "*2\r\n:-1\r\n$1\r\n1\r\n"},
-        {time_of_node, "*2\r\n$18\r\n999999999999999999\r\n$1\r\n1\r\n"},
+        {node_time, "*1\r\n$1\r\n1\r\n"},
+        {node_time, "*3\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n"},
+        {node_time, "*2\r\n$1\r\n1\r\n$7\r\n1000000\r\n"},
+        {node_time, "*2\r\n$1\r\n1\r\n:-1\r\n"},
+        {node_time, "*2\r\n:-1\r\n$1\r\n1\r\n"},
+        {node_time, "*2\r\n$18\r\n999999999999999999\r\n$1\r\n1\r\n"},
         {info, "*0\r\n"},
         {info, "+#\r\n"},
         {change_password, "+KO\r\n"},
@@ -190,20 +191,20 @@ TEST(a_malformed_reply_is_an_error, struct client_fixture *f)
         struct disq *client = fixture_connected(f, (struct disq_options){0});
 
         scripted_reply(f->a, cases[i].reply);
-        assert_int_equal(cases[i].make(client), DISQ_PROTOCOL);
+        assert_int_equal(cases[i].call(client), DISQ_PROTOCOL);
         assert_int_equal(scripted_open_count(f->world), 0);
         assert_string_equal(disq_error_text(client), disq_strerror(DISQ_PROTOCOL));
     }
 }
 
-TEST(time_is_in_microseconds, struct client_fixture *f)
+TEST(time_returns_microseconds, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     int64_t unix_us = 0;
 
     scripted_reply(f->a, "*2\r\n$10\r\n1700000000\r\n$6\r\n999999\r\n");
 
-    scripted_reply(f->a, "*2\r\n$10\r\n4102444800\r\n$1\r\n1\r\n"); /* in the year 2100 */
+    scripted_reply(f->a, "*2\r\n$10\r\n4102444800\r\n$1\r\n1\r\n"); /* January 1, 2100 */
 
     assert_int_equal(disq_time(client, &unix_us), 0);
     assert_int_equal(unix_us, 1700000000999999);
@@ -243,7 +244,7 @@ TEST(invalid_arguments_send_nothing, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a), "");
 }
 
-TEST(each_call_sends_its_command, struct client_fixture *f)
+TEST(calls_send_expected_commands, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     const struct disq_jscan_options jobs = {
@@ -265,8 +266,8 @@ TEST(each_call_sends_its_command, struct client_fixture *f)
                         "QPEEK q -3|");
 }
 
-/* Each number is another one, so that no field is taken for its neighbour. */
-TEST(show_and_qstat_tell_all_fields_apart, struct client_fixture *f)
+/* Every field has a distinct value, so that the test detects swapped fields. */
+TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_show show;
@@ -313,8 +314,8 @@ TEST(show_and_qstat_tell_all_fields_apart, struct client_fixture *f)
     assert_string_equal(qstat.pause, "in");
 }
 
-/* A node that only knows that the job was acknowledged. */
-TEST(what_a_node_does_not_know_about_a_job_is_missing, struct client_fixture *f)
+/* A node that holds only a job's acknowledgement replies with nil for most fields. */
+TEST(missing_fields_get_default_values, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_show show;
@@ -337,7 +338,7 @@ TEST(what_a_node_does_not_know_about_a_job_is_missing, struct client_fixture *f)
     assert_memory_equal(&qstat, &(struct disq_qstat){0}, sizeof(qstat));
 }
 
-TEST(a_value_is_not_taken_for_the_name_of_a_field, struct client_fixture *f)
+TEST(values_are_not_mistaken_for_field_names, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_show show;
@@ -373,7 +374,7 @@ TEST(info_fields_are_found_by_name, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a), "INFO clients|");
 }
 
-TEST(a_scan_fails_when_the_home_node_changes, struct client_fixture *f)
+TEST(scan_fails_when_home_node_changes, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_scan *queues = disq_qscan(client, NULL);
@@ -392,17 +393,17 @@ TEST(a_scan_fails_when_the_home_node_changes, struct client_fixture *f)
     disq_scan_free(queues);
 }
 
-/* The page is as long as one read, so that the client sees the end of the stream together with it. */
-TEST(a_scan_remembers_the_node_of_its_page, struct client_fixture *f)
+/* The page fills exactly one read buffer, so the client receives the page and EOF together. */
+TEST(scan_detects_node_change_after_eof, struct client_fixture *f)
 {
-    enum { READ_SIZE = 16384, AROUND = 26 };
+    enum { READ_SIZE = 16384, FRAMING = 26 };
     char page[READ_SIZE + 1];
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_scan *queues = disq_qscan(client, NULL);
     const struct disq_reply *item;
 
-    snprintf(page, sizeof(page), "*2\r\n$2\r\n17\r\n*1\r\n$%d\r\n%0*d\r\n", READ_SIZE - AROUND,
-             READ_SIZE - AROUND, 0);
+    snprintf(page, sizeof(page), "*2\r\n$2\r\n17\r\n*1\r\n$%d\r\n%0*d\r\n", READ_SIZE - FRAMING,
+             READ_SIZE - FRAMING, 0);
     scripted_cut(f->a, page);
     scripted_reply(f->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
     assert_int_equal(disq_scan_next(queues, &item), 0);
@@ -416,7 +417,7 @@ TEST(a_scan_remembers_the_node_of_its_page, struct client_fixture *f)
 
 /* ---- Passwords and addresses ---- */
 
-TEST(later_connections_use_the_new_password, struct client_fixture *f)
+TEST(later_connections_use_new_password, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.password = "old"});
 
@@ -434,7 +435,7 @@ TEST(later_connections_use_the_new_password, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a), "AUTH secret|HELLO|PING|");
 }
 
-TEST(auth_does_not_disturb_calls_under_way, struct client_fixture *f)
+TEST(auth_preserves_calls_in_flight, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
@@ -450,7 +451,7 @@ TEST(auth_does_not_disturb_calls_under_way, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->b), "HELLO|NACK D-bbbbbbbb-000000000000000000000007-05a1|");
 }
 
-TEST(other_connections_are_replaced_after_auth, struct client_fixture *f)
+TEST(auth_closes_other_connections, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
@@ -464,7 +465,7 @@ TEST(other_connections_are_replaced_after_auth, struct client_fixture *f)
     assert_int_equal(scripted_open_count(f->world), 1);
 }
 
-static bool map_to_here(void *ctx, const char *address, char *mapped)
+static bool map_private_address(void *ctx, const char *address, char *mapped)
 {
     if (strncmp(address, "10.0.0.", 7) != 0)
         return false;
@@ -472,9 +473,9 @@ static bool map_to_here(void *ctx, const char *address, char *mapped)
     return true;
 }
 
-TEST(addresses_can_be_mapped, struct client_fixture *f)
+TEST(map_address_rewrites_node_addresses, struct client_fixture *f)
 {
-    struct disq *client = fixture_client(f, (struct disq_options){.map_address = map_to_here});
+    struct disq *client = fixture_client(f, (struct disq_options){.map_address = map_private_address});
     struct disq_hello hello;
 
     scripted_table(f->a, "a - 1 1,b 10.0.0.b 7711 1,c c 1 5");
@@ -490,7 +491,7 @@ TEST(addresses_can_be_mapped, struct client_fixture *f)
     assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
 }
 
-TEST(a_hello_call_is_not_mixed_up_with_the_handshake, struct client_fixture *f)
+TEST(handshake_does_not_overwrite_hello_result, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     const char *id = scripted_job_id(f->world, 'b', 7);

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* The output buffer of a connection, which calls do not show. */
+/* Tests a connection's output buffer, which is not observable through the public API. */
 #include "client/base/conn.h"
 #include "tests/support/test.h"
 
 #include <string.h>
 
-/* A peer that accepts `takes` bytes and then none. */
+/* A fake peer that accepts up to `capacity` bytes and then returns DISQ_AGAIN. */
 struct sink {
-    size_t takes;
-    size_t taken;
+    size_t capacity;
+    size_t received;
     bool is_in_order;
 };
 
@@ -22,10 +22,10 @@ static ssize_t sink_send(void *ctx, int handle, const void *bytes, size_t size)
     struct sink *sink = ctx;
     const unsigned char *byte = bytes;
 
-    size = size < sink->takes ? size : sink->takes;
-    sink->takes -= size;
+    size = size < sink->capacity ? size : sink->capacity;
+    sink->capacity -= size;
     for (size_t i = 0; i < size; i++)
-        sink->is_in_order = sink->is_in_order && byte[i] == (unsigned char)sink->taken++;
+        sink->is_in_order = sink->is_in_order && byte[i] == (unsigned char)sink->received++;
     return size > 0 ? (ssize_t)size : DISQ_AGAIN;
 }
 
@@ -33,32 +33,32 @@ static void sink_close(void *ctx, int handle)
 {
 }
 
-/* The peer is always a little behind, so that the buffer is never empty. */
-TEST_NO_FIXTURE(the_output_buffer_reuses_the_space_of_sent_bytes)
+/* The peer always lags a few writes behind, so the output buffer never becomes empty. */
+TEST_NO_FIXTURE(output_buffer_reuses_space_of_sent_bytes)
 {
-    enum { PIECE = 100, PIECES = 100000 };
+    enum { CHUNK_SIZE = 100, CHUNK_COUNT = 100000 };
     struct sink sink = {.is_in_order = true};
     const struct disq_env env = {
         .ctx = &sink, .connect = sink_connect, .send = sink_send, .close = sink_close};
     struct disq_expected expected[2] = {0};
     struct disq_conn *conn;
     unsigned char next = 0;
-    char piece[PIECE];
+    char chunk[CHUNK_SIZE];
 
     assert_int_equal(disq_conn_open(&env, "a:1", "a:1", &(struct disq_options){0}, &conn), 0);
-    for (int i = 0; i < PIECES; i++) {
-        for (int at = 0; at < PIECE; at++)
-            piece[at] = (char)next++;
+    for (int i = 0; i < CHUNK_COUNT; i++) {
+        for (int at = 0; at < CHUNK_SIZE; at++)
+            chunk[at] = (char)next++;
         conn->expected = NULL;
-        assert_int_equal(disq_conn_push(conn, &expected[i % 2], piece, PIECE), 0);
-        sink.takes = i < 5 ? 0 : PIECE;
+        assert_int_equal(disq_conn_push(conn, &expected[i % 2], chunk, CHUNK_SIZE), 0);
+        sink.capacity = i < 5 ? 0 : CHUNK_SIZE;
         assert_int_equal(disq_conn_write(conn, &env), 0);
     }
 
     assert_true(sink.is_in_order);
-    assert_int_equal(sink.taken, PIECE * (PIECES - 5));
-    assert_int_equal(conn->out_end - conn->out_begin, 5 * PIECE);
-    assert_in_range(conn->out_capacity, 5 * PIECE, 4096);
+    assert_int_equal(sink.received, CHUNK_SIZE * (CHUNK_COUNT - 5));
+    assert_int_equal(conn->out_end - conn->out_begin, 5 * CHUNK_SIZE);
+    assert_in_range(conn->out_capacity, 5 * CHUNK_SIZE, 4096);
     disq_conn_close(conn, &env);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Replies in pieces, unexpected and malformed replies, and servers that try to do harm. */
+/* Tests how the client handles fragmented, unexpected, malformed and malicious replies. */
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
@@ -12,7 +12,7 @@
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
 
-TEST(replies_may_arrive_byte_by_byte, struct client_fixture *f)
+TEST(parses_reply_arriving_byte_by_byte, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_job *job;
@@ -21,14 +21,14 @@ TEST(replies_may_arrive_byte_by_byte, struct client_fixture *f)
     scripted_job(f->a, 'a', 7);
 
     assert_int_equal(disq_getjob(client, "mail", NULL, &job), 0);
-    assert_int_equal(disq_hello(client, NULL), 0); /* the job is still valid */
+    assert_int_equal(disq_hello(client, NULL), 0); /* must not invalidate the job */
     assert_string_equal(job->id, ID);
     assert_string_equal(job->queue, "mail");
     assert_string_equal(job->body, "hello");
     disq_job_free(client, job);
 }
 
-TEST(the_deadline_is_for_the_whole_reply, struct client_fixture *f)
+TEST(deadline_covers_whole_reply, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 1000});
 
@@ -38,7 +38,7 @@ TEST(the_deadline_is_for_the_whole_reply, struct client_fixture *f)
     assert_int_equal(fixture_ms(f), 1000);
 }
 
-/* ---- Wrong types ---- */
+/* ---- Unexpected reply types ---- */
 
 static int addjob(struct disq *client)
 {
@@ -72,10 +72,10 @@ static int hello(struct disq *client)
     return disq_hello(client, NULL);
 }
 
-TEST(a_reply_of_the_wrong_type_closes_the_connection, struct client_fixture *f)
+TEST(wrong_reply_type_closes_connection, struct client_fixture *f)
 {
     static const struct {
-        int (*make)(struct disq *client);
+        int (*call)(struct disq *client);
         const char *reply;
         int rc;
     } cases[] = {
@@ -87,7 +87,7 @@ TEST(a_reply_of_the_wrong_type_closes_the_connection, struct client_fixture *f)
         {qlen, "$1\r\n1\r\n", DISQ_PROTOCOL},
         {qlen, "*-1\r\n", DISQ_PROTOCOL},
         {ackjob, "+OK\r\n", DISQ_PROTOCOL},
-        {ackjob, ":2\r\n", DISQ_PROTOCOL}, /* of one job */
+        {ackjob, ":2\r\n", DISQ_PROTOCOL}, /* only one job ID was sent */
         {ackjob, ":-1\r\n", DISQ_PROTOCOL},
         {addjob, ":1\r\n", DISQ_MAYBE_SENT},
         {addjob, "+D-short\r\n", DISQ_MAYBE_SENT},
@@ -115,13 +115,13 @@ TEST(a_reply_of_the_wrong_type_closes_the_connection, struct client_fixture *f)
         struct disq *client = fixture_connected(f, (struct disq_options){0});
 
         scripted_reply(f->a, cases[i].reply);
-        assert_int_equal(cases[i].make(client), cases[i].rc);
+        assert_int_equal(cases[i].call(client), cases[i].rc);
         assert_int_equal(scripted_open_count(f->world), 0);
         assert_string_equal(disq_error_text(client), disq_strerror(DISQ_PROTOCOL));
     }
 }
 
-TEST(unknown_fields_in_replies_are_ignored, struct client_fixture *f)
+TEST(unknown_reply_fields_are_ignored, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_job *job;
@@ -135,14 +135,14 @@ TEST(unknown_fields_in_replies_are_ignored, struct client_fixture *f)
     disq_job_free(client, job);
 }
 
-/* ---- Harm ---- */
+/* ---- Malicious servers ---- */
 
 static int command(struct disq *client)
 {
     return disq_command(client, &(struct disq_bytes){"X", 1}, 1, NULL);
 }
 
-TEST(bytes_of_another_protocol_are_an_error, struct client_fixture *f)
+TEST(rejects_replies_that_are_not_resp2, struct client_fixture *f)
 {
     static const char *const replies[] = {
         "HTTP/1.1 400 Bad Request\r\n\r\n",
@@ -154,7 +154,7 @@ TEST(bytes_of_another_protocol_are_an_error, struct client_fixture *f)
         ":12x\r\n",
         ":99999999999999999999999\r\n",
         "\r\n\r\n",
-        "_\r\n", /* from here on: version 3 of the protocol */
+        "_\r\n", /* RESP3 types start here */
         "#t\r\n",
         ",1.5\r\n",
         "(12345678901234567890\r\n",
@@ -177,7 +177,7 @@ TEST(bytes_of_another_protocol_are_an_error, struct client_fixture *f)
     }
 }
 
-TEST(an_announced_length_of_two_gigabytes_takes_no_memory, struct client_fixture *f)
+TEST(huge_bulk_length_is_not_preallocated, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -185,10 +185,11 @@ TEST(an_announced_length_of_two_gigabytes_takes_no_memory, struct client_fixture
     assert_int_equal(qlen(client), DISQ_TIMEOUT);
 }
 
-/* While more bytes arrive, the client checks deadlines only after 64 reads, each of which takes 1 ms. */
-enum { READS_MS = 2 * 65 };
+/* Allowed deadline overrun. While data keeps arriving, the client checks deadlines only every 64 reads, and
+ * each simulated read takes 1 ms. */
+enum { DEADLINE_SLACK_MS = 2 * 65 };
 
-TEST(an_endless_reply_does_not_delay_the_deadline, struct client_fixture *f)
+TEST(endless_reply_times_out, struct client_fixture *f)
 {
     static const struct {
         const char *head;
@@ -201,18 +202,18 @@ TEST(an_endless_reply_does_not_delay_the_deadline, struct client_fixture *f)
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 200});
-        int64_t begun_ms = fixture_ms(f);
+        int64_t start_ms = fixture_ms(f);
 
         scripted_reply(f->a, cases[i].head);
         scripted_flood(f->a, cases[i].flood);
         assert_int_equal(qlen(client), DISQ_TIMEOUT);
-        assert_in_range(fixture_ms(f) - begun_ms, 200, 200 + READS_MS);
+        assert_in_range(fixture_ms(f) - start_ms, 200, 200 + DEADLINE_SLACK_MS);
         assert_int_equal(scripted_open_count(f->world), 0);
         scripted_flood(f->a, NULL);
     }
 }
 
-TEST(an_endless_hello_does_not_delay_the_deadline, struct client_fixture *f)
+TEST(endless_hello_reply_times_out, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.connect_timeout_ms = 200});
 
@@ -220,11 +221,11 @@ TEST(an_endless_hello_does_not_delay_the_deadline, struct client_fixture *f)
     scripted_flood(f->a, ":1\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-    assert_in_range(fixture_ms(f), 200, 200 + READS_MS);
+    assert_in_range(fixture_ms(f), 200, 200 + DEADLINE_SLACK_MS);
     assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(calls_behind_an_endless_reply_lose_their_connection, struct client_fixture *f)
+TEST(endless_reply_fails_later_pipelined_calls, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 200});
 
@@ -236,10 +237,10 @@ TEST(calls_behind_an_endless_reply_lose_their_connection, struct client_fixture 
     disq_wait(client);
     assert_int_equal(disq_finish(client), DISQ_TIMEOUT);
     assert_int_equal(disq_finish(client), DISQ_CLOSED);
-    assert_in_range(fixture_ms(f), 200, 200 + READS_MS);
+    assert_in_range(fixture_ms(f), 200, 200 + DEADLINE_SLACK_MS);
 }
 
-TEST(unexpected_bytes_after_hello_fail_the_handshake, struct client_fixture *f)
+TEST(extra_bytes_after_hello_fail_handshake, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 3});
 
@@ -249,7 +250,7 @@ TEST(unexpected_bytes_after_hello_fail_the_handshake, struct client_fixture *f)
     assert_string_equal(scripted_dials(f->world), "0.000 a:1|0.100 a:1|0.300 a:1|");
 }
 
-TEST(an_endless_line_is_an_error, struct client_fixture *f)
+TEST(endless_line_is_protocol_error, struct client_fixture *f)
 {
     static const char *const heads[] = {"+", "-ERR ", ":", "*", "$", "*1\r\n+"};
 
@@ -262,10 +263,10 @@ TEST(an_endless_line_is_an_error, struct client_fixture *f)
         assert_int_equal(scripted_open_count(f->world), 0);
         scripted_flood(f->a, NULL);
     }
-    assert_in_range(fixture_ms(f), 0, 6 * READS_MS);
+    assert_in_range(fixture_ms(f), 0, 6 * DEADLINE_SLACK_MS);
 }
 
-TEST(announcing_too_many_elements_is_an_error, struct client_fixture *f)
+TEST(rejects_reply_with_too_many_elements, struct client_fixture *f)
 {
     static const struct {
         const char *reply;
@@ -289,7 +290,7 @@ TEST(announcing_too_many_elements_is_an_error, struct client_fixture *f)
     assert_int_equal(fixture_ms(f), 0);
 }
 
-TEST(a_reply_beyond_the_limit_is_an_error, struct client_fixture *f)
+TEST(rejects_oversized_reply, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){.reply_max_bytes = 1000});
     char *reply = calloc(1, 3000);
@@ -300,24 +301,23 @@ TEST(a_reply_beyond_the_limit_is_an_error, struct client_fixture *f)
 
     assert_int_equal(qlen(client), DISQ_PROTOCOL);
     assert_int_equal(scripted_open_count(f->world), 0);
-    reply[1001] = '\0'; /* its end does not matter */
+    reply[1001] = '\0'; /* an incomplete reply also exceeds the limit */
     scripted_reply(f->a, reply);
     assert_int_equal(qlen(client), DISQ_PROTOCOL);
     assert_int_equal(fixture_ms(f), 0);
     free(reply);
 }
 
-/* Starts `count` calls that are all replied to in one write. Each reply has `size` bytes, the last one
- * `more`.
- */
-static struct disq *start_calls(struct client_fixture *f, int count, int size, int more)
+/* Starts `count` calls whose replies all arrive in a single write. Each reply is `size` bytes long, except
+ * that the last is `extra` bytes longer. */
+static struct disq *start_calls(struct client_fixture *f, int count, int size, int extra)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){.reply_max_bytes = 1000});
-    char *text = calloc((size_t)count, (size_t)(size + more) + 1);
+    char *text = calloc((size_t)count, (size_t)(size + extra) + 1);
     char *at = text;
 
     for (int i = 0; i < count; i++) {
-        int body = size - 8 + (i + 1 == count ? more : 0);
+        int body = size - 8 + (i + 1 == count ? extra : 0);
 
         assert_int_equal(disq_command_start(client, &(struct disq_bytes){"X", 1}, 1), 0);
         at += sprintf(at, "$%d\r\n%0*d\r\n", body, body, 0);
@@ -329,7 +329,7 @@ static struct disq *start_calls(struct client_fixture *f, int count, int size, i
     return client;
 }
 
-TEST(the_limit_is_for_each_reply_and_not_for_their_sum)
+TEST(size_limit_applies_per_reply)
 {
     enum { COUNT = 100 };
     struct disq *client = start_calls(*state, COUNT, 1000, 0);
@@ -343,7 +343,7 @@ TEST(the_limit_is_for_each_reply_and_not_for_their_sum)
     }
 }
 
-TEST(one_byte_beyond_the_limit_is_an_error)
+TEST(rejects_reply_one_byte_over_limit)
 {
     struct disq *client = start_calls(*state, 2, 1000, 1);
 
@@ -353,7 +353,7 @@ TEST(one_byte_beyond_the_limit_is_an_error)
     assert_int_equal(disq_finish(client), DISQ_PROTOCOL);
 }
 
-TEST(ten_thousand_nested_arrays_are_an_error, struct client_fixture *f)
+TEST(rejects_deeply_nested_arrays, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     char *reply = calloc(1, 10000 * 4 + 1);
@@ -367,7 +367,7 @@ TEST(ten_thousand_nested_arrays_are_an_error, struct client_fixture *f)
     assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(the_memory_of_a_big_reply_is_freed, struct client_fixture *f)
+TEST(large_reply_buffer_is_freed, struct client_fixture *f)
 {
     enum { BODY = 3000000 };
     struct disq *client = fixture_connected(f, (struct disq_options){0});
@@ -376,7 +376,7 @@ TEST(the_memory_of_a_big_reply_is_freed, struct client_fixture *f)
     int head = sprintf(reply, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$%d\r\n", BODY);
 
     memset(reply + head, 'x', BODY);
-    strcpy(reply + head + BODY, "\r\n+PONG\r\n"); /* a part of the next reply comes with it */
+    strcpy(reply + head + BODY, "\r\n+PONG\r\n"); /* the next reply arrives in the same write */
     scripted_silence(f->a);
     scripted_reply(f->a, reply);
     scripted_reply(f->a, "+PONG\r\n");
@@ -393,7 +393,7 @@ TEST(the_memory_of_a_big_reply_is_freed, struct client_fixture *f)
     disq_job_free(client, job);
 }
 
-TEST(the_number_of_nodes_is_limited, struct client_fixture *f)
+TEST(hello_handles_large_node_list, struct client_fixture *f)
 {
     enum { ROWS = 5000, ROW_SIZE = 100 };
     struct disq *client = fixture_client(f, (struct disq_options){0});
@@ -410,7 +410,7 @@ TEST(the_number_of_nodes_is_limited, struct client_fixture *f)
     assert_int_equal(hello.node_count, ROWS);
 }
 
-TEST(a_reply_of_the_wrong_type_to_hello_closes_the_connection, struct client_fixture *f)
+TEST(malformed_hello_reply_closes_connection, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -420,7 +420,7 @@ TEST(a_reply_of_the_wrong_type_to_hello_closes_the_connection, struct client_fix
     assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-TEST(every_error_reply_has_its_own_code, struct client_fixture *f)
+TEST(error_replies_map_to_error_codes, struct client_fixture *f)
 {
     static const struct {
         const char *reply;
@@ -452,7 +452,7 @@ TEST(every_error_reply_has_its_own_code, struct client_fixture *f)
     assert_null(strstr(f->events, "disconnected"));
 }
 
-TEST(a_long_error_text_is_truncated, struct client_fixture *f)
+TEST(long_error_text_is_truncated, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     char reply[1001];
