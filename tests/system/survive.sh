@@ -28,7 +28,7 @@ expect() {
 
 # docs/guarantees.md shows the same results of replicate-2.scn.
 in_page() {
-    sed -n '/^no fault/,/^Each fault/p' "$folder/said" | while IFS= read -r line; do
+    sed -n '/^no fault/,/--max-faults/p' "$folder/said" | while IFS= read -r line; do
         grep -qxF -e "    $line" docs/guarantees.md || echo "$line"
     done >"$folder/others"
     [ ! -s "$folder/others" ] || { fail "docs/guarantees.md does not have these lines"; cat "$folder/others"; }
@@ -44,11 +44,11 @@ expect 1 '^freeze .* [1-9][0-9]*$' --only freeze scenarios/guarantees/retry-0.sc
 expect 0 '^crash-restart .* 114 ' --only crash-restart --durations 1s,18s scenarios/guarantees/library.scn
 expect 1 '^partition ' --only partition --durations 4s scenarios/guarantees/replicate-2.scn
 grep -qE 'partition [ABC] \| [ABC] [ABC] for' "$folder"/cases/*-partition.scn || fail "a node is not cut off from all others"
-expect 1 '^3 nodes, 21 moments, 14 messages, 4 requests: 57 faults[.]$' --only crash-stop scenarios/guarantees/replicate-2.scn
+expect 1 '^3 nodes, 21 .* 14 messages, 4 requests: 57 faults' --only crash-stop scenarios/guarantees/replicate-2.scn
 in_page
 grep -q '^  refused$' "$folder/cases/replicate-2-duplicate-crash-stop.scn" || fail "a case lacks a request that could not be sent"
 echo '# my own' >"$folder/cases/replicate-2-duplicate-crash-stop.scn"
-expect 1 'replicate-2-duplicate-crash-stop.scn: the file exists' --only crash-stop scenarios/guarantees/replicate-2.scn
+expect 1 'replicate-2-duplicate-crash-stop.scn: .*exists' --only crash-stop scenarios/guarantees/replicate-2.scn
 grep -qx '# my own' "$folder/cases/replicate-2-duplicate-crash-stop.scn" || fail "somebody's file was replaced by a case"
 rm "$folder/cases/replicate-2-duplicate-crash-stop.scn"
 for _ in 1 2; do
@@ -71,7 +71,7 @@ expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop --allow duplicate,after
 printf 'cluster 1\nA> ADDJOB q b 0\n  $job\n' >"$folder/short.scn"
 expect 1 '^crash-stop and disconnect .* [1-9][0-9]*$' --max-faults 2 --only crash-stop,disconnect --allow after-ack --html "$folder/report.html" "$folder/short.scn"
 counts=$(sed -n 's/^crash-stop and disconnect  *[0-9]*  *//p' "$folder/said" | sed 's/  */, /g')
-grep -qF "crashes and stays down, and a client's connection breaks\", \"counts\": [$counts]" "$folder/report.html" ||
+grep -qF "stays down, and a client connection is reset\", \"counts\": [$counts]" "$folder/report.html" ||
     fail "the page has not the same table"
 grep -q '"A job is delivered after its ACKJOB", "isBad": false' "$folder/report.html" || fail "the page calls a result bad that is accepted"
 [ "$(cd "$folder/cases" && echo short-*)" = "short-duplicate-disconnect.scn short-lost-crash-stop.scn" ] ||
@@ -88,17 +88,17 @@ restarts() { survive --max-faults 2 --only crash-restart "$@" "$folder/pairs.scn
 expect 0 '^message-lost .* 14 +0 +14 ' --only message-lost scenarios/guarantees/leaving-node.scn
 expect 1 '^message-lost .* 14 +0 +13 +1 ' --only leave,message-lost,disconnect,client-killed scenarios/guarantees/replicate-2.scn # without a NEEDJOBS
 in_page
-expect 1 'The time was over: 0 of [0-9]* faults were tried, and no pairs' --budget 1us --max-faults 2 scenarios/guarantees/replicate-1.scn
+expect 1 ' 0 of [0-9]+ faults.* no pairs' --budget 1us --max-faults 2 scenarios/guarantees/replicate-1.scn
 printf 'cluster 1\nA> PING\n' >"$folder/no-job.scn"
-expect 2 'no step adds a job' "$folder/no-job.scn"
+expect 2 'scn: .*ADDJOB' "$folder/no-job.scn"
 printf 'cluster 1\nfrob\n' >"$folder/unread.scn" # then nobody knows whether a step adds a job
 expect 2 'frob' "$folder/unread.scn"
-! grep 'no step adds a job' "$folder/said" || fail "a scenario that cannot be read has two errors"
+! grep 'scn: .*ADDJOB' "$folder/said" || fail "a scenario that cannot be read has two errors"
 printf 'cluster 1\nA> ADDJOB q b 0\n  nil\n' >"$folder/fails.scn"
 expect 2 'fails without a fault' "$folder/fails.scn"
 printf 'cluster 1\nA> ADDJOB q b 0\n  $job\nA> DELJOB $job\n' >"$folder/deleted.scn"
 expect 2 'lost without a fault' "$folder/deleted.scn"
-expect 2 'one file at a time' a.scn b.scn
+expect 2 'expected one .* 2$' a.scn b.scn
 expect 2 'expected a scenario' --max-faults 2
 expect 2 '--only: .*"fire"' --only fire a.scn
 expect 2 '--durations: .*"1s,,2s"' --durations 1s,,2s a.scn

@@ -2,31 +2,31 @@
 #ifndef SCN_SURVIVE_ATTEMPT_H
 #define SCN_SURVIVE_ATTEMPT_H
 
-/* Runs a scenario while faults strike it, and tells what became of its jobs.
+/* Runs a scenario once with injected faults and classifies the outcome of its jobs.
  *
- * A reply need not be the expected one. A variable gets what stands in its place; if there is nothing, steps
- * that need it are not sent: a worker acknowledges only jobs that it was given. After the last step a worker
- * on each node takes out what is still delivered, then once more after all faults were repaired. */
+ * Unexpected replies do not fail the run. Variables are bound to the actual reply, and steps that use an
+ * unset variable are skipped, so a worker acknowledges only the jobs that it received. The remaining jobs are
+ * drained after the last step, and again after all faults are cleared. */
 
 #include "scenarios/scn/survive/test_scenario.h"
 
-/* What became of a job; the worst of all jobs is that of a run. */
+/* Job outcomes, in increasing order of severity. The outcome of a run is that of its worst job. */
 enum job_outcome {
-    JOB_OUTCOME_NOT_ADDED, /* no ADDJOB has replied with an ID */
+    JOB_OUTCOME_NOT_ADDED, /* ADDJOB did not return a job ID */
     JOB_OUTCOME_ONCE,
-    JOB_OUTCOME_DUPLICATE, /* it was delivered more than once */
-    JOB_OUTCOME_AFTER_ACK, /* it was delivered after its ACKJOB had replied */
-    JOB_OUTCOME_LOST,      /* ADDJOB had replied, but it was never delivered, or never done */
+    JOB_OUTCOME_DUPLICATE, /* the job was delivered more than once */
+    JOB_OUTCOME_AFTER_ACK, /* the job was delivered after ACKJOB returned */
+    JOB_OUTCOME_LOST,      /* the job was added but never delivered, or never processed */
     JOB_OUTCOME_COUNT,
 };
 
-/* Runs the scenario with these faults. `moments` gets what happens. *script, which was NULL or is freed,
- * becomes the same as a scenario that passes: see mockd_transcript. The caller frees it. Both may be NULL.
- * Without faults, subject->learned gets what the others need. */
+/* Runs the scenario with `count` faults and returns the worst job outcome. Appends the run's injection points
+ * to `points`. Frees *script and replaces it with a transcript that the caller must free (see
+ * mockd_transcript). `points` and `script` may be NULL. If `count` is 0, also fills in subject->baseline. */
 enum job_outcome attempt(const struct test_scenario *subject, const struct injection *injections,
                          size_t count, struct injection_points *points, char **script);
 
-/* True if the step sends this command, or makes the library send it. */
+/* Returns true if the step sends the named command, either directly or through the client library. */
 bool is_command(const struct step *step, const char *name);
 
 #endif

@@ -6,21 +6,31 @@
 
 #include <stdio.h>
 
-enum { GONE, CRASH, PARTITION, FREEZE, LEAVE, MESSAGE_LOST, MESSAGE_LATE, BREAK, KILLED };
+enum {
+    CRASH_STOP,
+    CRASH_RESTART,
+    PARTITION,
+    FREEZE,
+    LEAVE,
+    MESSAGE_LOST,
+    MESSAGE_LATE,
+    DISCONNECT,
+    CLIENT_KILLED
+};
 
 const struct injection_kind injection_kinds[INJECTION_KIND_COUNT] = {
-    [GONE] = {"crash-stop", "a node crashes and stays down", TARGET_NODE, "crash %s", false},
-    [CRASH] = {"crash-restart", "a node crashes and comes back", TARGET_NODE, "crash %s", true},
-    [PARTITION] = {"partition", "a node is cut off from the others", TARGET_NODE, "partition %s |", true},
+    [CRASH_STOP] = {"crash-stop", "a node crashes and stays down", TARGET_NODE, "crash %s", false},
+    [CRASH_RESTART] = {"crash-restart", "a node crashes and restarts", TARGET_NODE, "crash %s", true},
+    [PARTITION] = {"partition", "a node is partitioned", TARGET_NODE, "partition %s |", true},
     [FREEZE] = {"freeze", "a node freezes", TARGET_NODE, "freeze %s", true},
     [LEAVE] = {"leave", "a node leaves the cluster", TARGET_NODE, "leave %s", false},
     [MESSAGE_LOST] = {"message-lost", "a message is lost", TARGET_MESSAGE, NULL, false},
-    [MESSAGE_LATE] = {"message-late", "a message is late", TARGET_MESSAGE, NULL, true},
-    [BREAK] = {"disconnect", "a client's connection breaks", TARGET_REQUEST, NULL, false},
-    [KILLED] = {"client-killed", "a client dies", TARGET_CLIENT, NULL, false},
+    [MESSAGE_LATE] = {"message-late", "a message is delayed", TARGET_MESSAGE, NULL, true},
+    [DISCONNECT] = {"disconnect", "a client connection is reset", TARGET_REQUEST, NULL, false},
+    [CLIENT_KILLED] = {"client-killed", "a client is killed", TARGET_CLIENT, NULL, false},
 };
 
-/* ---- Moments ---- */
+/* ---- Injection points ---- */
 
 void injection_points_add(struct injection_points *points, const struct injection_point *point)
 {
@@ -28,8 +38,8 @@ void injection_points_add(struct injection_points *points, const struct injectio
     points->list[points->count++] = *point;
 }
 
-/* Sets moment->count: 1 for the first of otherwise equal moments, 2 for the next. */
-static void number(const struct injection_points *points, struct injection_point *point)
+/* Sets point->count to the point's 1-based position among the equivalent points in the same step. */
+static void set_occurrence(const struct injection_points *points, struct injection_point *point)
 {
     point->count = 1;
     for (size_t i = points->count; i > 0 && points->list[i - 1].step == point->step; i--) {
@@ -42,8 +52,8 @@ static void number(const struct injection_points *points, struct injection_point
     }
 }
 
-/* True if the list already has this instant of the step as a moment for faults on nodes. */
-static bool has_moment(const struct injection_points *points, const struct injection_point *now)
+/* Returns true if the list already contains a TARGET_NODE point with the same step and time as `now`. */
+static bool has_node_point(const struct injection_points *points, const struct injection_point *now)
 {
     for (size_t i = points->count; i > 0 && points->list[i - 1].at_us == now->at_us; i--)
         if (points->list[i - 1].what == TARGET_NODE && points->list[i - 1].step == now->step)
@@ -66,11 +76,11 @@ void injection_points_add_event(struct injection_points *points, const struct mo
         snprintf(now.from, sizeof(now.from), "%s", event->node);
     }
     if (now.what != TARGET_NODE) {
-        number(points, &now);
+        set_occurrence(points, &now);
         injection_points_add(points, &now);
     }
     now.what = TARGET_NODE;
-    if (!has_moment(points, &now))
+    if (!has_node_point(points, &now))
         injection_points_add(points, &now);
 }
 
@@ -102,11 +112,11 @@ struct durations durations_new(const struct injection *injection, const struct i
     return durations;
 }
 
-/* ---- Strikes ---- */
+/* ---- Injections ---- */
 
 void injection_format(const struct injection *injection, int nodes, struct buffer *line)
 {
-    char name[NODE_NAME_SIZE], cut_off[NODE_NAME_SIZE];
+    char name[NODE_NAME_SIZE], isolated[NODE_NAME_SIZE];
 
     if (injection->after_us > 0) {
         buffer_add_text(line, "after ");
@@ -114,9 +124,9 @@ void injection_format(const struct injection *injection, int nodes, struct buffe
         buffer_add_char(line, ' ');
     }
     buffer_add_text(line, injection->line);
-    for (int i = 0; i < nodes && sscanf(injection->line, "partition %7s", cut_off) == 1; i++) {
+    for (int i = 0; i < nodes && sscanf(injection->line, "partition %7s", isolated) == 1; i++) {
         node_name_format(i, name);
-        if (strcmp(name, cut_off) != 0)
+        if (strcmp(name, isolated) != 0)
             buffer_printf(line, " %s", name);
     }
     if (injection->lasts_us < INT64_MAX) {
@@ -143,21 +153,21 @@ struct injection_builder {
     unsigned kinds;
 };
 
-/* Adds a fault whose step has this format. If it lasts, adds it once for each duration. */
-static __attribute__((format(printf, 5, 6))) void add(struct injection_builder *builder, int kind,
-                                                      const struct injection_point *point, int64_t after_us,
-                                                      const char *format, ...)
+/* Adds a fault from a printf-style step, if its kind is enabled. A timed fault is added once per duration. */
+static __attribute__((format(printf, 5, 6))) void emit(struct injection_builder *builder, int kind,
+                                                       const struct injection_point *point, int64_t after_us,
+                                                       const char *format, ...)
 {
-    bool lasts = injection_kinds[kind].lasts;
+    bool is_timed = injection_kinds[kind].is_timed;
     struct injection_list *injections = &builder->injections;
     va_list args;
 
-    for (size_t i = 0; i < (lasts ? builder->durations->count : 1) && (builder->kinds & 1u << kind) != 0;
+    for (size_t i = 0; i < (is_timed ? builder->durations->count : 1) && (builder->kinds & 1u << kind) != 0;
          i++) {
         struct injection injection = {.kind = kind, .step = point->step, .after_us = after_us, .client = -1};
 
         injection.at_us = point->at_us + (point->what == TARGET_REQUEST ? 0 : after_us - point->after_us);
-        injection.lasts_us = lasts ? builder->durations->list_us[i] : INT64_MAX;
+        injection.lasts_us = is_timed ? builder->durations->list_us[i] : INT64_MAX;
         va_start(args, format);
         vsnprintf(injection.line, sizeof(injection.line), format, args);
         va_end(args);
@@ -167,8 +177,8 @@ static __attribute__((format(printf, 5, 6))) void add(struct injection_builder *
     }
 }
 
-static void strike_nodes(struct injection_builder *builder, const struct injection_point *point,
-                         int64_t after_us)
+static void emit_node_faults(struct injection_builder *builder, const struct injection_point *point,
+                             int64_t after_us)
 {
     char name[NODE_NAME_SIZE];
 
@@ -177,41 +187,42 @@ static void strike_nodes(struct injection_builder *builder, const struct injecti
         for (int kind = 0; kind < INJECTION_KIND_COUNT; kind++)
             if (injection_kinds[kind].target == TARGET_NODE &&
                 (kind != PARTITION || builder->scenario->cluster.nodes > 1))
-                add(builder, kind, point, after_us, injection_kinds[kind].step, name); /* NOLINT */
+                emit(builder, kind, point, after_us, injection_kinds[kind].step, name); /* NOLINT */
     }
 }
 
-/* Strikes 1 us before the message is sent, when nothing else happens; or before the step that sends it. */
-static void strike_message(struct injection_builder *builder, const struct injection_point *point)
+/* Adds the faults that drop or delay a message. They are injected 1 us before the message is sent, or before
+ * the step if the step sends the message immediately. */
+static void emit_message_faults(struct injection_builder *builder, const struct injection_point *point)
 {
     int64_t after_us = point->after_us > 0 ? point->after_us - 1 : 0;
     char times[16] = "";
 
     if (point->count > 1)
         snprintf(times, sizeof(times), " x%u", point->count);
-    add(builder, MESSAGE_LOST, point, after_us, "drop %s->%s %s%s", point->from, point->to, point->type,
-        times);
+    emit(builder, MESSAGE_LOST, point, after_us, "drop %s->%s %s%s", point->from, point->to, point->type,
+         times);
     if (point->count == 1)
-        add(builder, MESSAGE_LATE, point, after_us, "hold %s->%s", point->from, point->to);
+        emit(builder, MESSAGE_LATE, point, after_us, "hold %s->%s", point->from, point->to);
 }
 
-/* The node never gets the request, or it does and its reply is lost. */
-static void strike_request(struct injection_builder *builder, const struct injection_point *point)
+/* Adds two faults that reset the connection: one before and one after the node executes the request. */
+static void emit_request_faults(struct injection_builder *builder, const struct injection_point *point)
 {
     char after[24] = "";
 
     if (point->count > 1)
         snprintf(after, sizeof(after), " after %u", point->count - 1);
-    add(builder, BREAK, point, 0, "fault %s%s : reset", point->from, after);
-    add(builder, BREAK, point, 0, "fault %s%s : execute-then reset", point->from, after);
+    emit(builder, DISCONNECT, point, 0, "fault %s%s : reset", point->from, after);
+    emit(builder, DISCONNECT, point, 0, "fault %s%s : execute-then reset", point->from, after);
 }
 
-static void strike_clients(struct injection_builder *builder, const struct injection_point *point)
+static void emit_client_faults(struct injection_builder *builder, const struct injection_point *point)
 {
     for (int i = 0; i < (int)builder->scenario->client_count && i < INJECTION_CLIENTS_MAX; i++) {
-        if ((point->clients & 1u << i) == 0 || (builder->kinds & 1u << KILLED) == 0)
+        if ((point->clients & 1u << i) == 0 || (builder->kinds & 1u << CLIENT_KILLED) == 0)
             continue;
-        add(builder, KILLED, point, 0, "%s close", builder->scenario->clients[i].name.data);
+        emit(builder, CLIENT_KILLED, point, 0, "%s close", builder->scenario->clients[i].name.data);
         builder->injections.list[builder->injections.count - 1].client = i;
     }
 }
@@ -227,15 +238,15 @@ struct injection_list injection_list_new(const struct injection_points *points,
 
         builder.injections.points[point->what]++;
         if (point->what == TARGET_NODE)
-            strike_nodes(&builder, point, point->after_us + 1);
+            emit_node_faults(&builder, point, point->after_us + 1);
         else if (point->what == TARGET_MESSAGE)
-            strike_message(&builder, point);
+            emit_message_faults(&builder, point);
         else if (point->what == TARGET_REQUEST)
-            strike_request(&builder, point);
+            emit_request_faults(&builder, point);
         else if (point->is_command)
-            strike_nodes(&builder, point, 0);
+            emit_node_faults(&builder, point, 0);
         if (point->what == TARGET_CLIENT)
-            strike_clients(&builder, point);
+            emit_client_faults(&builder, point);
     }
     return builder.injections;
 }

@@ -2,94 +2,94 @@
 #ifndef SCN_SURVIVE_INJECTION_H
 #define SCN_SURVIVE_INJECTION_H
 
-/* The faults that can strike a scenario, and the moments at which they do. */
+/* The faults that `scn survive` injects, and the points in a run at which it injects them. */
 
 #include "scenarios/scn/runner/scenario.h"
 
-/* What a fault strikes. */
+/* The part of the system that a fault affects. */
 enum injection_target {
-    TARGET_NODE,    /* each node, at each moment */
-    TARGET_MESSAGE, /* each message between nodes, when it is sent */
-    TARGET_REQUEST, /* the connection of each request */
-    TARGET_CLIENT,  /* each client, between two of its steps */
+    TARGET_NODE,    /* a node, at any injection point */
+    TARGET_MESSAGE, /* a message between nodes, at the time it is sent */
+    TARGET_REQUEST, /* the connection that carries a request */
+    TARGET_CLIENT,  /* a client, between two steps */
 };
 
 struct injection_kind {
-    const char *name;  /* its name in --only */
-    const char *title; /* "a node crashes" */
+    const char *name;  /* name accepted by --only */
+    const char *title; /* description, e.g. "a node freezes" */
     enum injection_target target;
-    const char *step; /* the step that strikes the node %s */
-    bool lasts;       /* it is tried for each of struct durations */
+    const char *step; /* format of the step for a node fault; %s is the node name */
+    bool is_timed;    /* true if the fault ends after a duration */
 };
 
 enum { INJECTION_KIND_COUNT = 9 };
 extern const struct injection_kind injection_kinds[INJECTION_KIND_COUNT];
 
-/* A fault at a moment. */
+/* A fault to be injected at a specific point in a run. */
 struct injection {
-    int kind;         /* index in injection_kinds */
-    int step;         /* it strikes before this step of the scenario, by index; */
-    int64_t after_us; /* or, if this is not 0, so much later */
-    int64_t at_us;    /* since the scenario began */
-    int64_t lasts_us; /* INT64_MAX: until the cluster is repaired */
-    int client;       /* the index of the client that dies; otherwise -1 */
-    char line[80];    /* the step that causes it, such as "crash A", without its duration and other nodes */
+    int kind;         /* index into injection_kinds */
+    int step;         /* index of the scenario step before which the fault is scheduled */
+    int64_t after_us; /* delay from the start of that step, or 0 to inject immediately */
+    int64_t at_us;    /* injection time, relative to the start of the scenario */
+    int64_t lasts_us; /* duration, or INT64_MAX to last until the cluster is repaired */
+    int client;       /* index of the client to kill, or -1 */
+    char line[80];    /* step text such as "crash A", which injection_format completes */
 };
 
-enum { INJECTION_CLIENTS_MAX = 32 }; /* others never die */
+enum { INJECTION_CLIENTS_MAX = 32 }; /* only the first 32 clients can be killed */
 
-/* Writes the line that a scenario with so many nodes needs before the step. */
+/* Appends the scenario step that injects the fault into a cluster of `nodes` nodes. */
 void injection_format(const struct injection *injection, int nodes, struct buffer *line);
 
-/* True if `second` strikes later. Of two faults at the same moment, the first by name comes first. */
+/* Returns true if `second` is injected after `first`. Ties are broken by step, text and duration. */
 bool injection_follows(const struct injection *first, const struct injection *second);
 
 struct injection_list {
-    struct arena arena;     /* of the list; free it with arena_fini */
-    struct injection *list; /* the earliest first */
+    struct arena arena;     /* owns `list`; free with arena_fini */
+    struct injection *list; /* faults in chronological order */
     size_t count;
-    size_t points[TARGET_CLIENT + 1]; /* by enum injection_target: at how many moments faults strike */
+    size_t points[TARGET_CLIENT + 1]; /* number of injection points for each injection_target */
 };
 
-/* Something that has happened in a run. */
+/* An event in a run at which a fault can be injected. */
 struct injection_point {
-    enum injection_target what; /* TARGET_NODE: any event. TARGET_CLIENT: a step begins */
-    int step;                   /* the step of the scenario that was running */
-    int64_t after_us;           /* since that step began */
-    int64_t at_us;              /* since the scenario began */
-    char from[8], to[8];        /* nodes */
-    char type[12];              /* the type of the message */
-    unsigned count;             /* it is the N-th such message of this instant, or request of this step */
-    bool is_command;            /* TARGET_CLIENT: the step sends something */
-    unsigned clients;           /* TARGET_CLIENT: those that have begun, as a bit mask */
+    enum injection_target what; /* TARGET_NODE for any event, TARGET_CLIENT for the start of a step */
+    int step;                   /* index of the scenario step that was running */
+    int64_t after_us;           /* time since the start of that step */
+    int64_t at_us;              /* time since the start of the scenario */
+    char from[8], to[8];        /* names of the sending and receiving nodes */
+    char type[12];              /* message type */
+    unsigned count;             /* 1-based occurrence, per instant (messages) or step (requests) */
+    bool is_command;            /* for TARGET_CLIENT, true if the step sends a command */
+    unsigned clients;           /* for TARGET_CLIENT, bit mask of the running clients */
 };
 
 struct injection_points {
-    struct arena arena; /* of the list; free it with arena_fini */
+    struct arena arena; /* owns `list`; free with arena_fini */
     struct injection_point *list;
     size_t count;
 };
 
-/* Adds an event, unless nothing depends on it. `now` has the step and the times. */
+/* Adds the injection points for a cluster event, if it has any. `now` supplies the step and the time. */
 void injection_points_add_event(struct injection_points *points, const struct mockd_event *event,
                                 struct injection_point now);
 
 void injection_points_add(struct injection_points *points, const struct injection_point *point);
 
-/* How long faults last that end. */
+/* A list of durations to try for timed faults. */
 struct durations {
-    struct arena arena; /* of the list; free it with arena_fini */
+    struct arena arena; /* owns `list_us`; free with arena_fini */
     int64_t *list_us;
     size_t count;
 };
 
 void durations_add(struct durations *durations, int64_t duration_us);
 
-/* The durations of this fault that make a difference. Nothing changes between two moments of a run in which
- * it lasts long: so it ends just before each of them, and just after. */
+/* Returns the durations to try for a timed fault, given the points of a run with its maximum duration.
+ * Nothing changes between events, so it is enough to end the fault just before and just after each one. */
 struct durations durations_new(const struct injection *injection, const struct injection_points *points);
 
-/* All faults of the kinds in the bit mask, at all moments. One that ends is there once for each duration. */
+/* Returns every fault in the `kinds` bit mask at every point. Timed faults appear once per duration. */
 struct injection_list injection_list_new(const struct injection_points *points,
                                          const struct scenario *scenario, const struct durations *durations,
                                          unsigned kinds);

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 static const struct {
-    const char *name;  /* its name in --allow, files and columns */
-    const char *title; /* also used in a regular expression, so it has no special characters */
-} fates[JOB_OUTCOME_COUNT] = {
+    const char *name;  /* name used in --allow, file names and column headings */
+    const char *title; /* also used as a regular expression, so it must not contain metacharacters */
+} outcomes[JOB_OUTCOME_COUNT] = {
     [JOB_OUTCOME_NOT_ADDED] = {"not-added", "No job is added"},
     [JOB_OUTCOME_ONCE] = {"once", "Each job is delivered once"},
     [JOB_OUTCOME_DUPLICATE] = {"duplicate", "A job is delivered twice"},
@@ -22,7 +22,7 @@ static const struct {
 
 const char *job_outcome_name(int index)
 {
-    return index < JOB_OUTCOME_COUNT ? fates[index].name : NULL;
+    return index < JOB_OUTCOME_COUNT ? outcomes[index].name : NULL;
 }
 
 const char *kind_name(int index)
@@ -30,8 +30,8 @@ const char *kind_name(int index)
     return index < INJECTION_KIND_COUNT ? injection_kinds[index].name : NULL;
 }
 
-/* Adds the names or the titles of the kinds of a row: two for a pair. */
-static void add_kinds(struct buffer *out, int row, bool are_titles, const char *between)
+/* Appends the name or title of a row's fault kind, or of both kinds if the row represents a pair. */
+static void add_kinds(struct buffer *out, int row, bool use_titles, const char *separator)
 {
     int kinds[2] = {row < PAIRS ? row : (row - PAIRS) / INJECTION_KIND_COUNT,
                     (row - PAIRS) % INJECTION_KIND_COUNT};
@@ -39,16 +39,16 @@ static void add_kinds(struct buffer *out, int row, bool are_titles, const char *
     for (int i = 0; i < (row < PAIRS ? 1 : 2); i++) {
         const struct injection_kind *kind = &injection_kinds[kinds[i]];
 
-        buffer_printf(out, "%s%s", i > 0 ? between : "", are_titles ? kind->title : kind->name);
+        buffer_printf(out, "%s%s", i > 0 ? separator : "", use_titles ? kind->title : kind->name);
     }
 }
 
-static bool is_bad(const struct search *search, int outcome)
+static bool is_failure(const struct search *search, int outcome)
 {
     return outcome > JOB_OUTCOME_ONCE && (search->options.allowed & 1u << outcome) == 0;
 }
 
-/* ---- The table ---- */
+/* ---- Results table ---- */
 
 static void print_row(const char *title, const struct row *row)
 {
@@ -66,14 +66,14 @@ static void print_row(const char *title, const struct row *row)
 
 static void print_table(const struct search *search)
 {
-    struct row calm = {0};
+    struct row baseline = {0};
 
-    calm.count[search->baseline_outcome] = 1;
+    baseline.count[search->baseline_outcome] = 1;
     printf("%-47s %9s", "", "runs");
     for (int i = 0; i < JOB_OUTCOME_COUNT; i++)
-        printf(" %9s", fates[i].name);
+        printf(" %9s", outcomes[i].name);
     putchar('\n');
-    print_row("no fault", &calm);
+    print_row("no fault", &baseline);
     for (int i = 0; i < ROW_COUNT; i++) {
         struct buffer title = {0};
 
@@ -84,28 +84,31 @@ static void print_table(const struct search *search)
         buffer_fini(&title);
     }
     if (search->tried < search->injections.count)
-        printf("The time was over: %" PRIu64 " of %zu %s were tried%s.\n", search->tried,
-               search->injections.count, search->has_pairs ? "first faults of pairs" : "faults",
-               search->options.max_faults == 2 && !search->has_pairs ? ", and no pairs" : "");
+        printf("Time budget exhausted: tested %" PRIu64 " of %zu faults%s.\n", search->tried,
+               search->injections.count,
+               search->has_pairs                 ? " as the first of a pair"
+               : search->options.max_faults == 2 ? " and no pairs"
+                                                 : "");
     if (search->options.max_faults == 1)
-        puts("Each fault struck alone. --max-faults 2 tries pairs too.");
+        puts("Each run injected one fault. Use --max-faults 2 to test pairs as well.");
     if (search->options.output_dir == NULL)
-        puts("--output-dir DIR writes a case of each bad result.");
+        puts("Use --output-dir DIR to save a scenario that reproduces each failure.");
 }
 
-/* Appends the file name of the case for an outcome and a row, which is -1 for the baseline run. */
+/* Appends the file name of the reproducer for an outcome and a table row. `row` is -1 for the baseline. */
 static void add_case_name(struct buffer *out, const struct search *search, int outcome, int row)
 {
     const char *slash = strrchr(search->options.file, '/');
     const char *base = slash != NULL ? slash + 1 : search->options.file;
 
-    buffer_printf(out, "%.*s-%s%s", (int)strcspn(base, "."), base, fates[outcome].name, row >= 0 ? "-" : "");
+    buffer_printf(out, "%.*s-%s%s", (int)strcspn(base, "."), base, outcomes[outcome].name,
+                  row >= 0 ? "-" : "");
     if (row >= 0)
         add_kinds(out, row, false, "-");
     buffer_add_text(out, ".scn");
 }
 
-static void describe_row(struct buffer *out, const struct search *search, int index, const char *title,
+static void add_row_json(struct buffer *out, const struct search *search, int index, const char *title,
                          const struct row *row)
 {
     struct buffer name = {0};
@@ -130,122 +133,122 @@ static void describe_row(struct buffer *out, const struct search *search, int in
     buffer_fini(&name);
 }
 
-/* Appends the table as JSON, for the page: mockd/html/page.js lists its members. */
-static void describe_table(const struct search *search, struct buffer *out)
+/* Appends the results table as JSON for the HTML report. The format is documented in mockd/html/page.js. */
+static void add_table_json(const struct search *search, struct buffer *out)
 {
-    struct row calm = {0};
+    struct row baseline = {0};
 
-    calm.count[search->baseline_outcome] = 1;
+    baseline.count[search->baseline_outcome] = 1;
     buffer_add_text(out, "{\"fates\": [");
     for (int i = 0; i < JOB_OUTCOME_COUNT; i++)
         buffer_printf(out, "%s{\"name\": \"%s\", \"title\": \"%s\", \"isBad\": %s}", i > 0 ? ", " : "",
-                      fates[i].name, fates[i].title, is_bad(search, i) ? "true" : "false");
+                      outcomes[i].name, outcomes[i].title, is_failure(search, i) ? "true" : "false");
     buffer_add_text(out, "], \"rows\": [");
-    describe_row(out, search, -1, "without any fault", &calm);
+    add_row_json(out, search, -1, "no fault is injected", &baseline);
     for (int i = 0; i < ROW_COUNT; i++) {
         struct buffer title = {0};
 
         add_kinds(&title, i, true, ", and ");
-        describe_row(out, search, i, title.data, &search->rows[i]);
+        add_row_json(out, search, i, title.data, &search->rows[i]);
         buffer_fini(&title);
     }
     buffer_add_text(out, "]}");
 }
 
-/* ---- Cases ---- */
+/* ---- Reproducers ---- */
 
-/* A case that is made shorter. */
+/* State used while minimizing a failing case. */
 struct shrinker {
     struct test_scenario subject;
     struct injection injections[2];
     size_t count;
-    enum job_outcome fate;
-    char *text; /* the case as a scenario */
+    enum job_outcome outcome;
+    char *text; /* shortest transcript found so far */
 };
 
-/* Replaces the case by one with the steps that subject.kept has. Returns false if that is not shorter, fails,
- * or has not the same result, or has it with fewer faults too. */
-static bool replace_case(struct shrinker *shortening)
+/* Reruns the case with the current steps and durations. Keeps the new transcript and returns true if it is
+ * shorter, replays successfully, and still needs every fault to produce the same outcome. */
+static bool try_shrink(struct shrinker *shrinker)
 {
-    const struct test_scenario *subject = &shortening->subject;
-    const struct injection *injections = shortening->injections;
+    const struct test_scenario *subject = &shrinker->subject;
+    const struct injection *injections = shrinker->injections;
     char *text = NULL;
-    bool ok = attempt(subject, injections, shortening->count, NULL, &text) == shortening->fate &&
-              strlen(text) < strlen(shortening->text);
+    bool ok = attempt(subject, injections, shrinker->count, NULL, &text) == shrinker->outcome &&
+              strlen(text) < strlen(shrinker->text);
 
-    for (size_t i = 0; i < shortening->count; i++)
-        ok = ok &&
-             attempt(subject, &injections[i == 0], shortening->count - 1, NULL, NULL) != shortening->fate;
+    for (size_t i = 0; i < shrinker->count; i++)
+        ok =
+            ok && attempt(subject, &injections[i == 0], shrinker->count - 1, NULL, NULL) != shrinker->outcome;
     ok = ok && scenario_passes(text);
-    free(ok ? shortening->text : text);
-    shortening->text = ok ? text : shortening->text;
+    free(ok ? shrinker->text : text);
+    shrinker->text = ok ? text : shrinker->text;
     return ok;
 }
 
-/* Rounds up how long the faults last: `for 2s` is easier to read than `for 1743001us`. */
-static void round_durations(struct shrinker *shortening)
+/* Rounds fault durations up where possible, because `for 2s` is easier to read than `for 1743001us`. */
+static void round_durations(struct shrinker *shrinker)
 {
-    for (size_t i = 0; i < shortening->count; i++) {
-        int64_t *lasts_us = &shortening->injections[i].lasts_us, exact_us = *lasts_us;
+    for (size_t i = 0; i < shrinker->count; i++) {
+        int64_t *lasts_us = &shrinker->injections[i].lasts_us, exact_us = *lasts_us;
         bool is_round = exact_us == INT64_MAX;
 
         for (int64_t unit_us = 1000000; unit_us >= 1000 && !is_round; unit_us /= 10) {
             *lasts_us = (exact_us + unit_us - 1) / unit_us * unit_us;
-            is_round = *lasts_us == exact_us || replace_case(shortening);
+            is_round = *lasts_us == exact_us || try_shrink(shrinker);
         }
         *lasts_us = is_round ? *lasts_us : exact_us;
     }
 }
 
-/* Runs the case again, without the steps that it does not need, and writes it as a scenario that passes. */
-static void write_script(const struct search *search, int row, enum job_outcome outcome, FILE *file)
+/* Minimizes the first case with this outcome and writes it to `file` as a replayable scenario. */
+static void write_minimized(const struct search *search, int row, enum job_outcome outcome, FILE *file)
 {
-    struct shrinker shortening = {.subject = search->subject, .fate = outcome};
+    struct shrinker shrinker = {.subject = search->subject, .outcome = outcome};
     size_t count = search->subject.end;
     bool *kept = xcalloc(count, sizeof(*kept));
 
     memset(kept, true, count);
-    shortening.subject.kept = kept;
-    shortening.count = search_case(search, row, outcome, shortening.injections);
-    attempt(&shortening.subject, shortening.injections, shortening.count, NULL, &shortening.text);
-    /* Until each step was tried since the last one was left out. */
+    shrinker.subject.kept = kept;
+    shrinker.count = search_case(search, row, outcome, shrinker.injections);
+    attempt(&shrinker.subject, shrinker.injections, shrinker.count, NULL, &shrinker.text);
+    /* Remove steps one at a time until a full pass removes nothing. */
     for (size_t i = 0, tried = 0; tried < count; i = (i + 1) % count, tried++) {
         if (!kept[i])
             continue;
         kept[i] = false;
-        kept[i] = !replace_case(&shortening);
+        kept[i] = !try_shrink(&shrinker);
         if (!kept[i])
             tried = 0;
     }
-    round_durations(&shortening);
-    fputs(shortening.text, file);
-    free(shortening.text);
+    round_durations(&shrinker);
+    fputs(shrinker.text, file);
+    free(shrinker.text);
     free(kept);
 }
 
-/* Writes a file, and remembers its path. `row` is -1 without a fault. */
+/* Writes a reproducer to the output directory and adds its path to `found`. `row` is -1 for the baseline. */
 static void write_case(const struct search *search, struct files *found, int outcome, int row)
 {
-    struct output_kind kind = {NULL, "the file exists, and is no case of scn survive"};
+    struct output_kind kind = {NULL, "file exists and was not written by scn survive"};
     struct buffer path = {0}, kinds = {0}, heading = {0};
-    const char *problem;
+    const char *error;
     struct output output;
 
     buffer_printf(&path, "%s/", search->options.output_dir);
     add_case_name(&path, search, outcome, row);
     if (row >= 0)
         add_kinds(&kinds, row, true, ", and ");
-    buffer_printf(&heading, "^# %s: ", fates[outcome].title);
+    buffer_printf(&heading, "^# %s: ", outcomes[outcome].title);
     kind.begins = heading.data;
-    problem = output_open(&output, path.data, &kind);
-    if (problem == NULL) {
-        fprintf(output.file, "# %s: %s.\n", fates[outcome].title,
-                row >= 0 ? kinds.data : "without any fault");
-        write_script(search, row, (enum job_outcome)outcome, output.file);
-        problem = output_close(&output);
+    error = output_open(&output, path.data, &kind);
+    if (error == NULL) {
+        fprintf(output.file, "# %s: %s.\n", outcomes[outcome].title,
+                row >= 0 ? kinds.data : "no fault is injected");
+        write_minimized(search, row, (enum job_outcome)outcome, output.file);
+        error = output_close(&output);
     }
-    if (problem != NULL)
-        fprintf(stderr, "scn: cannot write %s: %s\n", path.data, problem);
+    if (error != NULL)
+        fprintf(stderr, "scn: cannot write %s: %s\n", path.data, error);
     else {
         printf("%s%s\n", found->count == 0 ? "\n" : "", path.data);
         files_add(found, path.data);
@@ -255,37 +258,37 @@ static void write_case(const struct search *search, struct files *found, int out
     buffer_fini(&path);
 }
 
-/* A result is no news if fewer faults cause it too, or if it is no worse than the run without a fault. */
-static bool is_news(const struct search *search, int row, int outcome)
+/* Returns true if this is a failure that is worse than the baseline and does not occur with fewer faults. */
+static bool is_new_failure(const struct search *search, int row, int outcome)
 {
     const struct row *rows = search->rows;
     int pair = row - PAIRS;
 
-    return rows[row].count[outcome] > 0 && is_bad(search, outcome) &&
+    return rows[row].count[outcome] > 0 && is_failure(search, outcome) &&
            (int)search->baseline_outcome < outcome &&
            (row < PAIRS || (rows[pair / INJECTION_KIND_COUNT].count[outcome] == 0 &&
                             rows[pair % INJECTION_KIND_COUNT].count[outcome] == 0));
 }
 
-bool results_show(const struct search *search)
+bool results_report(const struct search *search)
 {
     struct files found = {0};
     struct buffer table = {0};
-    bool has_bad = search->has_crashed || is_bad(search, (int)search->baseline_outcome);
+    bool has_failure = search->has_crashed || is_failure(search, (int)search->baseline_outcome);
 
     print_table(search);
-    describe_table(search, &table);
-    if (search->options.output_dir != NULL && is_bad(search, (int)search->baseline_outcome))
+    add_table_json(search, &table);
+    if (search->options.output_dir != NULL && is_failure(search, (int)search->baseline_outcome))
         write_case(search, &found, (int)search->baseline_outcome, -1);
     for (int outcome = JOB_OUTCOME_COUNT - 1; outcome > JOB_OUTCOME_ONCE; outcome--) {
         for (int row = 0; row < ROW_COUNT; row++) {
-            has_bad |= is_bad(search, outcome) && search->rows[row].count[outcome] > 0;
-            if (search->options.output_dir != NULL && is_news(search, row, outcome))
+            has_failure |= is_failure(search, outcome) && search->rows[row].count[outcome] > 0;
+            if (search->options.output_dir != NULL && is_new_failure(search, row, outcome))
                 write_case(search, &found, outcome, row);
         }
     }
     if (search->options.html != NULL) {
-        struct options drawing = {.files = found.paths,
+        struct options options = {.files = found.paths,
                                   .file_count = (int)found.count,
                                   .html = search->options.html,
                                   .table = table.data,
@@ -293,9 +296,9 @@ bool results_show(const struct search *search)
                                   .is_quiet = true};
 
         fflush(stdout);
-        search->run(&drawing);
+        search->run(&options);
     }
     buffer_fini(&table);
     files_fini(&found);
-    return !has_bad;
+    return !has_failure;
 }

@@ -2,16 +2,16 @@
 #ifndef SCN_SURVIVE_RESULTS_H
 #define SCN_SURVIVE_RESULTS_H
 
-/* Prints the table of results, and writes a scenario for each bad one. */
+/* Reports the results of `scn survive` and saves scenarios that reproduce its failures. */
 
 #include "scenarios/scn/survive/survive.h"
 
-/* The names of fates and kinds, NULL after the last. */
+/* These functions return the name at `index`, or NULL if `index` is past the last name. */
 const char *job_outcome_name(int index);
 const char *kind_name(int index);
 
-/* Prints the results, and writes a case of each bad one to the folder of --output-dir. Returns false if there
- * is a bad one. */
-bool results_show(const struct search *search);
+/* Prints the results table, and writes the reproducers and the HTML report if they were requested. Returns
+ * false if the simulation crashed or any run had a failure that --allow does not permit. */
+bool results_report(const struct search *search);
 
 #endif

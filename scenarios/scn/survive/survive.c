@@ -10,10 +10,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* ---- The command line ---- */
+/* ---- Command line ---- */
 
-/* Reads names with commas in between into a bit mask. `name_of` returns NULL after the last name. */
-static bool read_names(const char *value, const char *(*name_of)(int index), unsigned *mask)
+/* Parses a comma-separated list of names into a bit mask. `name_of` must return NULL after the last name. */
+static bool parse_names(const char *value, const char *(*name_of)(int index), unsigned *mask)
 {
     struct bytes rest = bytes_of(value);
 
@@ -31,17 +31,17 @@ static bool read_names(const char *value, const char *(*name_of)(int index), uns
     return *mask != 0;
 }
 
-static bool read_kinds(const char *value, void *field)
+static bool parse_kinds(const char *value, void *field)
 {
-    return read_names(value, kind_name, field);
+    return parse_names(value, kind_name, field);
 }
 
-static bool read_fates(const char *value, void *field)
+static bool parse_outcomes(const char *value, void *field)
 {
-    return read_names(value, job_outcome_name, field);
+    return parse_names(value, job_outcome_name, field);
 }
 
-static bool read_durations(const char *value, void *field)
+static bool parse_durations(const char *value, void *field)
 {
     struct durations *durations = field;
     struct bytes rest = bytes_of(value);
@@ -54,15 +54,15 @@ static bool read_durations(const char *value, void *field)
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--max-faults", "1|2",         "1 or 2",                            "how many faults strike together (1)", option_read_faults, offsetof(struct survive_options, max_faults)},
-    {"--only",   "KIND,...",    "kinds of faults such as crash-restart,freeze", "try only these kinds of faults", read_kinds, offsetof(struct survive_options, kinds)},
-    {"--allow",  "RESULT,...",  "results such as duplicate,after-ack",   "accept these results", read_fates, offsetof(struct survive_options, allowed)},
-    {"--durations", "DURATION,...", "durations such as 500ms,3s", "how long faults last (all that makes a difference)", read_durations, offsetof(struct survive_options, durations)},
-    {"--budget",    "DURATION",    "a duration such as 5m",             "stop after this time", option_read_duration, offsetof(struct survive_options, budget_us)},
-    {"--jobs",   "N",           "a number from 1 to 1024",           "run so many processes (one for each processor)", option_read_jobs, offsetof(struct survive_options, jobs)},
-    {"--output-dir",   "DIR",      "a folder to write to",              "write a case of each bad result to this folder", option_read_dir, offsetof(struct survive_options, output_dir)},
-    {"--html",   "FILE",        OPTION_HTML,                         "write a report that draws these cases", option_read_html, offsetof(struct survive_options, html)},
-    {"--help",   NULL,          NULL,                                "print this help", NULL, offsetof(struct survive_options, shows_help)},
+    {"--max-faults", "1|2",          "1 or 2",                              "maximum number of faults per run (default 1)", option_read_faults, offsetof(struct survive_options, max_faults)},
+    {"--only",       "KIND,...",     "faults such as crash-restart,freeze", "inject only these kinds of faults", parse_kinds, offsetof(struct survive_options, kinds)},
+    {"--allow",      "RESULT,...",   "results such as duplicate,after-ack", "do not treat these results as failures", parse_outcomes, offsetof(struct survive_options, allowed)},
+    {"--durations",  "DURATION,...", "durations such as 500ms,3s",          "durations of timed faults (default: every duration that can affect the result)", parse_durations, offsetof(struct survive_options, durations)},
+    {"--budget",     "DURATION",     "a duration such as 5m",               "stop after this much real time", option_read_duration, offsetof(struct survive_options, budget_us)},
+    {"--jobs",       "N",            "a number from 1 to 1024",             "number of worker processes (default 1 per CPU)", option_read_jobs, offsetof(struct survive_options, jobs)},
+    {"--output-dir", "DIR",          "a writable directory",                "save a scenario that reproduces each failure in DIR", option_read_dir, offsetof(struct survive_options, output_dir)},
+    {"--html",       "FILE",         OPTION_HTML,                           "write an HTML report (requires --output-dir)", option_read_html, offsetof(struct survive_options, html)},
+    {"--help",       NULL,           NULL,                                  "print this help", NULL, offsetof(struct survive_options, shows_help)},
     {0},
 };
 /* clang-format on */
@@ -73,38 +73,38 @@ static int print_help(void)
 {
     puts("usage: scn survive [OPTION ...] FILE\n"
          "\n"
-         "Runs a scenario with each fault at each moment, and counts what becomes of its\n"
-         "jobs. Exit status: 0 if each job was delivered once, 1 if not, 2 if the scenario\n"
-         "cannot be tried.\n"
+         "Runs a scenario once for every fault at every injection point, and counts the\n"
+         "runs in which a job is lost or redelivered. Exit status: 0 on success; 1 if a\n"
+         "job was lost or redelivered; 2 if the command line or the scenario is invalid.\n"
          "\n"
          "Options:\n");
     cli_print_options(&cli, stdout);
-    puts("\nKinds of faults:\n");
+    puts("\nFault kinds:\n");
     for (int i = 0; i < INJECTION_KIND_COUNT; i++)
         printf("  %-13s %s\n", injection_kinds[i].name, injection_kinds[i].title);
     return 0;
 }
 
-static bool read_options(struct survive_options *options, char **argv)
+static bool parse_options(struct survive_options *options, char **argv)
 {
     int count = cli_parse(&cli, options, argv + 1, stderr);
 
     options->file = argv[1];
     if (count > 1)
-        fputs("scn: scn survive tries one file at a time\n", stderr);
+        fprintf(stderr, "scn: expected one scenario file, got %d\n", count);
     else if (count == 0 && !options->shows_help)
-        fputs("scn: expected a scenario (see scn survive --help)\n", stderr);
+        fputs("scn: expected a scenario file; see scn survive --help\n", stderr);
     else if (options->html != NULL && options->output_dir == NULL) {
-        fputs("scn: --html draws the cases that --output-dir DIR writes: add it\n", stderr);
+        fputs("scn: --html requires --output-dir DIR\n", stderr);
         return false;
     }
     return count == 1 || (count == 0 && options->shows_help);
 }
 
-/* ---- The search ---- */
+/* ---- Search ---- */
 
-/* `number` has the index of the first fault, from 1 on, and the place in its struct cases. */
-static void count(struct row *row, enum job_outcome outcome, uint64_t number)
+/* Atomically counts an outcome and tracks its earliest case. `number` is encoded as in struct row. */
+static void count_outcome(struct row *row, enum job_outcome outcome, uint64_t number)
 {
     uint64_t first = __atomic_load_n(&row->first[outcome], __ATOMIC_RELAXED);
 
@@ -115,10 +115,10 @@ static void count(struct row *row, enum job_outcome outcome, uint64_t number)
         ;
 }
 
-/* The faults that can follow the first one: they strike at the moments of the run that it has changed.
- * Without a first one, all faults. */
-static struct injection_list find_strikes(const struct search *search, const struct injection *first,
-                                          const struct durations *durations)
+/* Returns the faults that can follow `first`, using the injection points of a run in which `first` is
+ * injected. If `first` is NULL, returns all faults for the baseline run. */
+static struct injection_list find_injections(const struct search *search, const struct injection *first,
+                                             const struct durations *durations)
 {
     struct injection_points points = {0};
     struct injection_list injections;
@@ -145,9 +145,9 @@ static struct durations find_durations(const struct search *search, const struct
     return durations;
 }
 
-/* The cases that begin with the same fault, each with one fault or two. */
+/* The test cases that share the same first fault. Each case consists of one or two faults. */
 struct cases {
-    struct arena arena; /* of the list; free it with arena_fini */
+    struct arena arena; /* owns `list`; free with arena_fini */
     struct injection (*list)[2];
     size_t count;
 };
@@ -161,53 +161,53 @@ static void add_case(struct cases *cases, const struct injection *first, const s
     cases->count++;
 }
 
-static struct cases find_cases(const struct search *search, uint64_t index, bool are_pairs)
+static struct cases find_cases(const struct search *search, uint64_t index, bool with_pairs)
 {
     struct injection first = search->injections.list[index];
-    struct durations own = {0};
-    const struct durations *given = &search->options.durations, *durations = &own;
+    struct durations computed = {0};
+    const struct durations *given = &search->options.durations, *durations = &computed;
     struct cases cases = {0};
 
     if (first.lasts_us == INT64_MAX)
-        durations_add(&own, INT64_MAX);
-    else if (are_pairs || !search->finds_durations)
+        durations_add(&computed, INT64_MAX);
+    else if (with_pairs || !search->auto_durations)
         durations = given;
     else
-        own = find_durations(search, &first);
+        computed = find_durations(search, &first);
     for (size_t i = 0; i < durations->count; i++) {
-        struct injection_list seconds = {0};
+        struct injection_list followers = {0};
 
         first.lasts_us = durations->list_us[i];
-        if (are_pairs)
-            seconds = find_strikes(search, &first, given);
+        if (with_pairs)
+            followers = find_injections(search, &first, given);
         else
             add_case(&cases, &first, NULL);
-        for (size_t j = 0; j < seconds.count; j++)
-            add_case(&cases, &first, &seconds.list[j]);
-        arena_fini(&seconds.arena);
+        for (size_t j = 0; j < followers.count; j++)
+            add_case(&cases, &first, &followers.list[j]);
+        arena_fini(&followers.arena);
     }
-    arena_fini(&own.arena);
+    arena_fini(&computed.arena);
     return cases;
 }
 
-static int row_of(const struct injection pair[2], bool is_pair)
+static int row_index(const struct injection pair[2], bool is_pair)
 {
     int kind = pair[0].kind, other = pair[1].kind;
-    int low = other < kind ? other : kind; /* they may strike in whatever order */
+    int low = other < kind ? other : kind; /* both orders of a pair share one row */
 
     return is_pair ? PAIRS + low * INJECTION_KIND_COUNT + other + kind - low : kind;
 }
 
-static bool try(void *ctx, uint64_t index)
+static bool test_fault(void *ctx, uint64_t index)
 {
     const struct search *search = ctx;
     struct cases cases = find_cases(search, index, search->has_pairs);
 
     for (size_t i = 0; i < cases.count; i++) {
         process_pool_watch();
-        count(&search->rows[row_of(cases.list[i], search->has_pairs)],
-              attempt(&search->subject, cases.list[i], search->has_pairs ? 2 : 1, NULL, NULL),
-              (index + 1) << 32 | i);
+        count_outcome(&search->rows[row_index(cases.list[i], search->has_pairs)],
+                      attempt(&search->subject, cases.list[i], search->has_pairs ? 2 : 1, NULL, NULL),
+                      (index + 1) << 32 | i);
     }
     arena_fini(&cases.arena);
     return true;
@@ -222,16 +222,16 @@ static void on_crash(void *ctx, uint64_t index)
         return;
     search->has_crashed = true;
     injection_format(&search->injections.list[index], search->subject.scenario->cluster.nodes, &line);
-    fprintf(stderr, "scn survive: the simulation crashes after `%s`\n", line.data);
+    fprintf(stderr, "scn survive: the simulation crashed while testing the fault `%s`\n", line.data);
     buffer_fini(&line);
 }
 
 void search_add_progress(const struct search *search, uint64_t tried, int64_t now_us, struct buffer *out)
 {
-    int64_t passed_us = now_us - search->run_us, left = (int64_t)(search->injections.count - tried);
+    int64_t elapsed_us = now_us - search->run_us, left = (int64_t)(search->injections.count - tried);
 
     buffer_printf(out, "%" PRIu64 " of %zu faults, ", tried, search->injections.count);
-    text_add_duration(out, passed_us * left / (int64_t)tried / 1000000 * 1000000);
+    text_add_duration(out, elapsed_us * left / (int64_t)tried / 1000000 * 1000000);
     buffer_add_text(out, " left");
 }
 
@@ -246,15 +246,15 @@ static void show_progress(void *ctx, uint64_t tried)
     buffer_fini(&line);
 }
 
-/* Tries all faults, or all pairs if search->has_pairs, while there is time. Returns false if there can be no
- * process. */
+/* Tests every single fault, or every pair if search->has_pairs is set, until the time budget runs out.
+ * Returns false if no worker process could be started. */
 static bool search_run(struct search *search)
 {
     int64_t duration_us = search->options.budget_us;
     struct process_pool processes = {.count = search->options.jobs,
                                      .over_at_us = duration_us > 0 ? search->start_us + duration_us : 0,
                                      .ctx = search,
-                                     .try = try,
+                                     .try = test_fault,
                                      .on_failure = on_crash,
                                      .on_progress = show_progress};
     int64_t tried = 0;
@@ -268,12 +268,12 @@ static bool search_run(struct search *search)
     return tried >= 0;
 }
 
-static void print_strikes(const struct injection_list *injections, const struct test_scenario *subject)
+static void print_search_size(const struct injection_list *injections, const struct test_scenario *subject)
 {
     const size_t *points = injections->points;
     int nodes = subject->scenario->cluster.nodes;
 
-    printf("%d node%s, %zu moments, %zu messages, %zu requests: %zu faults.\n\n", nodes,
+    printf("%d node%s, %zu injection points, %zu messages, %zu requests: %zu faults.\n\n", nodes,
            nodes == 1 ? "" : "s", points[TARGET_NODE] + points[TARGET_CLIENT], points[TARGET_MESSAGE],
            points[TARGET_REQUEST], injections->count);
 }
@@ -291,7 +291,7 @@ size_t search_case(const struct search *search, int row, enum job_outcome outcom
     return row >= PAIRS ? 2 : 1;
 }
 
-/* ---- The command ---- */
+/* ---- Entry point ---- */
 
 static int search_all(struct search *search)
 {
@@ -300,14 +300,14 @@ static int search_all(struct search *search)
 
     search->baseline_outcome = attempt(&search->subject, NULL, 0, NULL, NULL);
     durations_add(&longest, search->subject.long_us);
-    search->injections = find_strikes(search, NULL, &longest);
+    search->injections = find_injections(search, NULL, &longest);
     arena_fini(&longest.arena);
     if (search->options.durations.count == 0) {
-        search->finds_durations = true;
+        search->auto_durations = true;
         durations_add(&search->options.durations, search->subject.short_us);
         durations_add(&search->options.durations, search->subject.long_us);
     }
-    print_strikes(&search->injections, &search->subject);
+    print_search_size(&search->injections, &search->subject);
     ok = search_run(search);
     if (ok && search->options.max_faults == 2 && search->tried == search->injections.count) {
         search->has_pairs = true;
@@ -315,7 +315,7 @@ static int search_all(struct search *search)
     }
     if (!ok)
         return EXIT_INVALID;
-    return results_show(search) ? 0 : 1;
+    return results_report(search) ? 0 : 1;
 }
 
 static int survive_file(struct search *search)
@@ -346,7 +346,7 @@ int survive(char **argv, int (*run)(const struct options *options))
     };
     int code = EXIT_INVALID;
 
-    if (read_options(&search.options, argv))
+    if (parse_options(&search.options, argv))
         code = search.options.shows_help ? print_help() : survive_file(&search);
     arena_fini(&search.options.durations.arena);
     return code;

@@ -12,9 +12,9 @@
 #define NODE_TIMEOUT_US INT64_C(15000000)
 #define SECOND_US       INT64_C(1000000)
 
-/* Adds the steps by which a worker on each node takes out a job: two for each node. `repeat`, which never
- * runs, lets them use a variable that no step binds. */
-static void add_workers(struct buffer *text, int nodes)
+/* Appends a GETJOB step and an ACKJOB step for each node, which are used to drain the remaining jobs. The
+ * enclosing `repeat` is never executed and serves only to declare the variable $rest_queue. */
+static void add_drain_steps(struct buffer *text, int nodes)
 {
     char name[NODE_NAME_SIZE];
 
@@ -63,11 +63,11 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
         subject->has_done |= strcmp(scenario->steps[i].kind->word, "done") == 0;
     }
     if (error->size == 0 && !adds_jobs)
-        buffer_printf(error, "%s: no step adds a job: there is nothing to lose", path);
+        buffer_printf(error, "%s: the scenario must contain an ADDJOB step", path);
     if (error->size == 0 && !scenario_passes(text.data))
-        buffer_printf(error, "%s: the scenario fails without a fault: see scn run %s", path, path);
+        buffer_printf(error, "%s: the scenario fails without a fault; try scn run %s", path, path);
     if (error->size == 0) {
-        add_workers(&text, scenario->cluster.nodes);
+        add_drain_steps(&text, scenario->cluster.nodes);
         subject->scenario = parse_scenario(path, text.data, text.size);
         buffer_add_bytes(error, buffer_bytes(&subject->scenario->error));
     }
@@ -78,11 +78,10 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
     subject->baseline =
         xcalloc(1, sizeof(struct baseline) + subject->scenario->step_count * sizeof(uint32_t));
     if (attempt(subject, NULL, 0, NULL, NULL) == JOB_OUTCOME_LOST)
-        buffer_printf(
-            error,
-            "%s: a job is lost without a fault: a step deletes it, its queue is paused, a client in the "
-            "background\ntakes it, its TTL is over, or the node needs a password",
-            path);
+        buffer_printf(error,
+                      "%s: a job is lost without a fault; check for a deleted job, a paused queue,\n"
+                      "a background consumer, an expired TTL or a node that requires a password",
+                      path);
     retry_us = subject->baseline->retry_us;
     subject->short_us = (retry_us > 0 ? retry_us : SECOND_US) / 2;
     subject->long_us = retry_us + NODE_TIMEOUT_US + SECOND_US;

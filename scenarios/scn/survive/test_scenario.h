@@ -2,33 +2,33 @@
 #ifndef SCN_SURVIVE_TEST_SCENARIO_H
 #define SCN_SURVIVE_TEST_SCENARIO_H
 
-/* The scenario that faults strike: it is read, extended by workers who take out what is left, and run once
- * without a fault. */
+/* The scenario under test. It is parsed, extended with steps that drain the remaining jobs, and run once
+ * without faults to establish a baseline. */
 
 #include "scenarios/scn/survive/injection.h"
 
-/* What a run without faults has shown. */
+/* Data collected during the baseline (fault-free) run. */
 struct baseline {
-    int64_t retry_us;    /* the longest of all jobs */
-    uint32_t given_to[]; /* by step: clients of which one must have got the jobs that it acknowledges */
+    int64_t retry_us;      /* longest RETRY of any job */
+    uint32_t recipients[]; /* per step, bit mask of the clients that received the acknowledged jobs */
 };
 
-/* What all runs share. */
+/* State shared by all runs of a scenario. */
 struct test_scenario {
-    struct scenario *scenario; /* from `end` on it has steps that take out jobs: see add_workers */
+    struct scenario *scenario; /* steps from index `end` onward drain jobs; see add_drain_steps */
     size_t end;
-    bool has_done; /* it has a step `done` */
+    bool has_done; /* true if the scenario contains a `done` step */
     struct baseline *baseline;
-    const bool *kept; /* for each step: false if it is left out. NULL: all are kept */
-    int64_t short_us; /* a duration that is shorter than RETRY */
-    int64_t long_us;  /* longer than RETRY and the usual node timeout together */
+    const bool *kept; /* per step, false to skip the step; NULL to run all steps */
+    int64_t short_us; /* fault duration shorter than RETRY */
+    int64_t long_us;  /* fault duration longer than RETRY plus the default node timeout */
 };
 
-/* Reads a scenario, and runs it without a fault. Returns false and an error if it cannot be tried. */
+/* Loads a scenario and runs its baseline. Returns false and appends to `error` if it cannot be tested. */
 bool test_scenario_init(struct test_scenario *subject, const char *path, struct buffer *error);
 void test_scenario_fini(struct test_scenario *subject);
 
-/* True if this scenario passes without a fault. */
+/* Returns true if the scenario in `text` parses and passes on a simulated cluster. */
 bool scenario_passes(const char *text);
 
 #endif
