@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Append-only files that are truncated, damaged, or cannot be written. */
+/* Tests the append-only file (AOF), including truncation, corruption and write errors. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
@@ -18,102 +18,102 @@ struct fixture {
     struct mockd *cluster;
 };
 
-static void start(struct fixture *fixture, const char *config)
+static void restart_with_config(struct fixture *f, const char *config)
 {
-    mockd_free(fixture->cluster);
-    disk_replace(&fixture->disk, DISK_CONFIG, bytes_of(config));
-    fixture->cluster = cluster_new(&(struct cluster_options){.disks = &fixture->disk});
+    mockd_free(f->cluster);
+    disk_replace(&f->disk, DISK_CONFIG, bytes_of(config));
+    f->cluster = cluster_new(&(struct cluster_options){.disks = &f->disk});
 }
 
 static int set_up(void **state)
 {
-    struct fixture *fixture = xcalloc(1, sizeof(*fixture));
+    struct fixture *f = xcalloc(1, sizeof(*f));
 
-    start(fixture, "appendonly yes\n");
-    *state = fixture;
+    restart_with_config(f, "appendonly yes\n");
+    *state = f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct fixture *fixture = *state;
+    struct fixture *f = *state;
 
-    mockd_free(fixture->cluster);
-    disk_fini(&fixture->disk);
-    free(fixture);
+    mockd_free(f->cluster);
+    disk_fini(&f->disk);
+    free(f);
     return 0;
 }
 
-/* The reply to a command, valid until the next call. */
-static const char *reply_to(struct fixture *fixture, const char *command)
+/* Sends a command to node A and returns the reply, which is valid until the next call. */
+static const char *run_command(struct fixture *f, const char *command)
 {
     static char reply[512];
-    struct mockd_conn *conn = mockd_connect(fixture->cluster, "A");
+    struct mockd_conn *conn = mockd_connect(f->cluster, "A");
     ssize_t size;
 
     assert_non_null(conn);
     assert_int_equal(mockd_send(conn, command, strlen(command)), (ssize_t)strlen(command));
-    assert_int_equal(mockd_advance(fixture->cluster, 1000), 0);
+    assert_int_equal(mockd_advance(f->cluster, 1000), 0);
     size = mockd_recv(conn, reply, sizeof(reply) - 1);
     reply[size > 0 ? size : 0] = '\0';
     mockd_close(conn);
     return reply;
 }
 
-static void add_jobs(struct fixture *fixture, int count)
+static void add_jobs(struct fixture *f, int count)
 {
     while (count-- > 0)
-        assert_memory_equal(reply_to(fixture, "ADDJOB mail hello 0 RETRY 60\r\n"), "+D-", 3);
+        assert_memory_equal(run_command(f, "ADDJOB mail hello 0 RETRY 60\r\n"), "+D-", 3);
 }
 
-static size_t jobs_of(const struct fixture *fixture)
+static size_t job_count(const struct fixture *f)
 {
-    return fixture->cluster->processes[0].node->jobs.count;
+    return f->cluster->processes[0].node->jobs.count;
 }
 
-static size_t file_size(const struct fixture *fixture)
+static size_t file_size(const struct fixture *f)
 {
-    return disk_bytes(&fixture->disk, DISK_JOBS).size;
+    return disk_bytes(&f->disk, DISK_JOBS).size;
 }
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(a_truncated_file_loads_all_complete_jobs, struct fixture *fixture)
+TEST(truncated_aof_loads_complete_jobs, struct fixture *f)
 {
     size_t one, all;
     char *file;
 
-    add_jobs(fixture, 1);
-    one = file_size(fixture);
-    add_jobs(fixture, 1);
-    all = file_size(fixture);
-    file = xmemdup(disk_bytes(&fixture->disk, DISK_JOBS).data, all);
+    add_jobs(f, 1);
+    one = file_size(f);
+    add_jobs(f, 1);
+    all = file_size(f);
+    file = xmemdup(disk_bytes(&f->disk, DISK_JOBS).data, all);
     for (size_t size = one; size <= all; size++) {
-        disk_replace(&fixture->disk, DISK_JOBS, (struct bytes){file, size});
-        start(fixture, "appendonly yes\n");
-        assert_null(fixture->cluster->processes[0].error);
-        assert_int_equal(jobs_of(fixture), size < all ? 1 : 2);
-        assert_int_equal(file_size(fixture), size < all ? one : all);
+        disk_replace(&f->disk, DISK_JOBS, (struct bytes){file, size});
+        restart_with_config(f, "appendonly yes\n");
+        assert_null(f->cluster->processes[0].error);
+        assert_int_equal(job_count(f), size < all ? 1 : 2);
+        assert_int_equal(file_size(f), size < all ? one : all);
     }
     free(file);
 }
 
-TEST(a_loaded_job_waits_for_its_whole_retry_time, struct fixture *fixture)
+TEST(loaded_job_waits_full_retry_period, struct fixture *f)
 {
     const struct real_time time = {.speed = 1, .since_1970_us = MOCKD_EPOCH_US + 900000, .real_us = 5};
     const struct node *node;
 
-    add_jobs(fixture, 1);
-    mockd_free(fixture->cluster);
-    fixture->cluster = cluster_new(&(struct cluster_options){.time = time, .disks = &fixture->disk});
-    node = fixture->cluster->processes[0].node;
+    add_jobs(f, 1);
+    mockd_free(f->cluster);
+    f->cluster = cluster_new(&(struct cluster_options){.time = time, .disks = &f->disk});
+    node = f->cluster->processes[0].node;
     assert_in_range(container_of(age_list_first(&node->jobs_by_age), struct job, by_age)->qtime_ms -
                         time.since_1970_us / 1000,
                     59750, 60250);
 }
 
-TEST(a_file_with_other_commands_is_refused_and_not_changed, struct fixture *fixture)
+TEST(rejects_invalid_aof_without_modifying_it, struct fixture *f)
 {
     static const char *const files[] = {
         "nonsense",
@@ -127,23 +127,23 @@ TEST(a_file_with_other_commands_is_refused_and_not_changed, struct fixture *fixt
     };
 
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        disk_replace(&fixture->disk, DISK_JOBS, bytes_of(files[i]));
-        start(fixture, "appendonly yes\n");
-        assert_non_null(fixture->cluster->processes[0].error);
-        assert_true(bytes_equal(disk_bytes(&fixture->disk, DISK_JOBS), bytes_of(files[i])));
+        disk_replace(&f->disk, DISK_JOBS, bytes_of(files[i]));
+        restart_with_config(f, "appendonly yes\n");
+        assert_non_null(f->cluster->processes[0].error);
+        assert_true(bytes_equal(disk_bytes(&f->disk, DISK_JOBS), bytes_of(files[i])));
     }
 }
 
-TEST(an_invalid_job_is_refused, struct fixture *fixture)
+TEST(rejects_job_with_corrupt_length, struct fixture *f)
 {
-    /* Where the sizes of the job, its queue "mail" and its body "hello" are. */
+    /* Offsets of the length fields for the serialized job, its queue ("mail") and its body ("hello"). */
     static const size_t offsets[] = {0, 72, 80, 89};
     static const char head[] = "*2\r\n$7\r\nLOADJOB\r\n$133\r\n";
     struct bytes file;
     char *copy;
 
-    add_jobs(fixture, 1);
-    file = disk_bytes(&fixture->disk, DISK_JOBS);
+    add_jobs(f, 1);
+    file = disk_bytes(&f->disk, DISK_JOBS);
     assert_memory_equal(file.data, head, strlen(head));
     copy = xmemdup(file.data, file.size);
     file.data = copy;
@@ -152,31 +152,31 @@ TEST(an_invalid_job_is_refused, struct fixture *fixture)
             char *at = copy + strlen(head) + offsets[i];
 
             *at = (char)(*at + change);
-            disk_replace(&fixture->disk, DISK_JOBS, file);
+            disk_replace(&f->disk, DISK_JOBS, file);
             *at = (char)(*at - change);
-            start(fixture, "appendonly yes\n");
-            assert_non_null(fixture->cluster->processes[0].error);
+            restart_with_config(f, "appendonly yes\n");
+            assert_non_null(f->cluster->processes[0].error);
         }
     }
     free(copy);
 }
 
-TEST(a_job_that_is_in_the_file_twice_is_loaded_once, struct fixture *fixture)
+TEST(duplicate_job_is_loaded_once, struct fixture *f)
 {
     struct buffer twice = {0};
     struct bytes file;
 
-    add_jobs(fixture, 1);
-    file = disk_bytes(&fixture->disk, DISK_JOBS);
+    add_jobs(f, 1);
+    file = disk_bytes(&f->disk, DISK_JOBS);
     buffer_add(&twice, file.data, file.size);
     buffer_add(&twice, file.data, file.size);
-    disk_replace(&fixture->disk, DISK_JOBS, buffer_bytes(&twice));
+    disk_replace(&f->disk, DISK_JOBS, buffer_bytes(&twice));
     buffer_fini(&twice);
-    start(fixture, "appendonly yes\n");
-    assert_int_equal(jobs_of(fixture), 1);
+    restart_with_config(f, "appendonly yes\n");
+    assert_int_equal(job_count(f), 1);
 }
 
-TEST(a_file_that_another_server_uses_is_left_alone, struct fixture *fixture)
+TEST(locked_aof_is_not_modified, struct fixture *f)
 {
     struct disk other = {0};
     char path[] = "aof.XXXXXX";
@@ -185,13 +185,13 @@ TEST(a_file_that_another_server_uses_is_left_alone, struct fixture *fixture)
     close(mkstemp(path));
     assert_int_equal(host_file_load(&other, DISK_JOBS, path), 0);
     assert_true(disk_claim(&other, DISK_JOBS));
-    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, path), 0);
-    start(fixture, "appendonly yes\n");
-    assert_string_equal(fixture->cluster->processes[0].error, "another server uses its append-only file");
+    assert_int_equal(host_file_load(&f->disk, DISK_JOBS, path), 0);
+    restart_with_config(f, "appendonly yes\n");
+    assert_string_equal(f->cluster->processes[0].error, "another server uses its append-only file");
 
-    start(fixture, "appendonly no\n");
-    add_jobs(fixture, 1);
-    assert_string_equal(reply_to(fixture, "CONFIG SET appendonly yes\r\n"),
+    restart_with_config(f, "appendonly no\n");
+    add_jobs(f, 1);
+    assert_string_equal(run_command(f, "CONFIG SET appendonly yes\r\n"),
                         "-ERR Unable to turn on AOF. Check server logs.\r\n");
     assert_int_equal(stat(path, &status), 0);
     assert_int_equal(status.st_size, 0);
@@ -199,54 +199,54 @@ TEST(a_file_that_another_server_uses_is_left_alone, struct fixture *fixture)
     unlink(path);
 }
 
-TEST(a_log_that_cannot_be_written_stays_off, struct fixture *fixture)
+TEST(unwritable_aof_cannot_be_enabled, struct fixture *f)
 {
-    start(fixture, "appendonly no\n");
-    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, "no/such"), 0);
-    assert_string_equal(reply_to(fixture, "CONFIG SET appendonly yes\r\n"),
+    restart_with_config(f, "appendonly no\n");
+    assert_int_equal(host_file_load(&f->disk, DISK_JOBS, "no/such"), 0);
+    assert_string_equal(run_command(f, "CONFIG SET appendonly yes\r\n"),
                         "-ERR Unable to turn on AOF. Check server logs.\r\n");
-    assert_string_equal(reply_to(fixture, "CONFIG GET appendonly\r\n"),
+    assert_string_equal(run_command(f, "CONFIG GET appendonly\r\n"),
                         "*2\r\n$10\r\nappendonly\r\n$2\r\nno\r\n");
 
-    start(fixture, "appendonly yes\n");
-    assert_string_equal(fixture->cluster->processes[0].error, "its append-only file cannot be written");
+    restart_with_config(f, "appendonly yes\n");
+    assert_string_equal(f->cluster->processes[0].error, "its append-only file cannot be written");
 }
 
-TEST(a_client_gets_no_reply_if_its_job_cannot_be_written, struct fixture *fixture)
+TEST(write_failure_stops_node_before_reply, struct fixture *f)
 {
-    assert_int_equal(host_file_load(&fixture->disk, DISK_JOBS, "no/such"), 0);
-    assert_string_equal(reply_to(fixture, "ADDJOB mail hello 0\r\n"), "");
-    assert_false(mockd_node_is_up(fixture->cluster, 0));
-    assert_string_equal(fixture->cluster->processes[0].error, "its append-only file cannot be written");
+    assert_int_equal(host_file_load(&f->disk, DISK_JOBS, "no/such"), 0);
+    assert_string_equal(run_command(f, "ADDJOB mail hello 0\r\n"), "");
+    assert_false(mockd_node_is_up(f->cluster, 0));
+    assert_string_equal(f->cluster->processes[0].error, "its append-only file cannot be written");
 }
 
-/* Each job takes 8 MB in the file, and is deleted at once. */
-TEST(a_file_of_deleted_jobs_does_not_grow_for_ever, struct fixture *fixture)
+/* Each job adds 8 MB to the AOF and is deleted immediately. */
+TEST(deleted_jobs_keep_aof_size_bounded, struct fixture *f)
 {
     enum { BODY = 8 << 20, JOBS = 20 };
     struct buffer add = {0};
     char delete[64];
 
-    add_jobs(fixture, 1);
+    add_jobs(f, 1);
     buffer_printf(&add, "*4\r\n$6\r\nADDJOB\r\n$4\r\nmail\r\n$%d\r\n%*s\r\n$1\r\n0\r\n", BODY, BODY, "x");
     for (int i = 0; i < JOBS; i++) {
-        snprintf(delete, sizeof(delete), "DELJOB %.40s\r\n", reply_to(fixture, add.data) + 1);
-        assert_string_equal(reply_to(fixture, delete), ":1\r\n");
-        assert_true(file_size(fixture) < (JOBS / 2) * BODY);
+        snprintf(delete, sizeof(delete), "DELJOB %.40s\r\n", run_command(f, add.data) + 1);
+        assert_string_equal(run_command(f, delete), ":1\r\n");
+        assert_true(file_size(f) < (JOBS / 2) * BODY);
     }
     buffer_fini(&add);
-    start(fixture, "appendonly yes\n");
-    assert_int_equal(jobs_of(fixture), 1);
+    restart_with_config(f, "appendonly yes\n");
+    assert_int_equal(job_count(f), 1);
 }
 
-TEST(a_node_with_a_broken_configuration_file_does_not_start, struct fixture *fixture)
+TEST(invalid_config_file_prevents_startup, struct fixture *f)
 {
-    start(fixture, "timeout 5\nfrob 1\n");
-    assert_non_null(strstr(fixture->cluster->processes[0].error, "configuration file"));
+    restart_with_config(f, "timeout 5\nfrob 1\n");
+    assert_non_null(strstr(f->cluster->processes[0].error, "configuration file"));
 }
 
-/* B gets an asynchronous copy, which ends by itself. */
-TEST_NO_FIXTURE(what_messages_and_timers_change_is_written)
+/* Node B writes to its AOF when it receives an asynchronous replica, and again when the replica expires. */
+TEST_NO_FIXTURE(replication_and_expiry_are_persisted)
 {
     struct disk disks[2] = {0};
     struct fixture cluster = {0};
@@ -257,7 +257,7 @@ TEST_NO_FIXTURE(what_messages_and_timers_change_is_written)
     disk_replace(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
     assert_int_equal(host_file_load(&disks[1], DISK_JOBS, path), 0);
     cluster.cluster = cluster_new(&(struct cluster_options){.options.nodes = 2, .disks = disks});
-    reply_to(&cluster, "ADDJOB mail hello 0 REPLICATE 2 ASYNC TTL 1\r\n");
+    run_command(&cluster, "ADDJOB mail hello 0 REPLICATE 2 ASYNC TTL 1\r\n");
     for (int64_t wait_us = 1000; wait_us <= 4000000; wait_us += 3999000) {
         off_t size = status.st_size;
 
@@ -272,7 +272,7 @@ TEST_NO_FIXTURE(what_messages_and_timers_change_is_written)
     unlink(path);
 }
 
-/* ---- What a node of another process can send ---- */
+/* ---- Messages from remote nodes ---- */
 
 static struct message *random_repljob(struct node *node, struct rng *rng)
 {
@@ -301,7 +301,7 @@ static struct message *random_repljob(struct node *node, struct rng *rng)
     return repljob;
 }
 
-/* Sends the message as bytes, as a node of another process does. */
+/* Sends a message from A to B via the wire format, as a remote node would. Takes ownership of `message`. */
 static void send_to_b(struct mockd *cluster, struct message *message)
 {
     struct node *a = cluster->processes[0].node, *b = cluster->processes[1].node;
@@ -314,7 +314,7 @@ static void send_to_b(struct mockd *cluster, struct message *message)
     assert_int_equal(mockd_advance(cluster, 10000), 0);
 }
 
-TEST_NO_FIXTURE(jobs_with_any_bytes_and_numbers_are_loaded_again)
+TEST_NO_FIXTURE(arbitrary_jobs_survive_restart)
 {
     enum { JOBS = 200 };
     struct disk disks[2] = {0};
@@ -342,31 +342,30 @@ TEST_NO_FIXTURE(jobs_with_any_bytes_and_numbers_are_loaded_again)
     disk_fini(&disks[1]);
 }
 
-/* Also if only the file of jobs is left. */
-TEST(each_process_gives_new_ids_to_jobs, struct fixture *fixture)
+/* Job IDs must stay unique even if nodes.conf is lost and only the AOF survives. */
+TEST(job_ids_are_unique_across_restarts, struct fixture *f)
 {
     char ids[6][42] = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
-        memcpy(ids[i], reply_to(fixture, "ADDJOB mail hello 0\r\n"), 41);
+        memcpy(ids[i], run_command(f, "ADDJOB mail hello 0\r\n"), 41);
         assert_memory_equal(ids[i], "+D-", 3);
         for (size_t j = 0; j < i; j++)
             assert_string_not_equal(ids[i], ids[j]);
-        assert_int_equal(mockd_step(fixture->cluster, i % 2 == 0 ? "stop A" : "crash A"), 0);
+        assert_int_equal(mockd_step(f->cluster, i % 2 == 0 ? "stop A" : "crash A"), 0);
         if (i == 3)
-            disk_delete(&fixture->disk, DISK_NODES_CONF);
-        start(fixture, "appendonly yes\n");
-        assert_int_equal(jobs_of(fixture), i + 1);
+            disk_delete(&f->disk, DISK_NODES_CONF);
+        restart_with_config(f, "appendonly yes\n");
+        assert_int_equal(job_count(f), i + 1);
     }
 }
 
-TEST(the_configuration_file_of_a_node_stays, struct fixture *fixture)
+TEST(existing_config_file_overrides_options, struct fixture *f)
 {
-    start(fixture, "hz 30\n");
-    mockd_free(fixture->cluster);
-    fixture->cluster =
-        cluster_new(&(struct cluster_options){.options = {.config = "hz 20\n"}, .disks = &fixture->disk});
-    assert_string_equal(reply_to(fixture, "CONFIG GET hz\r\n"), "*2\r\n$2\r\nhz\r\n$2\r\n30\r\n");
+    restart_with_config(f, "hz 30\n");
+    mockd_free(f->cluster);
+    f->cluster = cluster_new(&(struct cluster_options){.options = {.config = "hz 20\n"}, .disks = &f->disk});
+    assert_string_equal(run_command(f, "CONFIG GET hz\r\n"), "*2\r\n$2\r\nhz\r\n$2\r\n30\r\n");
 }
 
 RUN_TESTS

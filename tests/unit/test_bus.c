@@ -5,23 +5,23 @@
 
 #include <stdlib.h>
 
-enum { NODES = 3, DELAY_US = 1000, BOX_MAX = 8 };
+enum { NODES = 3, DELAY_US = 1000, MAILBOX_MAX = 8 };
 
-struct box {
+struct mailbox {
     int count;
-    int kinds[BOX_MAX]; /* of the messages that arrived */
+    int kinds[MAILBOX_MAX]; /* kind of each received message, in arrival order */
 };
 
-/* Three nodes; A has a channel to B. */
+/* A bus with three nodes and an open channel from node 0 to node 1. */
 struct net {
     struct clock *clock;
     struct bus *bus;
-    struct box boxes[NODES];
+    struct mailbox mailboxes[NODES];
     struct channel channel;
-    int lost;               /* calls of on_lost */
-    bool answers;           /* each receiver answers with ten times the kind */
-    struct verdict verdict; /* of strike */
-    bool is_held;           /* all that is sent */
+    int lost;               /* number of calls to on_lost */
+    bool auto_reply;        /* if true, receivers reply with a message of kind * 10 */
+    struct verdict verdict; /* verdict applied to every message */
+    bool is_held;           /* if true, all messages are held */
     int freed;
 };
 
@@ -50,11 +50,11 @@ static struct bus_message *item_new(struct net *net, int kind)
 
 static void on_message(void *receiver, struct bus_message *base)
 {
-    struct box *box = receiver;
+    struct mailbox *mailbox = receiver;
     struct net *net = container_of(base, struct item, base)->net;
 
-    box->kinds[box->count++] = base->kind;
-    if (net->answers && !base->is_back)
+    mailbox->kinds[mailbox->count++] = base->kind;
+    if (net->auto_reply && !base->is_back)
         bus_reply(base, item_new(net, base->kind * 10));
     base->free(base);
 }
@@ -65,7 +65,7 @@ static void on_lost(struct channel *channel)
     container_of(channel, struct net, channel)->lost++;
 }
 
-static struct verdict strike(void *ctx, const struct bus_message *message, int64_t delay_us)
+static struct verdict apply_faults(void *ctx, const struct bus_message *message, int64_t delay_us)
 {
     const struct net *net = ctx;
 
@@ -87,8 +87,8 @@ static int set_up(void **state)
     net->bus = bus_new(net->clock, NODES, DELAY_US, NULL);
     net->channel.on_lost = on_lost;
     for (int i = 0; i < NODES; i++)
-        bus_attach(net->bus, i, on_message, &net->boxes[i]);
-    net->bus->faults = (struct bus_faults){.ctx = net, .find_holder = find_holder, .strike = strike};
+        bus_attach(net->bus, i, on_message, &net->mailboxes[i]);
+    net->bus->faults = (struct bus_faults){.ctx = net, .find_holder = find_holder, .strike = apply_faults};
     bus_open(net->bus, &net->channel, 0, 1);
     *state = net;
     return 0;
@@ -127,7 +127,7 @@ static void advance(struct net *net, int64_t duration_us)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(messages_and_channels_to_a_node_that_goes_down_are_lost, struct net *net)
+TEST(node_crash_drops_messages_and_channels, struct net *net)
 {
     send(net, 1);
     bus_detach(net->bus, 1);
@@ -139,7 +139,7 @@ TEST(messages_and_channels_to_a_node_that_goes_down_are_lost, struct net *net)
     assert_false(bus_is_open(&net->channel));
 }
 
-TEST(a_node_that_is_started_again_has_read_everything, struct net *net)
+TEST(restart_discards_unread_messages, struct net *net)
 {
     struct inbox inbox;
 
@@ -150,32 +150,32 @@ TEST(a_node_that_is_started_again_has_read_everything, struct net *net)
     advance(net, DELAY_US);
     bus_detach(net->bus, 1);
     advance(net, DELAY_US);
-    bus_attach(net->bus, 1, on_message, &net->boxes[1]);
+    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     bus_open(net->bus, &net->channel, 0, 1);
     send(net, 2);
     advance(net, DELAY_US);
 
-    assert_int_equal(net->boxes[1].count, 1);
-    assert_int_equal(net->boxes[1].kinds[0], 2);
+    assert_int_equal(net->mailboxes[1].count, 1);
+    assert_int_equal(net->mailboxes[1].kinds[0], 2);
     inbox_fini(&inbox);
 }
 
-TEST(a_lost_channel_whose_signal_was_lost_is_noticed_at_the_next_message, struct net *net)
+TEST(next_send_detects_unnoticed_disconnect, struct net *net)
 {
     net->verdict = (struct verdict){.is_lost = true};
     bus_detach(net->bus, 1);
-    bus_attach(net->bus, 1, on_message, &net->boxes[1]);
+    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     net->verdict = (struct verdict){0};
     advance(net, 10 * DELAY_US);
     assert_int_equal(net->lost, 0);
     send(net, 1);
     advance(net, 2 * DELAY_US);
 
-    assert_int_equal(net->boxes[1].count, 0);
+    assert_int_equal(net->mailboxes[1].count, 0);
     assert_int_equal(net->lost, 1);
 }
 
-TEST(a_channel_opened_while_held_finds_a_node_that_is_up_afterwards, struct net *net)
+TEST(held_connect_succeeds_after_node_starts, struct net *net)
 {
     bus_close(&net->channel);
     bus_detach(net->bus, 1);
@@ -184,16 +184,16 @@ TEST(a_channel_opened_while_held_finds_a_node_that_is_up_afterwards, struct net 
     send(net, 1);
     advance(net, 1000000);
     assert_int_equal(net->lost, 0);
-    bus_attach(net->bus, 1, on_message, &net->boxes[1]);
+    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     net->is_held = false;
     bus_review(net->bus);
     advance(net, DELAY_US);
 
     assert_int_equal(net->lost, 0);
-    assert_int_equal(net->boxes[1].count, 1);
+    assert_int_equal(net->mailboxes[1].count, 1);
 }
 
-TEST(a_channel_opened_while_held_is_refused_afterwards, struct net *net)
+TEST(held_connect_is_refused_after_release, struct net *net)
 {
     bus_close(&net->channel);
     net->is_held = true;
@@ -213,7 +213,7 @@ static bool is_gateway(void *ctx, const char *host)
     return strcmp(host, "10.0.0.1") == 0;
 }
 
-TEST(a_node_is_found_by_its_address_or_another_of_its_host)
+TEST(finds_node_by_address_or_alias)
 {
     struct bus *bus = ((struct net *)*state)->bus;
 
@@ -230,23 +230,23 @@ TEST(a_node_is_found_by_its_address_or_another_of_its_host)
     assert_int_equal(bus_find_or_add(bus, "10.0.0.2", 7712), -1);
 }
 
-TEST(what_waits_in_a_node_that_connects_outlives_a_restart_of_the_other, struct net *net)
+TEST(pending_messages_survive_receiver_restart, struct net *net)
 {
     bus_close(&net->channel);
     net->is_held = true;
     bus_open(net->bus, &net->channel, 0, 1);
     send(net, 1);
     bus_detach(net->bus, 1);
-    bus_attach(net->bus, 1, on_message, &net->boxes[1]);
+    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     net->is_held = false;
     bus_review(net->bus);
     advance(net, DELAY_US);
 
-    assert_int_equal(net->boxes[1].count, 1);
+    assert_int_equal(net->mailboxes[1].count, 1);
     assert_int_equal(net->lost, 0);
 }
 
-TEST(what_waits_in_a_node_that_connects_is_lost_when_it_closes, struct net *net)
+TEST(close_discards_pending_messages, struct net *net)
 {
     bus_close(&net->channel);
     net->is_held = true;
@@ -258,10 +258,10 @@ TEST(what_waits_in_a_node_that_connects_is_lost_when_it_closes, struct net *net)
     bus_review(net->bus);
     advance(net, DELAY_US);
 
-    assert_int_equal(net->boxes[1].count, 0);
+    assert_int_equal(net->mailboxes[1].count, 0);
 }
 
-TEST(a_node_that_stood_still_reads_a_connection_at_a_time, struct net *net)
+TEST(resumed_node_reads_connections_in_order, struct net *net)
 {
     struct channel others[2] = {{0}};
     struct inbox inbox;
@@ -270,7 +270,7 @@ TEST(a_node_that_stood_still_reads_a_connection_at_a_time, struct net *net)
     net->bus->nodes[1].inbox = &inbox;
     bus_open(net->bus, &others[0], 2, 1);
     inbox_stop(&inbox);
-    bus_open(net->bus, &others[1], 2, 1); /* read last, as it is new */
+    bus_open(net->bus, &others[1], 2, 1); /* new connections are read last */
     bus_send(others[1].connection, item_new(net, 5), false);
     send(net, 1);
     send(net, 2);
@@ -282,50 +282,50 @@ TEST(a_node_that_stood_still_reads_a_connection_at_a_time, struct net *net)
     bus_review(net->bus);
     bus_end_delay(net->bus, NULL);
     advance(net, 10 * DELAY_US);
-    assert_int_equal(net->boxes[1].count, 0);
+    assert_int_equal(net->mailboxes[1].count, 0);
     while (inbox_read(&inbox))
         ;
 
-    assert_int_equal(net->boxes[1].count, 5);
+    assert_int_equal(net->mailboxes[1].count, 5);
     for (int i = 0; i < 5; i++)
-        assert_int_equal(net->boxes[1].kinds[i], i + 1);
+        assert_int_equal(net->mailboxes[1].kinds[i], i + 1);
     send(net, 6);
     advance(net, DELAY_US);
-    assert_int_equal(net->boxes[1].count, 6);
+    assert_int_equal(net->mailboxes[1].count, 6);
     bus_close(&others[0]);
     bus_close(&others[1]);
     inbox_fini(&inbox);
 }
 
-/* ---- What a node reads, without a bus ---- */
+/* ---- Inbox read order ---- */
 
 struct reader {
     struct input input;
     struct inbox *inbox;
     char name;
-    int left;   /* how often it has more to read */
-    bool stops; /* what it reads lets the process stand still */
+    int reads_left;     /* number of additional reads needed to drain the input */
+    bool stops_process; /* if true, reading this input stops the process */
 };
 
-static char read_so_far[16];
+static char read_order[16];
 
 static void read_some(struct input *input)
 {
     struct reader *reader = container_of(input, struct reader, input);
 
-    read_so_far[strlen(read_so_far)] = reader->name;
-    if (reader->stops)
+    read_order[strlen(read_order)] = reader->name;
+    if (reader->stops_process)
         inbox_stop(reader->inbox);
-    if (reader->left-- > 0)
+    if (reader->reads_left-- > 0)
         inbox_add(reader->inbox, input);
 }
 
-TEST_NO_FIXTURE(each_connection_has_its_turn)
+TEST_NO_FIXTURE(inbox_reads_connections_round_robin)
 {
     struct inbox inbox;
-    struct reader readers[] = {{.name = 'a', .left = 2},
-                               {.name = 'b', .stops = true},
-                               {.name = 'c', .left = 1},
+    struct reader readers[] = {{.name = 'a', .reads_left = 2},
+                               {.name = 'b', .stops_process = true},
+                               {.name = 'c', .reads_left = 1},
                                {.name = 'd'},
                                {.name = 'e'}};
 
@@ -334,7 +334,7 @@ TEST_NO_FIXTURE(each_connection_has_its_turn)
         input_init(&readers[i].input, read_some);
         readers[i].inbox = &inbox;
     }
-    inbox_open(&inbox, &readers[4].input); /* the process runs, so it is not new later */
+    inbox_open(&inbox, &readers[4].input); /* the process is running, so the connection is not queued */
     assert_true(list_is_empty(&readers[4].input.in_inbox));
     inbox_stop(&inbox);
     inbox_open(&inbox, &readers[3].input);
@@ -342,16 +342,16 @@ TEST_NO_FIXTURE(each_connection_has_its_turn)
         inbox_add(&inbox, &readers[i].input);
     inbox_add(&inbox, &readers[0].input);
 
-    assert_false(inbox_read(&inbox)); /* b stops it in the middle of the turn */
-    assert_string_equal(read_so_far, "ab");
+    assert_false(inbox_read(&inbox)); /* reader b stops the process mid-pass */
+    assert_string_equal(read_order, "ab");
     assert_true(inbox.is_behind);
     inbox_add(&inbox, &readers[4].input);
     assert_true(inbox_read(&inbox));
-    assert_string_equal(read_so_far, "abc");
+    assert_string_equal(read_order, "abc");
     assert_true(inbox_read(&inbox));
-    assert_string_equal(read_so_far, "abcaecd");
+    assert_string_equal(read_order, "abcaecd");
     assert_false(inbox_read(&inbox));
-    assert_string_equal(read_so_far, "abcaecda");
+    assert_string_equal(read_order, "abcaecda");
     assert_false(inbox.is_behind);
     inbox_stop(&inbox);
     inbox_open(&inbox, &readers[0].input);

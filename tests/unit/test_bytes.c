@@ -3,7 +3,7 @@
 #include "mockd/base/duration.h"
 #include "tests/support/test.h"
 
-TEST_NO_FIXTURE(integers_are_read_as_by_strtoll)
+TEST_NO_FIXTURE(parses_integers_like_strtoll)
 {
     static const struct {
         const char *text;
@@ -28,7 +28,7 @@ TEST_NO_FIXTURE(integers_are_read_as_by_strtoll)
     }
 }
 
-TEST_NO_FIXTURE(other_text_is_not_an_integer)
+TEST_NO_FIXTURE(rejects_invalid_integers)
 {
     static const char *const texts[] = {" 1",  "1 ", "1.5", "0x10", "one", "-", "9223372036854775808",
                                         "\t1", "1\n"};
@@ -39,7 +39,7 @@ TEST_NO_FIXTURE(other_text_is_not_an_integer)
     assert_false(bytes_to_integer((struct bytes){"1 \0", 3}, &value));
 }
 
-TEST_NO_FIXTURE(words_match_in_any_case_but_only_as_a_whole)
+TEST_NO_FIXTURE(word_match_ignores_case_and_rejects_prefixes)
 {
     assert_true(bytes_is_word(bytes_of("FroM"), "from"));
     assert_false(bytes_is_word(bytes_of("fro"), "from"));
@@ -47,7 +47,7 @@ TEST_NO_FIXTURE(words_match_in_any_case_but_only_as_a_whole)
     assert_false(bytes_is_word(bytes_of(""), "from"));
 }
 
-TEST_NO_FIXTURE(a_misspelling_has_letters_swapped_or_one_missing_or_wrong)
+TEST_NO_FIXTURE(similarity_detects_single_typos)
 {
     static const struct {
         const char *a, *b;
@@ -85,7 +85,7 @@ TEST_NO_FIXTURE(a_misspelling_has_letters_swapped_or_one_missing_or_wrong)
     }
 }
 
-TEST_NO_FIXTURE(a_regex_is_searched_before_the_first_nul)
+TEST_NO_FIXTURE(regex_match_stops_at_first_nul)
 {
     char error[REGEX_ERROR_SIZE];
 
@@ -99,7 +99,7 @@ TEST_NO_FIXTURE(a_regex_is_searched_before_the_first_nul)
     assert_string_not_equal(error, "");
 }
 
-TEST_NO_FIXTURE(a_nul_follows_the_bytes_of_a_buffer)
+TEST_NO_FIXTURE(buffer_is_nul_terminated)
 {
     struct buffer buffer = {0};
 
@@ -115,7 +115,7 @@ TEST_NO_FIXTURE(a_nul_follows_the_bytes_of_a_buffer)
     buffer_fini(&buffer);
 }
 
-TEST_NO_FIXTURE(the_bytes_of_an_empty_buffer_are_not_null)
+TEST_NO_FIXTURE(empty_buffer_has_non_null_data)
 {
     const struct buffer buffer = {0};
 
@@ -134,7 +134,7 @@ TEST_NO_FIXTURE(quoted_bytes_are_escaped)
     buffer_fini(&text);
 }
 
-TEST_NO_FIXTURE(json_strings_can_be_in_a_script)
+TEST_NO_FIXTURE(json_strings_are_safe_in_script_tags)
 {
     struct buffer text = {0};
 
@@ -144,7 +144,7 @@ TEST_NO_FIXTURE(json_strings_can_be_in_a_script)
     buffer_fini(&text);
 }
 
-TEST_NO_FIXTURE(a_quoted_text_that_was_cut_ends_in_dots)
+TEST_NO_FIXTURE(truncated_quote_ends_with_ellipsis)
 {
     struct buffer text = {0};
 
@@ -156,7 +156,7 @@ TEST_NO_FIXTURE(a_quoted_text_that_was_cut_ends_in_dots)
     buffer_fini(&text);
 }
 
-TEST_NO_FIXTURE(bytes_are_cut_at_separators)
+TEST_NO_FIXTURE(splits_bytes_at_separator)
 {
     struct bytes rest = bytes_of("a,,b"), part;
 
@@ -169,7 +169,7 @@ TEST_NO_FIXTURE(bytes_are_cut_at_separators)
     assert_true(bytes_split(&rest, ',', &part) && bytes_is(part, "c") && bytes_is(rest, ""));
 }
 
-TEST_NO_FIXTURE(a_list_has_whole_words)
+TEST_NO_FIXTURE(list_lookup_matches_whole_words)
 {
     struct bytes list = bytes_of("maxmemory,Dir");
 
@@ -178,7 +178,7 @@ TEST_NO_FIXTURE(a_list_has_whole_words)
     assert_false(bytes_have_word(list, ',', "maxmemory-policy") || bytes_have_word(list, ' ', "dir"));
 }
 
-TEST_NO_FIXTURE(a_text_is_broken_before_it_is_too_wide)
+TEST_NO_FIXTURE(wraps_text_at_width_limit)
 {
     static const struct {
         const char *text, *wrapped;
@@ -197,7 +197,7 @@ TEST_NO_FIXTURE(a_text_is_broken_before_it_is_too_wide)
     }
 }
 
-TEST_NO_FIXTURE(a_duration_has_the_largest_unit_that_fits)
+TEST_NO_FIXTURE(duration_prints_largest_exact_unit)
 {
     static const struct {
         int64_t us;
@@ -225,7 +225,7 @@ TEST_NO_FIXTURE(a_duration_has_the_largest_unit_that_fits)
     }
 }
 
-TEST_NO_FIXTURE(other_text_is_no_duration)
+TEST_NO_FIXTURE(rejects_invalid_durations)
 {
     static const char *const texts[] = {"", "5", "s", "-5s", "1.5s", "5 s", "5S", "99999999999999999999s"};
     int64_t us;
@@ -234,7 +234,7 @@ TEST_NO_FIXTURE(other_text_is_no_duration)
         assert_false(duration_parse(bytes_of(texts[i]), &us));
 }
 
-TEST_NO_FIXTURE(the_longest_duration_is_36500_days)
+TEST_NO_FIXTURE(maximum_duration_is_36500_days)
 {
     static const char *const longest[][2] = {{"36500d", "36501d"},
                                              {"876000h", "876001h"},

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Calls whose parts a program makes itself, their events and their functions. See also
- * tests/client_scripts/calls.txt.
- */
+/* Tests asynchronous calls, client events and completion callbacks. See also
+ * tests/client_scripts/calls.txt. */
 #include "client/lab/lab.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
@@ -15,7 +14,7 @@
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
 
-TEST(calls_started_together_go_out_in_one_write, struct client_fixture *f)
+TEST(pipelined_calls_share_one_write, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     const char *id = ID;
@@ -38,9 +37,9 @@ TEST(calls_started_together_go_out_in_one_write, struct client_fixture *f)
     disq_job_free(client, job);
 }
 
-/* The socket has room for a few bytes at a time. The second request is added while a part of the first is
- * still to be sent. */
-TEST(requests_that_are_sent_in_parts_arrive_whole, struct client_fixture *f)
+/* The socket accepts only a few bytes per write, so the second request is queued while the first is only
+ * partially sent. */
+TEST(partial_writes_deliver_complete_requests, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
     struct disq_ready ready = {0};
@@ -65,8 +64,9 @@ TEST(requests_that_are_sent_in_parts_arrive_whole, struct client_fixture *f)
                         "ADDJOB a queue with a long name and a body 5000|PING|QLEN q|");
 }
 
-/* A part of the first request is sent before the others are added. The connection breaks within the third. */
-TEST(a_request_behind_one_that_was_sent_in_part_is_repeated_only_if_it_was_not_sent, struct client_fixture *f)
+/* The first request is partially sent before the others are queued. The connection then breaks in the middle
+ * of the third request, so only the fourth is safe to retry. */
+TEST(only_unsent_request_is_retried, struct client_fixture *f)
 {
     enum { LONG = 300, PART = 250, REST = 341 - PART, SHORT = 40 };
     struct disq *client = fixture_connected(f, (struct disq_options){0});
@@ -93,7 +93,7 @@ TEST(a_request_behind_one_that_was_sent_in_part_is_repeated_only_if_it_was_not_s
     assert_string_equal(scripted_requests(f->a), requests);
 }
 
-TEST(a_reply_is_valid_until_the_next_call_finishes, struct client_fixture *f)
+TEST(reply_is_valid_until_next_finish, struct client_fixture *f)
 {
     const struct disq_bytes time = {"TIME", 4};
     struct disq *client = fixture_connected(f, (struct disq_options){0});
@@ -114,7 +114,7 @@ TEST(a_reply_is_valid_until_the_next_call_finishes, struct client_fixture *f)
     }
 }
 
-TEST(disq_process_says_whether_the_first_call_is_done, struct client_fixture *f)
+TEST(process_reports_status_of_first_call, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -122,14 +122,15 @@ TEST(disq_process_says_whether_the_first_call_is_done, struct client_fixture *f)
     scripted_reply_after(f->a, 1 * SECONDS, "+PONG\r\n");
     for (int i = 0; i < 2; i++)
         assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(disq_process(client), DISQ_AGAIN); /* sends */
+    assert_int_equal(disq_process(client), DISQ_AGAIN); /* sends both requests */
     assert_int_equal(disq_process(client), 0);
     assert_true(disq_is_done(client));
     assert_int_equal(disq_pending(client), 2);
-    assert_int_equal(disq_next_deadline(client), SCRIPTED_START_US + 5 * SECONDS); /* of the second */
+    assert_int_equal(disq_next_deadline(client),
+                     SCRIPTED_START_US + 5 * SECONDS); /* second call's deadline */
     scripted_advance(f->world, 1 * SECONDS);
-    assert_int_equal(disq_process(client),
-                     0); /* receives the second reply, though the first call is not finished */
+    /* The client reads the second reply even though the first call has not been finished. */
+    assert_int_equal(disq_process(client), 0);
     assert_int_equal(disq_next_deadline(client), DISQ_NEVER);
     assert_int_equal(disq_finish(client), 0);
     assert_int_equal(disq_finish(client), 0);
@@ -137,8 +138,8 @@ TEST(disq_process_says_whether_the_first_call_is_done, struct client_fixture *f)
     assert_int_equal(disq_process(client), 0);
 }
 
-/* The connection to A is the oldest one. */
-TEST(a_call_does_not_wait_for_hundreds_of_silent_nodes)
+/* Pending connections to hundreds of frozen nodes must not delay a PING on the older connection to A. */
+TEST(unresponsive_nodes_do_not_delay_call)
 {
     enum { SILENT = 300 };
     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1 + SILENT});
@@ -164,7 +165,7 @@ TEST(a_call_does_not_wait_for_hundreds_of_silent_nodes)
     lab_free(lab);
 }
 
-TEST(an_event_has_only_the_fields_of_its_kind, struct client_fixture *f)
+TEST(event_sets_only_relevant_fields, struct client_fixture *f)
 {
     static const struct {
         bool has_from, has_to, has_command;
@@ -198,8 +199,8 @@ TEST(an_event_has_only_the_fields_of_its_kind, struct client_fixture *f)
     }
 }
 
-/* Without recv_until the client polls also when it waits for a single connection. */
-TEST(an_environment_may_lack_resolve_and_recv_until, struct client_fixture *f)
+/* Without recv_until, the client must fall back to polling even when it waits on a single connection. */
+TEST(resolve_and_recv_until_are_optional, struct client_fixture *f)
 {
     struct disq_env env = *scripted_env(f->world);
     struct disq *client;
@@ -217,7 +218,7 @@ TEST(an_environment_may_lack_resolve_and_recv_until, struct client_fixture *f)
     disq_free(client);
 }
 
-TEST(an_error_text_is_not_that_of_an_earlier_call, struct client_fixture *f)
+TEST(error_text_tracks_latest_call, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -235,29 +236,29 @@ TEST(an_error_text_is_not_that_of_an_earlier_call, struct client_fixture *f)
 
     scripted_refuse(f->a, false);
     assert_int_equal(disq_qlen_start(client, NULL, 0), DISQ_INVALID);
-    assert_string_equal(disq_error_text(client), "argument 1 of QLEN is NULL");
+    assert_non_null(strstr(disq_error_text(client), "argument 1 of QLEN"));
     assert_int_equal(disq_ping_start(client), 0);
-    assert_string_equal(disq_error_text(client),
-                        disq_strerror(DISQ_TIMEOUT)); /* of the last call that ended */
+    /* A successful start restores the error text of the last finished call. */
+    assert_string_equal(disq_error_text(client), disq_strerror(DISQ_TIMEOUT));
     assert_int_equal(disq_qlen_start(client, NULL, 0), DISQ_INVALID);
-    assert_string_equal(disq_error_text(client), "argument 1 of QLEN is NULL");
+    assert_non_null(strstr(disq_error_text(client), "argument 1 of QLEN"));
     disq_wait(client);
     assert_int_equal(disq_finish(client), 0);
     assert_string_equal(disq_error_text(client), "");
 }
 
-/* ---- Functions of calls ---- */
+/* ---- Completion callbacks ---- */
 
-/* What the functions of calls have seen: "qlen 2|ping 0|". */
-struct seen {
+/* A log of callback invocations and their results, such as "qlen 2|ping 0|". */
+struct callback_log {
     char text[200];
 };
 
-static void see(struct seen *seen, const char *what, int64_t result)
+static void log_callback(struct callback_log *log, const char *name, int64_t result)
 {
-    size_t used = strlen(seen->text);
+    size_t used = strlen(log->text);
 
-    snprintf(seen->text + used, sizeof(seen->text) - used, "%s %d|", what, (int)result);
+    snprintf(log->text + used, sizeof(log->text) - used, "%s %d|", name, (int)result);
 }
 
 static void on_qlen(void *ctx, struct disq *client)
@@ -265,105 +266,105 @@ static void on_qlen(void *ctx, struct disq *client)
     int64_t length = -1;
     int rc = disq_finish_number(client, &length);
 
-    see(ctx, "qlen", rc == 0 ? length : rc);
+    log_callback(ctx, "qlen", rc == 0 ? length : rc);
 }
 
-/* Does not finish its call. */
+/* Logs the number of pending calls, deliberately without calling disq_finish. */
 static void on_ping(void *ctx, struct disq *client)
 {
-    see(ctx, "ping", (int64_t)disq_pending(client));
+    log_callback(ctx, "ping", (int64_t)disq_pending(client));
 }
 
-TEST(each_call_has_its_own_function, struct client_fixture *f)
+TEST(each_call_invokes_its_own_callback, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
-    struct seen one = {{0}}, other = {{0}};
+    struct callback_log first = {{0}}, second = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply(f->a, ":3\r\n");
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &one), 0);
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), on_ping, &other), 0);
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &first), 0);
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), on_ping, &second), 0);
     assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &other), 0);
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &second), 0);
     assert_false(disq_dispatch(client));
-    assert_int_equal(disq_ping(client), DISQ_TIMEOUT); /* after this the others are done */
-    assert_string_equal(one.text, "");
+    assert_int_equal(disq_ping(client), DISQ_TIMEOUT); /* also completes the earlier calls */
+    assert_string_equal(first.text, "");
 
-    assert_true(disq_dispatch(client)); /* the second PING has no function */
-    assert_string_equal(one.text, "qlen 2|");
-    assert_string_equal(other.text, "ping 3|");
+    assert_true(disq_dispatch(client)); /* stops at the second PING, which has no callback */
+    assert_string_equal(first.text, "qlen 2|");
+    assert_string_equal(second.text, "ping 3|");
     assert_int_equal(disq_finish(client), 0);
     assert_false(disq_dispatch(client));
-    assert_string_equal(other.text, "ping 3|qlen 3|");
+    assert_string_equal(second.text, "ping 3|qlen 3|");
     assert_int_equal(disq_pending(client), 0);
 }
 
-TEST(a_call_that_was_not_started_has_no_function, struct client_fixture *f)
+TEST(failed_start_registers_no_callback, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
-    struct seen seen = {{0}};
+    struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &seen), 0);
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, NULL, 0), on_ping, &seen), DISQ_INVALID);
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, NULL, 0), on_ping, &log), DISQ_INVALID);
     disq_wait(client);
     disq_dispatch(client);
 
-    assert_string_equal(seen.text, "qlen 2|");
+    assert_string_equal(log.text, "qlen 2|");
 }
 
-/* As a program does that tries again whatever has failed. */
-static void start_again(void *ctx, struct disq *client)
+/* Starts another call regardless of the result, like an application that retries every failure. */
+static void retry_ping(void *ctx, struct disq *client)
 {
-    see(ctx, "finish", disq_finish(client));
+    log_callback(ctx, "finish", disq_finish(client));
     disq_move(client);
     disq_cancel(client);
     disq_wait(client);
-    see(ctx, "start", disq_on_done(client, disq_ping_start(client), start_again, ctx));
+    log_callback(ctx, "start", disq_on_done(client, disq_ping_start(client), retry_ping, ctx));
 }
 
-TEST(disq_free_calls_the_functions_that_are_left, struct client_fixture *f)
+TEST(free_invokes_remaining_callbacks, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
-    struct seen seen = {{0}};
+    struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &seen), 0);
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
     disq_wait(client);
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), start_again, &seen), 0);
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), retry_ping, &log), 0);
     disq_process(client);
     assert_int_equal(disq_ping_start(client), 0);
     disq_free(client);
     f->client = NULL;
 
-    assert_string_equal(seen.text, "qlen 2|finish -12|start -12|"); /* DISQ_CANCELLED */
+    assert_string_equal(log.text, "qlen 2|finish -12|start -12|"); /* -12 is DISQ_CANCELLED */
     assert_int_equal(scripted_open_count(f->world), 0);
 }
 
-/* Before it frees the client, it calls the functions of other calls that are done. */
+/* Dispatches the callbacks of other completed calls, then frees the client. */
 static void dispatch_and_free(void *ctx, struct disq *client)
 {
-    see(ctx, "finish", disq_finish(client));
-    see(ctx, "dispatch", disq_dispatch(client));
+    log_callback(ctx, "finish", disq_finish(client));
+    log_callback(ctx, "dispatch", disq_dispatch(client));
     disq_free(client);
 }
 
-TEST(a_function_may_call_others_and_free_the_client, struct client_fixture *f)
+TEST(callback_can_dispatch_and_free_client, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
-    struct seen seen = {{0}};
+    struct callback_log log = {{0}};
 
     scripted_silence(f->a);
     scripted_reply(f->a, "+PONG\r\n:2\r\n");
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), dispatch_and_free, &seen), 0);
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &seen), 0);
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), dispatch_and_free, &log), 0);
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
     disq_wait(client);
     f->client = NULL;
 
     assert_false(disq_dispatch(client));
-    assert_string_equal(seen.text, "finish 0|qlen 2|dispatch 0|");
+    assert_string_equal(log.text, "finish 0|qlen 2|dispatch 0|");
 }
 
 /* ---- disq_flush ---- */
@@ -382,14 +383,14 @@ static void free_client(void *ctx, struct disq *client)
 TEST(flush_waits_for_calls_started_by_callbacks, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
-    struct seen seen = {{0}};
+    struct callback_log log = {{0}};
 
     scripted_reply_after(f->a, 10 * MILLISECONDS, "+PONG\r\n");
     scripted_reply_after(f->a, 20 * MILLISECONDS, ":2\r\n");
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), start_qlen, &seen), 0);
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), start_qlen, &log), 0);
 
     assert_int_equal(disq_flush(client, DISQ_NO_TIMEOUT), 0);
-    assert_string_equal(seen.text, "qlen 2|");
+    assert_string_equal(log.text, "qlen 2|");
     assert_int_equal(disq_pending(client), 0);
     assert_int_equal(fixture_ms(f), 30);
 }

@@ -6,18 +6,18 @@
 
 #include <stdio.h>
 
-/* ---- The line that says why a test has failed ---- */
+/* ---- Extracting the error message from test output ---- */
 
 static void assert_error(const char *output, const char *expected)
 {
-    const struct baseline_output usual = {0};
-    struct bytes error = cause_find_error(bytes_of(output), &usual);
+    const struct baseline_output baseline = {0};
+    struct bytes error = cause_find_error(bytes_of(output), &baseline);
 
     assert_int_equal(error.size, strlen(expected));
     assert_memory_equal(error.data, expected, error.size);
 }
 
-TEST_NO_FIXTURE(the_message_is_found_in_each_language)
+TEST_NO_FIXTURE(finds_error_in_each_language)
 {
     assert_error("Traceback (most recent call last):\n  File \"x.py\", line 3, in <module>\n    ask()\n"
                  "redis.exceptions.ConnectionError: Connection closed by server.\n",
@@ -35,7 +35,7 @@ TEST_NO_FIXTURE(the_message_is_found_in_each_language)
                  "panic: EOF");
 }
 
-TEST_NO_FIXTURE(the_message_is_found_behind_what_test_runners_add)
+TEST_NO_FIXTURE(finds_error_before_test_runner_summary)
 {
     assert_error("E       assert 4 == 3\n\ntest_x.py:9: AssertionError\n=== short test summary info ===\n"
                  "FAILED test_x.py::test_orders - assert 4 == 3\n=== 1 failed in 0.12s ===\n",
@@ -43,10 +43,11 @@ TEST_NO_FIXTURE(the_message_is_found_behind_what_test_runners_add)
     assert_error("--- FAIL: TestOrders (0.00s)\n    x_test.go:9: there are 4 orders\nFAIL\nexit status "
                  "1\nFAIL\tx\t0.1s\n",
                  "x_test.go:9: there are 4 orders");
-    assert_error("Error: no order - tea is gone\n", "Error: no order - tea is gone"); /* that is no summary */
+    assert_error("Error: no order - tea is gone\n",
+                 "Error: no order - tea is gone"); /* not a pytest summary */
 }
 
-TEST_NO_FIXTURE(messages_that_are_indented_are_found)
+TEST_NO_FIXTURE(finds_indented_error)
 {
     assert_error(
         "FAIL ./x.test.js\n  \xe2\x9c\x95 orders (827 ms)\n\n  \xe2\x97\x8f orders\n\n    "
@@ -65,8 +66,8 @@ TEST_NO_FIXTURE(messages_that_are_indented_are_found)
     assert_error("not ok 1 - orders\n  ---\n  error: 'tea is lost'\n  ...\n1..1\n", "error: 'tea is lost'");
 }
 
-/* Most tests compare the list of what was handled with that of what was added. */
-TEST_NO_FIXTURE(lists_that_differ_are_told_by_a_line_that_differs)
+/* Most tests compare the list of processed jobs with the list of added jobs, and print a diff on failure. */
+TEST_NO_FIXTURE(list_diff_reports_differing_line)
 {
     assert_error(
         "AssertionError [ERR_ASSERTION]: Expected values to be strictly deep-equal:\n"
@@ -83,50 +84,50 @@ TEST_NO_FIXTURE(lists_that_differ_are_told_by_a_line_that_differs)
                  "AssertionError: expected 1 to be 2 // Object.is equality");
 }
 
-TEST_NO_FIXTURE(a_line_that_is_always_there_is_a_message_if_its_number_is_another)
+TEST_NO_FIXTURE(changed_number_in_baseline_line_is_error)
 {
-    struct baseline_output usual = {0};
+    struct baseline_output baseline = {0};
     struct bytes error;
 
-    baseline_output_add(&usual, bytes_of("compiling\nhandled 3 of 3\ntook 3ms\n"));
-    baseline_output_add(&usual, bytes_of("handled 3 of 3\ntook 4ms\n"));
-    assert_int_equal(cause_find_error(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &usual).size, 0);
-    error = cause_find_error(bytes_of("handled 2 of 3\ntook 9ms\n"), &usual);
+    baseline_output_add(&baseline, bytes_of("compiling\nhandled 3 of 3\ntook 3ms\n"));
+    baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 4ms\n"));
+    assert_int_equal(cause_find_error(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &baseline).size, 0);
+    error = cause_find_error(bytes_of("handled 2 of 3\ntook 9ms\n"), &baseline);
     assert_true(bytes_is(error, "handled 2 of 3"));
-    baseline_output_fini(&usual);
+    baseline_output_fini(&baseline);
 }
 
-TEST_NO_FIXTURE(a_line_that_comes_only_sometimes_is_not_new)
+TEST_NO_FIXTURE(line_from_either_baseline_is_not_new)
 {
-    struct baseline_output usual = {0};
+    struct baseline_output baseline = {0};
     struct buffer shown = {0};
 
-    baseline_output_add(&usual, bytes_of("always\nfirst run\n"));
-    baseline_output_add(&usual, bytes_of("always\nsecond run\n"));
-    verdict_add_new_lines(&shown, bytes_of("always\nfirst run\nsecond run\nthird run\n"), &usual);
+    baseline_output_add(&baseline, bytes_of("always\nfirst run\n"));
+    baseline_output_add(&baseline, bytes_of("always\nsecond run\n"));
+    verdict_add_new_lines(&shown, bytes_of("always\nfirst run\nsecond run\nthird run\n"), &baseline);
     assert_string_equal(shown.data, "third run\n");
     buffer_fini(&shown);
-    baseline_output_fini(&usual);
+    baseline_output_fini(&baseline);
 }
 
-TEST_NO_FIXTURE(stacks_and_objects_are_not_shown)
+TEST_NO_FIXTURE(omits_stack_traces_and_object_dumps)
 {
-    const struct baseline_output usual = {0};
+    const struct baseline_output baseline = {0};
     struct buffer shown = {0};
 
     verdict_add_new_lines(
         &shown,
         bytes_of("Error: READONLY\n    at x.js:9:1 {\n  command: {\n    args: [\n      222, 0, 1,\n"
                  "      115\n    ]\n  }\n}\n\n    Received: 2\n    -   'cups',\n\x1b[31mtea is lost\n"),
-        &usual);
+        &baseline);
     assert_string_equal(shown.data,
                         "Error: READONLY\n}\n    Received: 2\n    -   'cups',\n\\x1b[31mtea is lost\n");
     buffer_fini(&shown);
 }
 
-/* ---- Which failures are the same ---- */
+/* ---- Grouping failures by cause ---- */
 
-static struct trial failure(const char *command, const char *error, bool was_resent)
+static struct trial failed_trial(const char *command, const char *error, bool was_resent)
 {
     struct trial trial = {.result = TRIAL_FAILED, .victim = bytes_of(command), .was_resent = was_resent};
 
@@ -134,8 +135,8 @@ static struct trial failure(const char *command, const char *error, bool was_res
     return trial;
 }
 
-/* The same with the fault of this name. */
-static struct trial failure_by(const char *fault, const char *command, const char *error)
+/* Returns a failed trial in which the fault named `fault` was injected at `command`. */
+static struct trial failed_trial_with_fault(const char *fault, const char *command, const char *error)
 {
     struct trial trial = {.result = TRIAL_FAILED, .victim = bytes_of(command)};
 
@@ -147,7 +148,7 @@ static struct trial failure_by(const char *fault, const char *command, const cha
     return trial;
 }
 
-static bool are_same(struct trial a, struct trial b)
+static bool have_same_cause(struct trial a, struct trial b)
 {
     bool is_same = bytes_equal(buffer_bytes(&a.cause), buffer_bytes(&b.cause));
 
@@ -156,44 +157,45 @@ static bool are_same(struct trial a, struct trial b)
     return is_same;
 }
 
-TEST_NO_FIXTURE(an_order_that_is_missing_has_another_cause_at_another_command)
+TEST_NO_FIXTURE(assertion_failures_are_grouped_by_command)
 {
-    assert_true(are_same(failure("ADDJOB", "there are 2 orders", false),
-                         failure("ADDJOB", "there are 1 orders", false)));
-    assert_false(are_same(failure("ADDJOB", "there are 2 orders", false),
-                          failure("GETJOB", "there are 2 orders", false)));
-    assert_false(are_same(failure("ADDJOB", "there are 4 orders", true),
-                          failure("ADDJOB", "there are 2 orders", false)));
+    assert_true(have_same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
+                                failed_trial("ADDJOB", "there are 1 orders", false)));
+    assert_false(have_same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
+                                 failed_trial("GETJOB", "there are 2 orders", false)));
+    assert_false(have_same_cause(failed_trial("ADDJOB", "there are 4 orders", true),
+                                 failed_trial("ADDJOB", "there are 2 orders", false)));
 }
 
-TEST_NO_FIXTURE(a_client_that_waits_for_ever_does_so_at_any_command)
+TEST_NO_FIXTURE(hang_fault_failures_are_grouped_across_commands)
 {
-    assert_true(are_same(failure_by("hang", "HSET", "not handled: tea"),
-                         failure_by("hang", "EXEC", "not handled: tea")));
-    assert_false(are_same(failure_by("reply-late", "HSET", "not handled: tea"),
-                          failure_by("reply-late", "EXEC", "not handled: tea")));
-    assert_false(are_same(failure_by("hang", "HSET", "not handled: tea"),
-                          failure_by("closed", "HSET", "not handled: tea")));
+    assert_true(have_same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
+                                failed_trial_with_fault("hang", "EXEC", "not handled: tea")));
+    assert_false(have_same_cause(failed_trial_with_fault("reply-late", "HSET", "not handled: tea"),
+                                 failed_trial_with_fault("reply-late", "EXEC", "not handled: tea")));
+    assert_false(have_same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
+                                 failed_trial_with_fault("closed", "HSET", "not handled: tea")));
 }
 
-/* What a test has printed says nothing about a run that hangs, and not all about one that loses jobs. */
-TEST_NO_FIXTURE(the_result_tells_failures_apart)
+/* Hung trials are grouped regardless of their output. Trials that lose jobs are also compared by their
+ * failure summary. */
+TEST_NO_FIXTURE(grouping_depends_on_trial_result)
 {
     struct trial hung = {.result = TRIAL_HUNG, .victim = bytes_of("GETJOB")}, other = hung;
-    struct trial lost = {.result = TRIAL_LOST, .victim = bytes_of("GETJOB")}, lost_too = lost;
+    struct trial lost = {.result = TRIAL_LOST, .victim = bytes_of("GETJOB")}, other_lost = lost;
 
     cause_write(&hung, bytes_of("tea"));
     cause_write(&other, bytes_of("cups"));
-    assert_true(are_same(hung, other));
+    assert_true(have_same_cause(hung, other));
     buffer_add_text(&lost.failure_summary, "jobs added to queue tea: 1 instead of 2");
-    buffer_add_text(&lost_too.failure_summary, "jobs added to queue cups: 1 instead of 2");
+    buffer_add_text(&other_lost.failure_summary, "jobs added to queue cups: 1 instead of 2");
     cause_write(&lost, bytes_of(""));
-    cause_write(&lost_too, bytes_of(""));
-    assert_false(are_same(lost, lost_too));
+    cause_write(&other_lost, bytes_of(""));
+    assert_false(have_same_cause(lost, other_lost));
 }
 
-/* Jobs that are lost in the same way, whatever the test says of the connection. */
-TEST_NO_FIXTURE(lost_jobs_are_the_same_however_the_connection_broke)
+/* Trials that lose the same jobs share a cause even if they report different connection errors. */
+TEST_NO_FIXTURE(lost_jobs_are_grouped_across_connection_errors)
 {
     static const struct {
         const char *errors[2];
@@ -209,14 +211,14 @@ TEST_NO_FIXTURE(lost_jobs_are_the_same_however_the_connection_broke)
             buffer_add_text(&lost[k].failure_summary, "jobs added to queue a: 1 instead of 2");
             cause_write(&lost[k], bytes_of(cases[i].errors[k]));
         }
-        assert_int_equal(are_same(lost[0], lost[1]), cases[i].is_same);
+        assert_int_equal(have_same_cause(lost[0], lost[1]), cases[i].is_same);
     }
 }
 
-/* ---- Each pattern ---- */
+/* ---- Output patterns ---- */
 
-/* Stacks, and what test runners and languages print at the end. */
-TEST_NO_FIXTURE(what_follows_a_message_is_none)
+/* Stack traces and the summaries printed by test runners and language runtimes are not error messages. */
+TEST_NO_FIXTURE(ignores_trailers_after_error)
 {
     static const char *const trailers[] = {
         "# tests 1",
@@ -271,12 +273,12 @@ TEST_NO_FIXTURE(what_follows_a_message_is_none)
     }
     assert_error("before\nno tea\n1 order\n", "1 order");
     assert_error("before\nno tea\nFAILED x\n", "FAILED x");
-    assert_error("  \xe2\x97\x8f orders\n", "\xe2\x97\x8f orders"); /* a heading without a message */
+    assert_error("  \xe2\x97\x8f orders\n", "\xe2\x97\x8f orders"); /* heading with no message */
     assert_error("", "");
     assert_error("no tea", "no tea");
 }
 
-TEST_NO_FIXTURE(each_language_has_its_words_for_a_broken_connection)
+TEST_NO_FIXTURE(recognizes_connection_errors_in_each_language)
 {
     static const char *const broken[] = {"Error: Connection refused",
                                          "connection lost",
@@ -295,13 +297,15 @@ TEST_NO_FIXTURE(each_language_has_its_words_for_a_broken_connection)
                                          "write: broken pipe"};
 
     for (size_t i = 0; i < ARRAY_LEN(broken); i++)
-        assert_true(are_same(failure("ADDJOB", broken[i], false),
-                             failure("GETJOB", "Error: connection lost", false)));
-    assert_false(are_same(failure("ADDJOB", "no tea", false), failure("ADDJOB", "connection lost", false)));
+        assert_true(have_same_cause(failed_trial("ADDJOB", broken[i], false),
+                                    failed_trial("GETJOB", "Error: connection lost", false)));
+    assert_false(have_same_cause(failed_trial("ADDJOB", "no tea", false),
+                                 failed_trial("ADDJOB", "connection lost", false)));
 }
 
-/* An exception is the same wherever it comes. What a test has missed is not, even if it is told by one. */
-TEST_NO_FIXTURE(exceptions_are_the_same_at_each_command)
+/* An exception has the same cause regardless of which command the fault hit. Assertion failures are grouped
+ * per command, even if they are reported as exceptions. */
+TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
 {
     static const struct {
         const char *error;
@@ -314,48 +318,48 @@ TEST_NO_FIXTURE(exceptions_are_the_same_at_each_command)
                  {"XREADONLY no", false}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_int_equal(
-            are_same(failure("ADDJOB", cases[i].error, false), failure("GETJOB", cases[i].error, false)),
-            cases[i].is_same);
+        assert_int_equal(have_same_cause(failed_trial("ADDJOB", cases[i].error, false),
+                                         failed_trial("GETJOB", cases[i].error, false)),
+                         cases[i].is_same);
 }
 
-/* Of a run that hangs, it matters only whether a late reply would have helped. */
-TEST_NO_FIXTURE(a_run_that_hangs_waits_for_a_reply_or_gets_none)
+/* Hung trials are grouped only by whether the fault withholds the reply indefinitely. */
+TEST_NO_FIXTURE(hung_trials_are_grouped_by_missing_reply)
 {
-    struct trial silent = {.result = TRIAL_HUNG}, late = silent, closed = silent;
+    struct trial hang = {.result = TRIAL_HUNG}, late = hang, closed = hang;
 
     for (size_t i = 0; fault_kind(i) != NULL; i++) {
-        silent.fault.kind = strcmp(fault_kind(i)->name, "hang") == 0 ? fault_kind(i) : silent.fault.kind;
+        hang.fault.kind = strcmp(fault_kind(i)->name, "hang") == 0 ? fault_kind(i) : hang.fault.kind;
         late.fault.kind = strcmp(fault_kind(i)->name, "reply-late") == 0 ? fault_kind(i) : late.fault.kind;
         closed.fault.kind = strcmp(fault_kind(i)->name, "closed") == 0 ? fault_kind(i) : closed.fault.kind;
     }
-    cause_write(&silent, bytes_of(""));
+    cause_write(&hang, bytes_of(""));
     cause_write(&late, bytes_of(""));
     cause_write(&closed, bytes_of(""));
-    assert_false(bytes_equal(buffer_bytes(&silent.cause), buffer_bytes(&late.cause)));
-    assert_true(are_same(late, closed));
-    trial_reset(&silent);
+    assert_false(bytes_equal(buffer_bytes(&hang.cause), buffer_bytes(&late.cause)));
+    assert_true(have_same_cause(late, closed));
+    trial_reset(&hang);
 }
 
-/* ---- Replies of version 3 ---- */
+/* ---- RESP3 replies ---- */
 
-/* Reads the reply byte by byte, as it may arrive. */
+/* Parses `bytes` one byte at a time, then checks the size of the first reply and its conversion to RESP2. */
 static void assert_reply(const char *bytes, size_t size, const char *expected)
 {
     struct resp3_reader reader = {0};
-    struct buffer version2 = {0};
+    struct buffer resp2 = {0};
     size_t found = 0;
 
     for (size_t i = 0; i <= strlen(bytes) && found == 0; i++)
         found = resp3_read(&reader, (struct bytes){bytes, i});
     assert_int_equal(found, size);
-    resp3_convert((struct bytes){bytes, size}, SIZE_MAX, &version2);
+    resp3_convert((struct bytes){bytes, size}, SIZE_MAX, &resp2);
     if (size > 0)
-        assert_true(bytes_is(buffer_bytes(&version2), expected));
-    buffer_fini(&version2);
+        assert_true(bytes_is(buffer_bytes(&resp2), expected));
+    buffer_fini(&resp2);
 }
 
-TEST_NO_FIXTURE(a_reply_of_version_3_is_read)
+TEST_NO_FIXTURE(parses_resp3_replies)
 {
     assert_reply("%2\r\n+a\r\n:1\r\n$1\r\nb\r\n#t\r\n+next\r\n", 23, "*4\r\n+a\r\n:1\r\n$1\r\nb\r\n:1\r\n");
     assert_reply("~2\r\n_\r\n,1.5\r\n", 13, "*2\r\n$-1\r\n+1.5\r\n");
@@ -366,19 +370,19 @@ TEST_NO_FIXTURE(a_reply_of_version_3_is_read)
     assert_reply("|1\r\n+ttl\r\n:9\r\n$1\r\nb\r\n+next\r\n", 21, "*3\r\n+ttl\r\n:9\r\n$1\r\nb\r\n");
 }
 
-TEST_NO_FIXTURE(types_that_version_2_lacks_are_told_by_others)
+TEST_NO_FIXTURE(converts_resp3_only_types_to_resp2)
 {
-    struct buffer version2 = {0};
+    struct buffer resp2 = {0};
 
     assert_reply("*5\r\n!3\r\nERR\r\n(12\r\n#f\r\n*0\r\n$-1\r\n", 31,
                  "*5\r\n$3\r\nERR\r\n+12\r\n:0\r\n*0\r\n$-1\r\n");
-    buffer_add_text(&version2, "an earlier reply");
-    resp3_convert(bytes_of("$5\r\nhello\r\n"), 4, &version2);
-    assert_true(bytes_is(buffer_bytes(&version2), "$4\r\nhell\r\n"));
-    buffer_fini(&version2);
+    buffer_add_text(&resp2, "an earlier reply");
+    resp3_convert(bytes_of("$5\r\nhello\r\n"), 4, &resp2);
+    assert_true(bytes_is(buffer_bytes(&resp2), "$4\r\nhell\r\n"));
+    buffer_fini(&resp2);
 }
 
-TEST_NO_FIXTURE(a_reply_that_is_incomplete_has_no_size)
+TEST_NO_FIXTURE(incomplete_reply_has_zero_size)
 {
     assert_reply("", 0, "");
     assert_reply("$5\r\nhell", 0, "");

@@ -5,44 +5,44 @@
 #include <stdio.h>
 #include <string.h>
 
-struct world {
+struct fixture {
     struct mockd *cluster;
     struct mockd_conn *conn;
 };
 
 static int set_up(void **state)
 {
-    static struct world world;
+    static struct fixture f;
 
-    world.cluster = mockd_new(NULL);
-    world.conn = mockd_connect(world.cluster, "A.memory");
-    *state = &world;
+    f.cluster = mockd_new(NULL);
+    f.conn = mockd_connect(f.cluster, "A.memory");
+    *state = &f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    mockd_free(((struct world *)*state)->cluster);
+    mockd_free(((struct fixture *)*state)->cluster);
     return 0;
 }
 
-static void fault(struct world *world, const char *line)
+static void run_step(struct fixture *f, const char *line)
 {
-    assert_int_equal(mockd_step(world->cluster, line), 0);
+    assert_int_equal(mockd_step(f->cluster, line), 0);
 }
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(a_fault_may_end_before_its_reply_comes, struct world *world)
+TEST(fault_can_be_canceled_before_reply, struct fixture *f)
 {
-    fault(world, "fault late = any : reply 1");
-    mockd_send(world->conn, "GETJOB FROM q\r\n", 15);
-    mockd_advance(world->cluster, 0);
-    mockd_close(world->conn);
-    fault(world, "cancel late");
+    run_step(f, "fault late = any : reply 1");
+    mockd_send(f->conn, "GETJOB FROM q\r\n", 15);
+    mockd_advance(f->cluster, 0);
+    mockd_close(f->conn);
+    run_step(f, "cancel late");
 
-    assert_int_equal(mockd_advance(world->cluster, 10000000), 0);
+    assert_int_equal(mockd_advance(f->cluster, 10000000), 0);
 }
 
 RUN_TESTS

@@ -1,25 +1,24 @@
 /* SPDX-License-Identifier: MIT */
-/* Plays the files of tests/client_scripts: three scripted nodes, a, b and c, and a client. The indented lines
- * say what the client must do: the result of a call, what each node was asked, the events, the nodes that the
- * client uses from now on, and how long it took. WRITE=1 writes these lines anew; then read the difference.
+/* Runs the scripts in tests/client_scripts against one client and three scripted nodes: a, b and c. Indented
+ * lines are the expected output: the result of a call, the requests each node received, the client's events,
+ * any change of node, and the elapsed time. Set WRITE=1 to regenerate these lines, then review the diff.
  *
- * What a replies to its next requests, perhaps 3x or after 10ms. b2 is the ID of a job that b created:
+ * Queue replies on node a, with an optional repeat count (3x) or delay. b2 is the ID of a job created by b:
  *     a: :1 | -OOM no | job b1 | +b2 | after 10ms :1 | cut -ERR no | reset | silence
- * The nodes that a lists, with their priority or their address:
+ * Set the nodes that node a lists in its HELLO reply, each with an optional priority or address:
  *     a knows b=100 c@x
- * What happens to a:
+ * Change how node a handles connections:
  *     a refuses, a refuses late, a accepts, a freezes, a closes
- * The addresses of a host name, and another address of a, to which all of this can happen as well:
+ * Set the addresses that the host "name" resolves to. d is a second address of a, scripted separately:
  *     name is a b, d
- * The client is connected to a; a new client is not. Without this line it has no options:
+ * Create a client connected to a ("new client" leaves it unconnected). If omitted, default options are used:
  *     client OPTION=VALUE ...
- * Its calls, perhaps 3x or 3x every 10ms; those that are started together share a write:
+ * Make calls, optionally repeated (3x, or 3x every 10ms). Calls started together are sent in one write:
  *     getjob, addjob [repeat], ackjob ID ..., nack, deljob, qlen, ping, hello, command
  *     start qlen, ping
  *     process, finish, move, cancel
- * Time, the next random number of the client, what it has dialled and counted so far:
- *     wait 1s, random 1, dials, origins
- */
+ * Advance the clock, set the next random number, or print the connection attempts or job counts by origin:
+ *     wait 1s, random 1, dials, origins */
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
@@ -31,17 +30,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-struct stage {
-    struct client_fixture *play;
-    FILE *out; /* the file as it must be */
+struct script_runner {
+    struct client_fixture *fixture;
+    FILE *out; /* script text with regenerated output lines */
     char home[2], node[2];
-    struct scripted_server *d; /* another address of a, or NULL */
+    struct scripted_server *d; /* second address of node a, or NULL */
 };
 
-/* ---- Telling what happens ---- */
+/* ---- Output ---- */
 
-/* "b3" for job IDs, "b" for addresses, and commas between requests and events. */
-static void tell_short(FILE *out, const char *text)
+/* Prints `text` with job IDs shortened to the form "b3", ports removed, and "|" replaced by a comma. */
+static void print_abbreviated(FILE *out, const char *text)
 {
     char node;
     int number, size;
@@ -59,41 +58,42 @@ static void tell_short(FILE *out, const char *text)
         }
 }
 
-static void tell_node(FILE *out, const char *what, char known[2], const char *id)
+static void print_node_change(FILE *out, const char *label, char previous[2], const char *id)
 {
-    if (known[0] != id[0])
-        fprintf(out, "; %s %s", what, id[0] != '\0' ? (char[]){id[0], '\0'} : "none");
-    known[0] = id[0];
+    if (previous[0] != id[0])
+        fprintf(out, "; %s %s", label, id[0] != '\0' ? (char[]){id[0], '\0'} : "none");
+    previous[0] = id[0];
 }
 
-/* What each node was asked, the events, and the nodes that the client uses now, if that has changed. */
-static void tell_changes(struct stage *stage, FILE *out, int64_t since_ms)
+/* Prints the requests each node received, the client's events, any change of node, and the elapsed time. */
+static void print_changes(struct script_runner *runner, FILE *out, int64_t since_ms)
 {
-    struct client_fixture *f = stage->play;
-    struct scripted_server *servers[] = {f->a, f->b, f->c, stage->d};
+    struct client_fixture *f = runner->fixture;
+    struct scripted_server *servers[] = {f->a, f->b, f->c, runner->d};
 
     for (int i = 0; i < 4; i++) {
         if (servers[i] == NULL || scripted_requests(servers[i])[0] == '\0')
             continue;
         fprintf(out, "; %c: ", 'a' + i);
-        tell_short(out, scripted_requests(servers[i]));
+        print_abbreviated(out, scripted_requests(servers[i]));
         scripted_forget(servers[i]);
     }
     if (f->events[0] != '\0')
         fputs("; ", out);
-    tell_short(out, f->events);
+    print_abbreviated(out, f->events);
     fixture_forget(f);
-    tell_node(out, "home", stage->home, disq_home(f->client));
-    tell_node(out, "reads from", stage->node, disq_node(f->client));
+    print_node_change(out, "home", runner->home, disq_home(f->client));
+    print_node_change(out, "reads from", runner->node, disq_node(f->client));
     if (fixture_ms(f) != since_ms)
         fprintf(out, "; %d ms", (int)(fixture_ms(f) - since_ms));
 }
 
-static void tell_error(struct disq *client, FILE *out, int rc)
+static void print_call_error(struct disq *client, FILE *out, int rc)
 {
-    bool is_told = strcmp(disq_error_text(client), disq_strerror(rc)) != 0;
+    bool has_detail = strcmp(disq_error_text(client), disq_strerror(rc)) != 0;
 
-    fprintf(out, "%s%s%s", disq_error_name(rc), is_told ? ": " : "", is_told ? disq_error_text(client) : "");
+    fprintf(out, "%s%s%s", disq_error_name(rc), has_detail ? ": " : "",
+            has_detail ? disq_error_text(client) : "");
 }
 
 /* ---- Calls ---- */
@@ -109,10 +109,10 @@ static const struct {
                  {"nack", disq_nack, disq_nack_start},
                  {"deljob", disq_deljob, disq_deljob_start}};
 
-static void tell_jobs(FILE *out, struct disq *client, struct disq_job *jobs)
+static void print_jobs(FILE *out, struct disq *client, struct disq_job *jobs)
 {
     for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
-        tell_short(out, job->id);
+        print_abbreviated(out, job->id);
         fputs(job->next != NULL ? " " : "", out);
     }
     if (jobs == NULL)
@@ -120,11 +120,11 @@ static void tell_jobs(FILE *out, struct disq *client, struct disq_job *jobs)
     disq_jobs_free(client, jobs);
 }
 
-/* Makes the call, and tells its result; or only starts it. */
-static void make_call(struct stage *stage, FILE *out, char **word, size_t count, bool is_start)
+/* Makes a call and prints its result. If `is_start` is true, starts the call without waiting for it. */
+static void make_call(struct script_runner *runner, FILE *out, char **word, size_t count, bool is_start)
 {
-    struct disq *client = stage->play->client;
-    const struct disq_addjob_options adding = {.allow_resend = count > 1};
+    struct disq *client = runner->fixture->client;
+    const struct disq_addjob_options add_options = {.allow_resend = count > 1};
     char id[DISQ_ID_SIZE + 1] = "", copies[16][DISQ_ID_SIZE + 1];
     struct disq_job *jobs = NULL;
     const char *ids[16];
@@ -132,14 +132,15 @@ static void make_call(struct stage *stage, FILE *out, char **word, size_t count,
     int rc = -1;
 
     for (size_t i = 1; i < count && word[i][1] <= '9'; i++)
-        ids[i - 1] = strcpy(copies[i], scripted_job_id(stage->play->world, word[i][0], atoi(word[i] + 1)));
+        ids[i - 1] =
+            strcpy(copies[i], scripted_job_id(runner->fixture->world, word[i][0], atoi(word[i] + 1)));
     for (size_t i = 0; i < 3; i++)
         if (strcmp(word[0], ids_calls[i].name) == 0)
             rc = is_start ? ids_calls[i].start(client, ids, count - 1)
                           : ids_calls[i].call(client, ids, count - 1, &number);
     if (strcmp(word[0], "addjob") == 0)
-        rc = is_start ? disq_addjob_start(client, "q", "x", 1, &adding)
-                      : disq_addjob(client, "q", "x", 1, &adding, id);
+        rc = is_start ? disq_addjob_start(client, "q", "x", 1, &add_options)
+                      : disq_addjob(client, "q", "x", 1, &add_options, id);
     else if (strcmp(word[0], "getjob") == 0)
         rc = is_start ? disq_getjob_start(client, "q", NULL) : disq_getjob(client, "q", NULL, &jobs);
     else if (strcmp(word[0], "qlen") == 0)
@@ -157,47 +158,47 @@ static void make_call(struct stage *stage, FILE *out, char **word, size_t count,
     if (is_start)
         assert_int_equal(rc, 0);
     else if (rc != 0)
-        tell_error(client, out, rc);
+        print_call_error(client, out, rc);
     else if (strcmp(word[0], "getjob") == 0)
-        tell_jobs(out, client, jobs);
+        print_jobs(out, client, jobs);
     else if (id[0] != '\0')
-        tell_short(out, id);
+        print_abbreviated(out, id);
     else
         fprintf(out, "%d", (int)number);
 }
 
-/* Makes a call `times` times, with a pause after each. Tells equal results once. */
-static void call(struct stage *stage, char **word, size_t count, int times, int64_t pause_us)
+/* Makes a call `times` times, pausing after each one. Consecutive identical results are printed only once. */
+static void repeat_call(struct script_runner *runner, char **word, size_t count, int times, int64_t pause_us)
 {
     char *last = NULL, *text;
-    int equal = 0;
+    int repeats = 0;
 
     for (int i = 0; i <= times; i++) {
-        int64_t before_ms = fixture_ms(stage->play);
+        int64_t before_ms = fixture_ms(runner->fixture);
         size_t size;
         FILE *out = open_memstream(&text, &size);
 
         if (i < times) {
-            make_call(stage, out, word, count, false);
-            tell_changes(stage, out, before_ms);
-            scripted_advance(stage->play->world, pause_us);
+            make_call(runner, out, word, count, false);
+            print_changes(runner, out, before_ms);
+            scripted_advance(runner->fixture->world, pause_us);
         }
         fclose(out);
         if (last != NULL && strcmp(last, text) != 0) {
-            if (equal > 1)
-                fprintf(stage->out, "  %dx %s\n", equal, last);
+            if (repeats > 1)
+                fprintf(runner->out, "  %dx %s\n", repeats, last);
             else
-                fprintf(stage->out, "  %s\n", last);
-            equal = 0;
+                fprintf(runner->out, "  %s\n", last);
+            repeats = 0;
         }
-        equal++;
+        repeats++;
         free(last);
         last = text;
     }
     free(last);
 }
 
-/* ---- The other steps ---- */
+/* ---- Other steps ---- */
 
 static int64_t duration_us(const char *text)
 {
@@ -219,8 +220,8 @@ static int count_words(const char *text)
     return count;
 }
 
-/* "-OOM no", ":1", "job b1 b2", "reset", "silence"; before it "3x" and "after 1s". */
-static void add_reply(struct stage *stage, struct scripted_server *server, char *text)
+/* Queues a reply such as "-OOM no", "job b1 b2" or "reset", optionally prefixed by "3x" and "after 1s". */
+static void add_reply(struct script_runner *runner, struct scripted_server *server, char *text)
 {
     int times = 1, size = 0;
     char delay[16] = "0", reply[2048], *at = reply;
@@ -233,9 +234,9 @@ static void add_reply(struct stage *stage, struct scripted_server *server, char 
         at += sprintf(at, "*%d\r\n", count_words(text + 4));
         for (char *job = strtok(text + 4, " "); job != NULL; job = strtok(NULL, " "))
             at += sprintf(at, "*3\r\n$1\r\nq\r\n$40\r\n%s\r\n$1\r\nx\r\n",
-                          scripted_job_id(stage->play->world, job[0], atoi(job + 1)));
+                          scripted_job_id(runner->fixture->world, job[0], atoi(job + 1)));
     } else if (text[0] == '+' && strchr("abc", text[1]) != NULL) {
-        sprintf(reply, "+%s\r\n", scripted_job_id(stage->play->world, text[1], atoi(text + 2)));
+        sprintf(reply, "+%s\r\n", scripted_job_id(runner->fixture->world, text[1], atoi(text + 2)));
     } else {
         sprintf(reply, "%s\r\n", text);
     }
@@ -250,22 +251,22 @@ static void add_reply(struct stage *stage, struct scripted_server *server, char 
             scripted_reply_after(server, duration_us(delay), reply);
 }
 
-static struct scripted_server *find_server(struct stage *stage, char name)
+static struct scripted_server *find_server(struct script_runner *runner, char name)
 {
-    if (name == 'd' && stage->d == NULL) {
-        stage->d = scripted_listen(stage->play->world, "d:1", 'a');
-        scripted_table(stage->d, "a a 1 1,b b 1 1,c c 1 1");
+    if (name == 'd' && runner->d == NULL) {
+        runner->d = scripted_listen(runner->fixture->world, "d:1", 'a');
+        scripted_table(runner->d, "a a 1 1,b b 1 1,c c 1 1");
     }
-    return name == 'a'   ? stage->play->a
-           : name == 'b' ? stage->play->b
-           : name == 'c' ? stage->play->c
-                         : stage->d;
+    return name == 'a'   ? runner->fixture->a
+           : name == 'b' ? runner->fixture->b
+           : name == 'c' ? runner->fixture->c
+                         : runner->d;
 }
 
-/* "a: REPLY | REPLY", "a knows b=100 c", "a refuses" */
-static void direct(struct stage *stage, char *line)
+/* Runs a line that controls a node, such as "a: REPLY | REPLY", "a knows b=100 c" or "a refuses". */
+static void run_node_line(struct script_runner *runner, char *line)
 {
-    struct scripted_server *server = find_server(stage, line[0]);
+    struct scripted_server *server = find_server(runner, line[0]);
     char rows[1024], *at = rows, *rest;
 
     if (line[1] == ':') {
@@ -275,7 +276,7 @@ static void direct(struct stage *stage, char *line)
             rest = end != NULL ? end + 3 : NULL;
             if (end != NULL)
                 *end = '\0';
-            add_reply(stage, server, reply);
+            add_reply(runner, server, reply);
         }
     } else if (strncmp(line + 2, "knows", 5) == 0) {
         if (line[8] != line[0])
@@ -300,8 +301,8 @@ static void direct(struct stage *stage, char *line)
     }
 }
 
-/* "client OPTION=VALUE ..." is connected to a, "new client" to no node yet. */
-static void create_client(struct stage *stage, char **word, size_t count, bool is_new)
+/* Creates a client from OPTION=VALUE arguments and, unless `is_new` is true, connects it to node a. */
+static void create_client(struct script_runner *runner, char **word, size_t count, bool is_new)
 {
     struct disq_options options = {0};
 
@@ -311,13 +312,13 @@ static void create_client(struct stage *stage, char **word, size_t count, bool i
         *value = '\0';
         assert_int_equal(disq_options_set(&options, word[i], value + 1), 0);
     }
-    (is_new ? fixture_client : fixture_connected)(stage->play, options);
-    stage->home[0] = disq_home(stage->play->client)[0];
-    stage->node[0] = disq_node(stage->play->client)[0];
+    (is_new ? fixture_client : fixture_connected)(runner->fixture, options);
+    runner->home[0] = disq_home(runner->fixture->client)[0];
+    runner->node[0] = disq_node(runner->fixture->client)[0];
 }
 
-/* "ackjob a7, nack a7" */
-static void start_calls(struct stage *stage, char **word, size_t count)
+/* Starts each call in a comma-separated list such as "ackjob a7, nack a7". */
+static void start_calls(struct script_runner *runner, char **word, size_t count)
 {
     for (size_t first = 0, i = 0; i < count; i++) {
         char *comma = strchr(word[i], ',');
@@ -326,23 +327,23 @@ static void start_calls(struct stage *stage, char **word, size_t count)
             *comma = '\0';
         else if (i + 1 < count)
             continue;
-        make_call(stage, NULL, word + first, i + 1 - first, true);
+        make_call(runner, NULL, word + first, i + 1 - first, true);
         first = i + 1;
     }
-    disq_process(stage->play->client);
+    disq_process(runner->fixture->client);
 }
 
-/* The addresses of name:1. */
-static void set_addresses(struct stage *stage, char **word, size_t count)
+/* Sets the addresses that "name:1" resolves to. */
+static void set_addresses(struct script_runner *runner, char **word, size_t count)
 {
     char addresses[64] = "";
 
     for (size_t i = 0; i < count; i++)
         sprintf(addresses + strlen(addresses), "%s%s:1", i > 0 ? "," : "", word[i]);
-    scripted_name(stage->play->world, "name:1", addresses);
+    scripted_name(runner->fixture->world, "name:1", addresses);
 }
 
-static void run_line(struct stage *stage, char *line)
+static void run_line(struct script_runner *runner, char *line)
 {
     int64_t pause_us = 0;
     char *word[64];
@@ -350,7 +351,7 @@ static void run_line(struct stage *stage, char *line)
     int times = 1;
 
     if (strchr("abcd", line[0]) != NULL && strchr(": ", line[1]) != NULL) {
-        direct(stage, line);
+        run_node_line(runner, line);
         return;
     }
     for (char *at = strtok(line, " "); at != NULL; at = strtok(NULL, " "))
@@ -358,55 +359,55 @@ static void run_line(struct stage *stage, char *line)
     if (strcmp(word[0], "client") == 0 || strcmp(word[0], "new") == 0) {
         bool is_new = word[0][0] == 'n';
 
-        create_client(stage, word + is_new, count - is_new, is_new);
+        create_client(runner, word + is_new, count - is_new, is_new);
         return;
     }
     if (strcmp(word[0], "wait") == 0) {
-        scripted_advance(stage->play->world, duration_us(word[1]));
+        scripted_advance(runner->fixture->world, duration_us(word[1]));
         return;
     }
     if (strcmp(word[0], "name") == 0) {
-        set_addresses(stage, word + 2, count - 2);
+        set_addresses(runner, word + 2, count - 2);
         return;
     }
     if (strcmp(word[0], "random") == 0) {
-        scripted_set_random(stage->play->world, (uint64_t)atoi(word[1]));
+        scripted_set_random(runner->fixture->world, (uint64_t)atoi(word[1]));
         return;
     }
-    if (stage->play->client == NULL)
-        create_client(stage, NULL, 0, false);
+    if (runner->fixture->client == NULL)
+        create_client(runner, NULL, 0, false);
     if (strcmp(word[0], "start") == 0) {
-        start_calls(stage, word + 1, count - 1);
+        start_calls(runner, word + 1, count - 1);
     } else if (strcmp(word[0], "process") == 0) {
-        disq_process(stage->play->client);
+        disq_process(runner->fixture->client);
     } else if (strcmp(word[0], "move") == 0) {
-        disq_move(stage->play->client);
+        disq_move(runner->fixture->client);
     } else if (strcmp(word[0], "cancel") == 0) {
-        disq_cancel(stage->play->client);
+        disq_cancel(runner->fixture->client);
     } else if (strcmp(word[0], "dials") == 0) {
-        fputs("  ", stage->out);
-        tell_short(stage->out, scripted_dials(stage->play->world));
-        fputs("\n", stage->out);
+        fputs("  ", runner->out);
+        print_abbreviated(runner->out, scripted_dials(runner->fixture->world));
+        fputs("\n", runner->out);
     } else if (strcmp(word[0], "origins") == 0) {
         struct disq_origin origins[3];
-        size_t origin_count = disq_origins(stage->play->client, origins, 3);
+        size_t origin_count = disq_origins(runner->fixture->client, origins, 3);
 
-        fputs(" ", stage->out);
+        fputs(" ", runner->out);
         for (size_t i = 0; i < origin_count; i++)
-            fprintf(stage->out, " %c=%d", origins[i].prefix[0], (int)origins[i].jobs);
-        fputs(origin_count == 0 ? " none\n" : "\n", stage->out);
-    } else { /* a call, perhaps after "5x" or "5x every 1s" */
+            fprintf(runner->out, " %c=%d", origins[i].prefix[0], (int)origins[i].jobs);
+        fputs(origin_count == 0 ? " none\n" : "\n", runner->out);
+    } else { /* a call, optionally prefixed by "5x" or "5x every 1s" */
         size_t first = sscanf(word[0], "%dx", &times) == 1;
 
         if (first == 1 && strcmp(word[1], "every") == 0) {
             pause_us = duration_us(word[2]);
             first = 3;
         }
-        call(stage, word + first, count - first, times, pause_us);
+        repeat_call(runner, word + first, count - first, times, pause_us);
     }
 }
 
-/* ---- Files ---- */
+/* ---- Script files ---- */
 
 /* The script line being executed, in memory shared with the parent process (see main). */
 static struct position {
@@ -414,12 +415,12 @@ static struct position {
     int line;
 } * position;
 
-/* Each play begins after an empty line. Returns the file as it must be. */
-static char *fixture_file(const char *path, FILE *file)
+/* Runs the blank-line-separated scripts in a file and returns its regenerated text. The caller frees it. */
+static char *run_script_file(const char *path, FILE *file)
 {
     char line[1024], *text;
     size_t size;
-    struct stage stage = {.out = open_memstream(&text, &size)};
+    struct script_runner runner = {.out = open_memstream(&text, &size)};
 
     snprintf(position->path, sizeof(position->path), "%s", path);
     position->line = 0;
@@ -427,39 +428,39 @@ static char *fixture_file(const char *path, FILE *file)
         position->line++;
         if (line[0] == ' ')
             continue;
-        fputs(line, stage.out);
+        fputs(line, runner.out);
         line[strcspn(line, "\n")] = '\0';
-        if (stage.play == NULL)
-            fixture_setup((void **)&stage.play);
+        if (runner.fixture == NULL)
+            fixture_setup((void **)&runner.fixture);
         if (line[0] == '\0') {
-            fixture_teardown((void **)&stage.play);
-            stage.play = NULL;
-            stage.d = NULL;
+            fixture_teardown((void **)&runner.fixture);
+            runner.fixture = NULL;
+            runner.d = NULL;
         } else if (line[0] != '#') {
-            run_line(&stage, line);
+            run_line(&runner, line);
         }
     }
-    if (stage.play != NULL)
-        fixture_teardown((void **)&stage.play);
+    if (runner.fixture != NULL)
+        fixture_teardown((void **)&runner.fixture);
     position->path[0] = '\0';
-    fclose(stage.out);
+    fclose(runner.out);
     return text;
 }
 
-TEST_NO_FIXTURE(the_client_does_what_the_plays_say)
+TEST_NO_FIXTURE(client_behavior_matches_scripts)
 {
     glob_t files;
-    int wrong = 0;
+    int mismatches = 0;
 
     assert_int_equal(glob("tests/client_scripts/*.txt", 0, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
         FILE *file = fopen(files.gl_pathv[i], "r+"), *diff;
-        char *text = fixture_file(files.gl_pathv[i], file), command[300];
+        char *text = run_script_file(files.gl_pathv[i], file), command[300];
 
         snprintf(command, sizeof(command), "diff -U2 %s -", files.gl_pathv[i]);
         diff = popen(command, "w");
         fputs(text, diff);
-        wrong += pclose(diff) != 0;
+        mismatches += pclose(diff) != 0;
         if (getenv("WRITE") != NULL) {
             rewind(file);
             fputs(text, file);
@@ -469,7 +470,7 @@ TEST_NO_FIXTURE(the_client_does_what_the_plays_say)
         free(text);
     }
     globfree(&files);
-    assert_int_equal(wrong, 0);
+    assert_int_equal(mismatches, 0);
 }
 
 /* Runs the test in a child process, so that the parent can report the script and line however the child ends:

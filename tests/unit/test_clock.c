@@ -7,128 +7,128 @@
 
 enum { START_US = 1000 };
 
-/* The names of the timers that fired, in order. */
-struct record {
+/* Fixture that records the names of the timers in the order they fire. */
+struct fixture {
     struct clock *clock;
     char fired[16];
-    struct timer *arms_another;
+    struct timer *timer_to_arm;
 };
 
-struct named {
+struct named_timer {
     struct timer timer;
-    struct record *record;
+    struct fixture *f;
     char name;
 };
 
 static void on_timer(struct timer *timer)
 {
-    struct named *named = container_of(timer, struct named, timer);
-    struct record *record = named->record;
+    struct named_timer *named = container_of(timer, struct named_timer, timer);
+    struct fixture *f = named->f;
 
-    record->fired[strlen(record->fired)] = named->name;
-    if (record->arms_another != NULL)
-        clock_arm(record->clock, record->arms_another, clock_now_us(record->clock));
-    record->arms_another = NULL;
+    f->fired[strlen(f->fired)] = named->name;
+    if (f->timer_to_arm != NULL)
+        clock_arm(f->clock, f->timer_to_arm, clock_now_us(f->clock));
+    f->timer_to_arm = NULL;
 }
 
-static struct named named(struct record *record, char name)
+static struct named_timer make_timer(struct fixture *f, char name)
 {
-    return (struct named){.timer = {.fire = on_timer}, .record = record, .name = name};
+    return (struct named_timer){.timer = {.fire = on_timer}, .f = f, .name = name};
 }
 
-static void arm(struct record *record, struct named *timer, int64_t at_us)
+static void arm(struct fixture *f, struct named_timer *timer, int64_t at_us)
 {
-    clock_arm(record->clock, &timer->timer, at_us);
+    clock_arm(f->clock, &timer->timer, at_us);
 }
 
 static int setup(void **state)
 {
-    static struct record record;
+    static struct fixture f;
 
-    record = (struct record){.clock = clock_new(START_US)};
-    *state = &record;
+    f = (struct fixture){.clock = clock_new(START_US)};
+    *state = &f;
     return 0;
 }
 
 static int teardown(void **state)
 {
-    clock_free(((struct record *)*state)->clock);
+    clock_free(((struct fixture *)*state)->clock);
     return 0;
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(equal_times_fire_in_the_order_armed, struct record *record)
+TEST(simultaneous_timers_fire_in_arming_order, struct fixture *f)
 {
-    struct named a = named(record, 'a');
-    struct named b = named(record, 'b');
-    struct named c = named(record, 'c');
+    struct named_timer a = make_timer(f, 'a');
+    struct named_timer b = make_timer(f, 'b');
+    struct named_timer c = make_timer(f, 'c');
 
-    arm(record, &b, 2000);
-    arm(record, &a, 2000);
-    arm(record, &c, 1500);
-    arm(record, &b, 2000);
-    clock_move(record->clock, 2000);
+    arm(f, &b, 2000);
+    arm(f, &a, 2000);
+    arm(f, &c, 1500);
+    arm(f, &b, 2000);
+    clock_move(f->clock, 2000);
 
-    assert_int_equal(clock_fire(record->clock), 3);
-    assert_string_equal(record->fired, "cab");
+    assert_int_equal(clock_fire(f->clock), 3);
+    assert_string_equal(f->fired, "cab");
 }
 
-TEST(timers_of_a_paused_group_wait_and_keep_their_order, struct record *record)
+TEST(paused_group_defers_timers_in_order, struct fixture *f)
 {
-    struct named a = named(record, 'a'), b = named(record, 'b'), c = named(record, 'c');
+    struct named_timer a = make_timer(f, 'a'), b = make_timer(f, 'b'), c = make_timer(f, 'c');
     struct timer_group group = {0};
 
     a.timer.group = b.timer.group = &group;
-    arm(record, &b, 2000);
-    arm(record, &a, 3000);
-    arm(record, &c, 4000);
+    arm(f, &b, 2000);
+    arm(f, &a, 3000);
+    arm(f, &c, 4000);
 
     timer_group_pause(&group);
     timer_group_pause(&group);
-    clock_move(record->clock, 4000);
-    clock_fire(record->clock);
-    timer_group_resume(&group, record->clock);
-    clock_fire(record->clock);
-    assert_string_equal(record->fired, "c");
+    clock_move(f->clock, 4000);
+    clock_fire(f->clock);
+    timer_group_resume(&group, f->clock);
+    clock_fire(f->clock);
+    assert_string_equal(f->fired, "c");
     assert_true(timer_is_armed(&a.timer));
 
-    timer_group_resume(&group, record->clock);
-    clock_fire(record->clock);
-    assert_string_equal(record->fired, "cba");
+    timer_group_resume(&group, f->clock);
+    clock_fire(f->clock);
+    assert_string_equal(f->fired, "cba");
     timer_group_fini(&group);
 }
 
-TEST(a_timer_that_waits_in_a_group_can_be_disarmed_or_moved, struct record *record)
+TEST(deferred_timer_can_be_disarmed_or_rearmed, struct fixture *f)
 {
-    struct named a = named(record, 'a'), b = named(record, 'b');
+    struct named_timer a = make_timer(f, 'a'), b = make_timer(f, 'b');
     struct timer_group group = {0};
 
     timer_group_pause(&group);
     a.timer.group = b.timer.group = &group;
-    arm(record, &a, 2000);
-    arm(record, &b, 2000);
-    clock_move(record->clock, 2000);
-    clock_fire(record->clock);
+    arm(f, &a, 2000);
+    arm(f, &b, 2000);
+    clock_move(f->clock, 2000);
+    clock_fire(f->clock);
 
-    clock_disarm(record->clock, &a.timer);
-    arm(record, &b, 3000);
-    timer_group_resume(&group, record->clock);
-    clock_fire(record->clock);
-    assert_string_equal(record->fired, "");
-    assert_true(clock_next_us(record->clock) == 3000);
+    clock_disarm(f->clock, &a.timer);
+    arm(f, &b, 3000);
+    timer_group_resume(&group, f->clock);
+    clock_fire(f->clock);
+    assert_string_equal(f->fired, "");
+    assert_true(clock_next_us(f->clock) == 3000);
     timer_group_fini(&group);
 }
 
-struct ordered {
+struct ordered_timer {
     struct timer timer;
     struct timer **last;
 };
 
-static void on_ordered(struct timer *timer)
+static void on_ordered_timer(struct timer *timer)
 {
-    struct timer **last = container_of(timer, struct ordered, timer)->last;
+    struct timer **last = container_of(timer, struct ordered_timer, timer)->last;
 
     if (*last != NULL)
         assert_true((*last)->at_us < timer->at_us ||
@@ -136,81 +136,81 @@ static void on_ordered(struct timer *timer)
     *last = timer;
 }
 
-TEST(many_timers_fire_in_order_although_some_are_moved_or_disarmed, struct record *record)
+TEST(timers_stay_ordered_after_rearm_and_disarm, struct fixture *f)
 {
     enum { TIMERS = 500, MOVED = 250, DISARMED = 167 };
     struct rng rng = rng_stream(1, "test", 0);
-    struct ordered timers[TIMERS];
+    struct ordered_timer timers[TIMERS];
     struct timer *last = NULL;
 
     for (int i = 0; i < TIMERS; i++) {
-        timers[i] = (struct ordered){.timer = {.fire = on_ordered}, .last = &last};
-        clock_arm(record->clock, &timers[i].timer, START_US + (int64_t)rng_below(&rng, 50));
+        timers[i] = (struct ordered_timer){.timer = {.fire = on_ordered_timer}, .last = &last};
+        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_below(&rng, 50));
     }
     for (int i = 0; i < TIMERS; i += TIMERS / MOVED)
-        clock_arm(record->clock, &timers[i].timer, START_US + (int64_t)rng_below(&rng, 50));
+        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_below(&rng, 50));
     for (int i = 0; i < TIMERS; i += 3)
-        clock_disarm(record->clock, &timers[i].timer);
-    clock_move(record->clock, START_US + 50);
+        clock_disarm(f->clock, &timers[i].timer);
+    clock_move(f->clock, START_US + 50);
 
-    assert_int_equal(clock_fire(record->clock), TIMERS - DISARMED);
+    assert_int_equal(clock_fire(f->clock), TIMERS - DISARMED);
 }
 
-TEST(a_clock_can_follow_real_time, struct record *record)
+TEST(clock_follows_real_time, struct fixture *f)
 {
-    assert_false(clock_is_real(record->clock));
-    clock_follow(record->clock, START_US, 500, 100);
+    assert_false(clock_is_real(f->clock));
+    clock_follow(f->clock, START_US, 500, 100);
 
-    assert_true(clock_is_real(record->clock));
-    assert_int_equal(clock_read(record->clock, 510), START_US + 1000);
-    assert_int_equal(clock_real_us_at(record->clock, START_US + 1000000), 10501);
-    clock_follow(record->clock, START_US + 5000, 600, 0.5);
-    assert_int_equal(clock_read(record->clock, 2600), START_US + 6000);
+    assert_true(clock_is_real(f->clock));
+    assert_int_equal(clock_read(f->clock, 510), START_US + 1000);
+    assert_int_equal(clock_real_us_at(f->clock, START_US + 1000000), 10501);
+    clock_follow(f->clock, START_US + 5000, 600, 0.5);
+    assert_int_equal(clock_read(f->clock, 2600), START_US + 6000);
 }
 
-TEST(the_first_event_in_a_millisecond_is_at_its_beginning, struct record *record)
+TEST(first_read_rounds_down_to_millisecond, struct fixture *f)
 {
-    clock_follow(record->clock, START_US, 0, 1);
-    clock_move(record->clock, clock_read(record->clock, 4700));
-    assert_int_equal(clock_now_us(record->clock), START_US + 4000);
+    clock_follow(f->clock, START_US, 0, 1);
+    clock_move(f->clock, clock_read(f->clock, 4700));
+    assert_int_equal(clock_now_us(f->clock), START_US + 4000);
 
-    clock_move(record->clock, clock_read(record->clock, 4720));
-    assert_int_equal(clock_now_us(record->clock), START_US + 4020);
-    assert_int_equal(clock_real_us_at(record->clock, START_US + 4040), 4741);
-    assert_int_equal(clock_read(record->clock, 5000), START_US + 5000);
+    clock_move(f->clock, clock_read(f->clock, 4720));
+    assert_int_equal(clock_now_us(f->clock), START_US + 4020);
+    assert_int_equal(clock_real_us_at(f->clock, START_US + 4040), 4741);
+    assert_int_equal(clock_read(f->clock, 5000), START_US + 5000);
 }
 
-/* Real time stands still while anything is done: nothing is rounded. */
-TEST(an_exact_clock_is_exact_to_the_microsecond, struct record *record)
+/* An exact clock does no rounding, because its time source pauses while events are processed. */
+TEST(exact_clock_has_microsecond_precision, struct fixture *f)
 {
-    record->clock->is_exact = true;
-    clock_follow(record->clock, START_US, 0, 1);
+    f->clock->is_exact = true;
+    clock_follow(f->clock, START_US, 0, 1);
 
-    assert_int_equal(clock_read(record->clock, 4700), START_US + 4700);
-    assert_int_equal(clock_real_us_at(record->clock, START_US + 4700), 4700);
+    assert_int_equal(clock_read(f->clock, 4700), START_US + 4700);
+    assert_int_equal(clock_real_us_at(f->clock, START_US + 4700), 4700);
 }
 
-TEST(a_clock_can_be_a_thousand_times_as_fast_or_slow)
+TEST(rejects_speed_out_of_range)
 {
     assert_true(clock_can_have_speed(0.001) && clock_can_have_speed(1000));
     assert_false(clock_can_have_speed(0.0009) || clock_can_have_speed(1001) || clock_can_have_speed(0) ||
                  clock_can_have_speed(-1));
 }
 
-/* A timer that was armed for a later second is kept apart from those that are due soon. */
-TEST(a_timer_armed_long_ago_fires_in_its_order, struct record *record)
+/* Distant timers are stored separately from those due soon, but must still fire in the correct order. */
+TEST(distant_timers_fire_in_order, struct fixture *f)
 {
-    struct named a = named(record, 'a'), b = named(record, 'b'), c = named(record, 'c');
+    struct named_timer a = make_timer(f, 'a'), b = make_timer(f, 'b'), c = make_timer(f, 'c');
 
-    arm(record, &b, START_US + 1000500);
-    arm(record, &c, START_US + 1000600);
-    clock_move(record->clock, START_US + 1000400);
-    arm(record, &a, START_US + 1000600);
-    assert_true(clock_next_us(record->clock) == START_US + 1000500);
-    clock_move(record->clock, START_US + 1000600);
-    clock_fire(record->clock);
+    arm(f, &b, START_US + 1000500);
+    arm(f, &c, START_US + 1000600);
+    clock_move(f->clock, START_US + 1000400);
+    arm(f, &a, START_US + 1000600);
+    assert_true(clock_next_us(f->clock) == START_US + 1000500);
+    clock_move(f->clock, START_US + 1000600);
+    clock_fire(f->clock);
 
-    assert_string_equal(record->fired, "bca");
+    assert_string_equal(f->fired, "bca");
 }
 
 RUN_TESTS

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A cluster, libevent and clients share one virtual clock: -lmockd-clock. */
+/* Tests -lmockd-clock, which lets a cluster, libevent and clients share one virtual clock. */
 #include "mockd/clock.h"
 #include "tests/support/test.h"
 
@@ -30,11 +30,11 @@ struct fixture {
     struct event_base *base;
     struct mockd_server *server;
     redisAsyncContext *client;
-    char log[LOG_SIZE]; /* the first events */
+    char log[LOG_SIZE]; /* event log, truncated to fit */
     size_t log_size;
-    uint64_t random; /* drawn when the run began */
+    uint64_t random; /* random value drawn at the start of the run */
     int replies;
-    char reply[100]; /* the last one, if it is a text */
+    char reply[100]; /* most recent string reply */
     int64_t replied_at_us;
 };
 
@@ -46,12 +46,12 @@ static int64_t now_us(clockid_t id)
     return now.tv_sec * SECOND + now.tv_nsec / 1000;
 }
 
-static int64_t since_begin_us(void)
+static int64_t elapsed_us(void)
 {
     return now_us(CLOCK_REALTIME) - MOCKD_EPOCH_US;
 }
 
-static void keep_event(void *ctx, const char *line)
+static void record_event(void *ctx, const char *line)
 {
     struct fixture *f = ctx;
 
@@ -62,7 +62,7 @@ static void keep_event(void *ctx, const char *line)
 static struct mockd_server *serve(struct fixture *f, uint64_t seed)
 {
     const struct mockd_serve_options options = {
-        .cluster = {.nodes = 3, .seed = seed, .on_event = keep_event, .event_ctx = f},
+        .cluster = {.nodes = 3, .seed = seed, .on_event = record_event, .event_ctx = f},
         .base = f->base,
         .set_clock = mockd_set_clock};
     char error[200] = "";
@@ -72,13 +72,13 @@ static struct mockd_server *serve(struct fixture *f, uint64_t seed)
     return server;
 }
 
-/* hiredis frees a client that has lost its connection. */
+/* Clears the fixture's client pointer, because hiredis frees the context after a disconnect. */
 static void on_disconnect(const redisAsyncContext *client, int status)
 {
     ((struct fixture *)client->data)->client = NULL;
 }
 
-static void begin(struct fixture *f, uint64_t seed)
+static void fixture_start(struct fixture *f, uint64_t seed)
 {
     *f = (struct fixture){.base = event_base_new()};
     f->server = serve(f, seed);
@@ -88,7 +88,7 @@ static void begin(struct fixture *f, uint64_t seed)
     redisAsyncSetDisconnectCallback(f->client, on_disconnect);
 }
 
-static void end(struct fixture *f)
+static void fixture_stop(struct fixture *f)
 {
     if (f->client != NULL)
         redisAsyncFree(f->client);
@@ -100,14 +100,14 @@ static int set_up(void **state)
 {
     static struct fixture f;
 
-    begin(&f, 7);
+    fixture_start(&f, 7);
     *state = &f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    end(*state);
+    fixture_stop(*state);
     return 0;
 }
 
@@ -126,7 +126,7 @@ static void on_reply(redisAsyncContext *client, void *reply, void *ctx)
     if (reply == NULL) /* the client is being freed */
         return;
     f->replies++;
-    f->replied_at_us = since_begin_us();
+    f->replied_at_us = elapsed_us();
     if (((redisReply *)reply)->str != NULL)
         snprintf(f->reply, sizeof(f->reply), "%s", ((redisReply *)reply)->str);
 }
@@ -146,12 +146,12 @@ static bool is_set(void *flag)
     return *(bool *)flag;
 }
 
-/* ---- Time ---- */
+/* ---- Virtual time ---- */
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(a_late_reply_comes_when_the_clients_timer_says, struct fixture *f)
+TEST(client_timer_fires_before_delayed_reply, struct fixture *f)
 {
     bool is_late = false;
     struct event *timeout = evtimer_new(f->base, set_flag, &is_late);
@@ -161,51 +161,52 @@ TEST(a_late_reply_comes_when_the_clients_timer_says, struct fixture *f)
     event_add(timeout, &(struct timeval){.tv_sec = 1});
 
     assert_int_equal(mockd_server_run(f->server, 60 * SECOND, is_set, &is_late), 0);
-    assert_int_equal(since_begin_us(), SECOND);
+    assert_int_equal(elapsed_us(), SECOND);
     assert_int_equal(f->replies, 0);
     assert_int_equal(mockd_server_run(f->server, 60 * SECOND, has_reply, f), 0);
     assert_int_equal(f->replied_at_us, 3 * SECOND);
     event_free(timeout);
 }
 
-TEST(time_passes_in_whoever_runs_the_base, struct fixture *f)
+TEST(event_base_dispatch_advances_clock, struct fixture *f)
 {
     const struct timeval ten_minutes = {.tv_sec = 600};
 
     event_base_loopexit(f->base, &ten_minutes);
     event_base_dispatch(f->base);
 
-    assert_int_equal(since_begin_us(), 600 * SECOND);
+    assert_int_equal(elapsed_us(), 600 * SECOND);
     assert_int_equal(now_us(CLOCK_MONOTONIC), now_us(CLOCK_REALTIME));
     assert_int_equal(time(NULL), MOCKD_EPOCH_US / SECOND + 600);
 }
 
-/* After a time that is no whole second. */
-TEST(all_clocks_but_those_of_the_processor_agree, struct fixture *f)
+/* Advances by a fractional number of seconds so that the sub-second fields are checked too. */
+TEST(all_clocks_except_cpu_clocks_agree, struct fixture *f)
 {
     static const clockid_t clocks[] = {CLOCK_REALTIME, CLOCK_MONOTONIC, CLOCK_BOOTTIME,
                                        CLOCK_REALTIME_COARSE};
-    static const clockid_t of_processor[] = {CLOCK_PROCESS_CPUTIME_ID, CLOCK_THREAD_CPUTIME_ID};
-    const int64_t passed_us = 7 * SECOND + 654321, at_us = MOCKD_EPOCH_US + passed_us;
-    struct timespec exact;
-    struct timeval day;
+    static const clockid_t cpu_clocks[] = {CLOCK_PROCESS_CPUTIME_ID, CLOCK_THREAD_CPUTIME_ID};
+    const int64_t duration_us = 7 * SECOND + 654321, at_us = MOCKD_EPOCH_US + duration_us;
+    struct timespec ts;
+    struct timeval tv;
     time_t second = 0;
 
-    assert_int_equal(mockd_server_run(f->server, passed_us, NULL, NULL), 0);
+    assert_int_equal(mockd_server_run(f->server, duration_us, NULL, NULL), 0);
     for (size_t i = 0; i < sizeof(clocks) / sizeof(clocks[0]); i++)
         assert_int_equal(now_us(clocks[i]), at_us);
-    for (size_t i = 0; i < sizeof(of_processor) / sizeof(of_processor[0]); i++)
-        assert_in_range(now_us(of_processor[i]), 0, MOCKD_EPOCH_US / 2);
-    assert_int_equal(gettimeofday(&day, NULL), 0);
-    assert_int_equal(day.tv_sec * SECOND + day.tv_usec, at_us);
-    assert_int_equal(timespec_get(&exact, TIME_UTC), TIME_UTC);
-    assert_int_equal(exact.tv_sec * SECOND + exact.tv_nsec / 1000, at_us);
+    for (size_t i = 0; i < sizeof(cpu_clocks) / sizeof(cpu_clocks[0]); i++)
+        assert_in_range(now_us(cpu_clocks[i]), 0, MOCKD_EPOCH_US / 2);
+    assert_int_equal(gettimeofday(&tv, NULL), 0);
+    assert_int_equal(tv.tv_sec * SECOND + tv.tv_usec, at_us);
+    assert_int_equal(timespec_get(&ts, TIME_UTC), TIME_UTC);
+    assert_int_equal(ts.tv_sec * SECOND + ts.tv_nsec / 1000, at_us);
     assert_int_equal(time(&second), at_us / SECOND);
     assert_int_equal(second, at_us / SECOND);
 }
 
-/* It would never end, and the test would hang. */
-TEST(a_timerfd_ends_the_program)
+/* A timerfd does not follow the virtual clock, so arming one aborts the program instead of hanging the
+ * test. */
+TEST(arming_timerfd_aborts_program)
 {
     const struct itimerspec second = {.it_value = {.tv_sec = 1}}, none = {.it_value = {0}};
     int fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC), status = 0;
@@ -220,35 +221,35 @@ TEST(a_timerfd_ends_the_program)
     close(fd);
 }
 
-static void ask_again(redisAsyncContext *client, void *reply, void *ctx)
+static void poll_for_job(redisAsyncContext *client, void *reply, void *ctx)
 {
     if (reply != NULL)
-        redisAsyncCommand(client, ask_again, ctx, "GETJOB NOHANG FROM mail");
+        redisAsyncCommand(client, poll_for_job, ctx, "GETJOB NOHANG FROM mail");
 }
 
-TEST(a_client_that_never_pauses_does_not_stop_time, struct fixture *f)
+TEST(busy_client_does_not_stall_clock, struct fixture *f)
 {
-    redisAsyncCommand(f->client, ask_again, f, "PING");
+    redisAsyncCommand(f->client, poll_for_job, f, "PING");
     assert_int_equal(mockd_server_run(f->server, SECOND / 100, NULL, NULL), 0);
-    assert_in_range(since_begin_us(), SECOND / 100, SECOND / 100 + 10);
+    assert_in_range(elapsed_us(), SECOND / 100, SECOND / 100 + 10);
 }
 
-TEST(time_stands_still_while_there_is_no_timer, struct fixture *f)
+TEST(clock_does_not_advance_without_timers, struct fixture *f)
 {
     int64_t at_us;
 
     step(f, "freeze A B C");
     step(f, "wait 1s");
-    at_us = since_begin_us();
+    at_us = elapsed_us();
     for (int i = 0; i < 20; i++)
         event_base_loop(f->base, EVLOOP_ONCE);
-    assert_int_equal(since_begin_us(), at_us);
+    assert_int_equal(elapsed_us(), at_us);
     step(f, "thaw A B C");
     step(f, "wait 1s");
-    assert_int_equal(since_begin_us(), at_us + SECOND);
+    assert_int_equal(elapsed_us(), at_us + SECOND);
 }
 
-TEST(events_of_any_priority_run)
+TEST(runs_events_of_any_priority)
 {
     struct event_base *base = event_base_new();
     struct fixture f = {.base = base};
@@ -259,37 +260,37 @@ TEST(events_of_any_priority_run)
     assert_int_equal(event_base_priority_init(base, 8), 0);
     last = event_new(base, -1, 0, set_flag, &has_run);
     assert_int_equal(event_priority_set(last, 7), 0);
-    end(*state);
+    fixture_stop(*state);
     server = serve(&f, 7);
     event_active(last, EV_TIMEOUT, 0);
     assert_int_equal(mockd_server_run(server, SECOND, is_set, &has_run), 0);
-    assert_int_equal(since_begin_us(), 0);
+    assert_int_equal(elapsed_us(), 0);
     event_free(last);
     mockd_server_free(server);
     event_base_free(base);
-    begin(*state, 7);
+    fixture_start(*state, 7);
 }
 
-TEST(a_run_ends_at_its_limit, struct fixture *f)
+TEST(run_stops_at_time_limit, struct fixture *f)
 {
     assert_int_equal(mockd_server_run(f->server, 5 * SECOND, has_reply, f), MOCKD_TIMEOUT);
-    assert_int_equal(since_begin_us(), 5 * SECOND);
+    assert_int_equal(elapsed_us(), 5 * SECOND);
     assert_int_equal(mockd_server_run(f->server, 5 * SECOND, NULL, NULL), 0);
-    assert_int_equal(since_begin_us(), 10 * SECOND);
+    assert_int_equal(elapsed_us(), 10 * SECOND);
     assert_int_equal(mockd_server_run(f->server, -1, NULL, NULL), MOCKD_INVALID);
 }
 
-TEST(steps_can_take_time, struct fixture *f)
+TEST(blocking_steps_advance_clock, struct fixture *f)
 {
     step(f, "wait 10s");
-    assert_int_equal(since_begin_us(), 10 * SECOND);
+    assert_int_equal(elapsed_us(), 10 * SECOND);
     step(f, "crash C");
     step(f, "restart C");
     step(f, "settle");
     step(f, "check converged");
 }
 
-static void wait_in_a_callback(evutil_socket_t fd, short what, void *ctx)
+static void wait_in_callback(evutil_socket_t fd, short what, void *ctx)
 {
     struct fixture *f = ctx;
     struct mockd_outcome outcome;
@@ -305,19 +306,19 @@ static void ignore_warning(int severity, const char *text)
 {
 }
 
-TEST(a_callback_cannot_wait, struct fixture *f)
+TEST(callback_cannot_run_blocking_step, struct fixture *f)
 {
-    event_set_log_callback(ignore_warning); /* libevent warns of the loop in a loop */
-    event_base_once(f->base, -1, EV_TIMEOUT, wait_in_a_callback, f, NULL);
+    event_set_log_callback(ignore_warning); /* silence libevent's warning about a nested loop */
+    event_base_once(f->base, -1, EV_TIMEOUT, wait_in_callback, f, NULL);
     assert_int_equal(mockd_server_run(f->server, SECOND, has_reply, f), 0);
     event_set_log_callback(NULL);
 }
 
-/* ---- The same run ---- */
+/* ---- Determinism ---- */
 
 static void run_with_faults(struct fixture *f, uint64_t seed)
 {
-    begin(f, seed);
+    fixture_start(f, seed);
     assert_int_equal(getentropy(&f->random, sizeof(f->random)), 0);
     redisAsyncCommand(f->client, on_reply, f, "HELLO");
     redisAsyncCommand(f->client, on_reply, f, "ADDJOB mail %llu 0 RETRY 5", (unsigned long long)f->random);
@@ -325,10 +326,10 @@ static void run_with_faults(struct fixture *f, uint64_t seed)
     step(f, "after 2s crash A for 10s");
     step(f, "consume B queue=mail");
     step(f, "wait 1m");
-    end(f);
+    fixture_stop(f);
 }
 
-TEST_NO_FIXTURE(the_same_seed_gives_the_same_event_log)
+TEST_NO_FIXTURE(same_seed_produces_same_event_log)
 {
     static struct fixture first, second, other;
 
@@ -343,29 +344,30 @@ TEST_NO_FIXTURE(the_same_seed_gives_the_same_event_log)
     assert_int_not_equal(first.random, other.random);
 }
 
-TEST(random_bytes_go_on_when_time_passes, struct fixture *f)
+TEST(random_stream_continues_as_clock_advances, struct fixture *f)
 {
-    enum { MOST = 256, DRAWS = 3 };
-    unsigned char drawn[2][DRAWS][MOST] = {0}, more[MOST + 1];
+    enum { MAX_BYTES = 256, DRAWS = 3 };
+    unsigned char drawn[2][DRAWS][MAX_BYTES] = {0}, oversized[MAX_BYTES + 1];
 
     for (int run = 0; run < 2; run++) {
         for (int i = 0; i < DRAWS; i++) {
-            assert_int_equal(i == 1 ? getrandom(drawn[run][i], MOST, 0) : getentropy(drawn[run][i], MOST),
-                             i == 1 ? MOST : 0);
+            assert_int_equal(i == 1 ? getrandom(drawn[run][i], MAX_BYTES, 0)
+                                    : getentropy(drawn[run][i], MAX_BYTES),
+                             i == 1 ? MAX_BYTES : 0);
             step(f, "wait 1s");
         }
-        end(f);
-        begin(f, 7);
+        fixture_stop(f);
+        fixture_start(f, 7);
     }
     assert_memory_equal(drawn[0], drawn[1], sizeof(drawn[0]));
     for (int i = 0; i < DRAWS; i++)
-        assert_memory_not_equal(drawn[0][i], drawn[0][(i + 1) % DRAWS], MOST);
+        assert_memory_not_equal(drawn[0][i], drawn[0][(i + 1) % DRAWS], MAX_BYTES);
     errno = 0;
-    assert_int_equal(getentropy(more, sizeof(more)), -1);
+    assert_int_equal(getentropy(oversized, sizeof(oversized)), -1);
     assert_int_equal(errno, EIO);
 }
 
-static int dial(const struct fixture *f)
+static int connect_to_node(const struct fixture *f)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET,
                                         .sin_port = htons((uint16_t)mockd_server_port(f->server, 0)),
@@ -376,57 +378,57 @@ static int dial(const struct fixture *f)
     return fd;
 }
 
-/* Without TCP_NODELAY, the system holds the second part back until the first one is acknowledged. That must
- * not take real time, in which the clock jumps. */
-TEST(a_request_in_parts_takes_no_time, struct fixture *f)
+/* Without TCP_NODELAY, the kernel delays the second write until the first is acknowledged. The virtual clock
+ * must not jump during that delay. */
+TEST(fragmented_request_takes_no_virtual_time, struct fixture *f)
 {
-    bool is_answered = false;
-    int fd = dial(f);
-    struct event *readable = event_new(f->base, fd, EV_READ, set_flag, &is_answered);
+    bool is_readable = false;
+    int fd = connect_to_node(f);
+    struct event *readable = event_new(f->base, fd, EV_READ, set_flag, &is_readable);
 
     event_add(readable, NULL);
     for (int i = 0; i < 50; i++) {
         char reply[8];
 
-        is_answered = false;
+        is_readable = false;
         assert_int_equal(write(fd, "PI", 2), 2);
         assert_int_equal(write(fd, "NG", 2), 2);
         assert_int_equal(write(fd, "\r\n", 2), 2);
-        assert_int_equal(mockd_server_run(f->server, SECOND, is_set, &is_answered), 0);
+        assert_int_equal(mockd_server_run(f->server, SECOND, is_set, &is_readable), 0);
         assert_int_equal(read(fd, reply, sizeof(reply)), 7);
         event_add(readable, NULL);
     }
-    assert_int_equal(since_begin_us(), 0);
+    assert_int_equal(elapsed_us(), 0);
     event_free(readable);
     close(fd);
 }
 
-TEST(whoever_blocks_waits_until_the_timeout_and_is_told_why, struct fixture *f)
+TEST(blocking_poll_times_out_with_warning, struct fixture *f)
 {
-    int fd = dial(f), output = dup(STDERR_FILENO), words[2];
+    int fd = connect_to_node(f), saved_stderr = dup(STDERR_FILENO), pipe_fds[2];
     struct pollfd polled = {.fd = fd, .events = POLLIN};
     char text[300] = "";
 
     assert_int_equal(write(fd, "PING\r\n", 6), 6);
-    assert_int_equal(pipe(words), 0);
-    dup2(words[1], STDERR_FILENO);
+    assert_int_equal(pipe(pipe_fds), 0);
+    dup2(pipe_fds[1], STDERR_FILENO);
     assert_int_equal(poll(&polled, 1, 5000), 0);
-    dup2(output, STDERR_FILENO);
-    close(words[1]);
-    assert_true(read(words[0], text, sizeof(text) - 1) > 0);
+    dup2(saved_stderr, STDERR_FILENO);
+    close(pipe_fds[1]);
+    assert_true(read(pipe_fds[0], text, sizeof(text) - 1) > 0);
     assert_non_null(strstr(text, "same thread"));
-    close(output);
-    close(words[0]);
-    assert_int_equal(since_begin_us(), 5 * SECOND);
+    close(saved_stderr);
+    close(pipe_fds[0]);
+    assert_int_equal(elapsed_us(), 5 * SECOND);
     assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), 0);
     assert_int_equal(poll(&polled, 1, 5000), 1);
     assert_int_equal(poll(&polled, 1, -1), 1);
     assert_int_equal(poll(NULL, 0, 0), 0);
-    assert_int_equal(since_begin_us(), 6 * SECOND);
+    assert_int_equal(elapsed_us(), 6 * SECOND);
     close(fd);
 }
 
-/* ---- Beginning and ending ---- */
+/* ---- Startup and shutdown ---- */
 
 static void *read_clock(void *at_us)
 {
@@ -434,7 +436,7 @@ static void *read_clock(void *at_us)
     return NULL;
 }
 
-TEST(only_this_thread_and_only_until_the_end, struct fixture *f)
+TEST(virtual_clock_is_scoped_to_thread_and_server, struct fixture *f)
 {
     const int64_t year_2024_us = INT64_C(1704067200) * SECOND;
     int64_t at_us = 0;
@@ -444,18 +446,18 @@ TEST(only_this_thread_and_only_until_the_end, struct fixture *f)
     pthread_join(thread, NULL);
     assert_true(at_us > year_2024_us);
 
-    assert_int_equal(since_begin_us(), 0);
-    end(f);
+    assert_int_equal(elapsed_us(), 0);
+    fixture_stop(f);
     assert_true(now_us(CLOCK_REALTIME) > year_2024_us);
     assert_int_not_equal(now_us(CLOCK_MONOTONIC), now_us(CLOCK_REALTIME));
     at_us = now_us(CLOCK_MONOTONIC);
     assert_int_equal(poll(NULL, 0, 2), 0);
     assert_true(now_us(CLOCK_MONOTONIC) - at_us >= 2000);
-    begin(f, 7);
-    assert_int_equal(since_begin_us(), 0);
+    fixture_start(f, 7);
+    assert_int_equal(elapsed_us(), 0);
 }
 
-static void keep_real_time(int64_t at_us, uint64_t seed)
+static void noop_set_clock(int64_t at_us, uint64_t seed)
 {
 }
 
@@ -468,7 +470,7 @@ static void expect_error(struct mockd_serve_options options, const char *expecte
         fail_msg("expected an error with \"%s\", got \"%s\"", expected, error);
 }
 
-TEST(what_cannot_work_is_an_error, struct fixture *f)
+TEST(rejects_unsupported_configurations, struct fixture *f)
 {
     struct event_base *base = event_base_new();
 
@@ -478,20 +480,20 @@ TEST(what_cannot_work_is_an_error, struct fixture *f)
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = f->base},
                  "another cluster");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "another cluster");
-    assert_int_equal(since_begin_us(), 0); /* the first cluster keeps its clock */
-    end(f);
+    assert_int_equal(elapsed_us(), 0); /* the first cluster keeps its clock */
+    fixture_stop(f);
     event_base_once(base, -1, EV_TIMEOUT, NULL, NULL, &(struct timeval){.tv_sec = 9});
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
     event_base_free(base);
     base = event_base_new();
-    expect_error((struct mockd_serve_options){.set_clock = keep_real_time, .base = base}, "-lmockd-clock");
-    begin(f, 7);
+    expect_error((struct mockd_serve_options){.set_clock = noop_set_clock, .base = base}, "-lmockd-clock");
+    fixture_start(f, 7);
     event_base_free(base);
 }
 
-/* ---- A test that fails ---- */
+/* ---- Failure reports ---- */
 
-TEST(a_report_says_why, struct fixture *f)
+TEST(report_diagnoses_redelivery, struct fixture *f)
 {
     char *report;
 
@@ -509,15 +511,15 @@ TEST(a_report_says_why, struct fixture *f)
     free(report);
 }
 
-/* Whoever shares a clock has not asked for a recording or an event log. */
-TEST(a_report_needs_no_options)
+/* A report must be available even if the caller enabled neither recording nor the event log. */
+TEST(report_works_with_default_options)
 {
     struct event_base *base = event_base_new();
     const struct mockd_serve_options options = {.base = base, .set_clock = mockd_set_clock};
     struct mockd_server *server;
     char *report;
 
-    end(*state);
+    fixture_stop(*state);
     server = mockd_serve(&options, NULL, 0);
     assert_non_null(server);
     assert_int_equal(mockd_server_step(server, "crash A", NULL), 0);
@@ -528,7 +530,7 @@ TEST(a_report_needs_no_options)
     free(report);
     mockd_server_free(server);
     event_base_free(base);
-    begin(*state, 7);
+    fixture_start(*state, 7);
 }
 
 RUN_TESTS

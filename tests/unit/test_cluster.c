@@ -24,18 +24,18 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Sends a request to A, and returns the reply without its first character. */
-static void ask(struct mockd *cluster, const char *request, char *reply, size_t size)
+/* Sends a request to node A. If `reply` is not NULL, stores the reply there without its RESP type byte. */
+static void send_request(struct mockd *cluster, const char *request, char *reply, size_t size)
 {
     struct mockd_conn *conn = mockd_connect(cluster, "A");
     char bytes[200];
-    ssize_t got;
+    ssize_t received;
 
     mockd_send(conn, request, strlen(request));
     assert_int_equal(mockd_advance(cluster, 10000), 0);
-    got = mockd_recv(conn, bytes, sizeof(bytes));
+    received = mockd_recv(conn, bytes, sizeof(bytes));
     if (reply != NULL) {
-        assert_in_range(got, size + 2, sizeof(bytes));
+        assert_in_range(received, size + 2, sizeof(bytes));
         memcpy(reply, bytes + 1, size - 1);
         reply[size - 1] = '\0';
     }
@@ -45,7 +45,7 @@ static void ask(struct mockd *cluster, const char *request, char *reply, size_t 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(nodes_are_found_by_name_and_address)
+TEST(finds_nodes_by_name_and_address)
 {
     assert_int_equal(mockd_node_index(*state, "B"), B);
     assert_int_equal(mockd_node_index(*state, "C.worker"), C);
@@ -53,13 +53,13 @@ TEST(nodes_are_found_by_name_and_address)
     assert_int_equal(mockd_node_index(*state, "D"), -1);
 }
 
-TEST(jobs_can_be_iterated)
+TEST(iterates_and_inspects_jobs)
 {
     struct mockd_job job = {0}, same;
     char id[41];
 
-    ask(*state, "ADDJOB mail hello 0 RETRY 10\r\n", id, sizeof(id));
-    ask(*state, "ACKJOB D-aaaaaaaa-000000000000000000000007-05a1\r\n", NULL, 0);
+    send_request(*state, "ADDJOB mail hello 0 RETRY 10\r\n", id, sizeof(id));
+    send_request(*state, "ACKJOB D-aaaaaaaa-000000000000000000000007-05a1\r\n", NULL, 0);
 
     assert_true(mockd_next_job(*state, A, &job));
     assert_string_equal(job.id, id);
@@ -74,13 +74,13 @@ TEST(jobs_can_be_iterated)
     assert_int_equal(mockd_inspect_job(*state, A, id, &same), MOCKD_INVALID);
 }
 
-TEST(jobs_are_iterated_until_one_is_gone)
+TEST(iteration_stops_at_deleted_job)
 {
     struct mockd_job job = {0};
     char ids[3][41], request[64];
 
     for (int i = 0; i < 3; i++)
-        ask(*state, "ADDJOB mail hello 0 REPLICATE 1\r\n", ids[i], sizeof(ids[i]));
+        send_request(*state, "ADDJOB mail hello 0 REPLICATE 1\r\n", ids[i], sizeof(ids[i]));
     for (int i = 0; i < 3; i++) {
         assert_true(mockd_next_job(*state, A, &job));
         assert_string_equal(job.id, ids[i]);
@@ -90,30 +90,30 @@ TEST(jobs_are_iterated_until_one_is_gone)
     snprintf(request, sizeof(request), "DELJOB %s\r\n", ids[0]);
     job = (struct mockd_job){0};
     assert_true(mockd_next_job(*state, A, &job));
-    ask(*state, request, NULL, 0);
+    send_request(*state, request, NULL, 0);
     assert_false(mockd_next_job(*state, A, &job));
 }
 
-/* The time at which a job is queued again is that of the cluster, whatever the clock of its node says. */
-TEST(a_job_has_the_time_of_the_cluster)
+/* A job's requeue time is reported in cluster time, regardless of the node's clock skew. */
+TEST(requeue_time_ignores_node_clock_skew)
 {
     struct mockd_job job = {0};
 
     assert_int_equal(mockd_step(*state, "skew A +1h"), 0);
-    ask(*state, "ADDJOB mail hello 0 RETRY 10\r\n", NULL, 0);
+    send_request(*state, "ADDJOB mail hello 0 RETRY 10\r\n", NULL, 0);
     assert_true(mockd_next_job(*state, A, &job));
     assert_in_range(job.requeued_at_us - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + 2000);
 
-    ask(*state, "ADDJOB mail once 0 REPLICATE 1 RETRY 0\r\n", NULL, 0);
+    send_request(*state, "ADDJOB mail once 0 REPLICATE 1 RETRY 0\r\n", NULL, 0);
     assert_true(mockd_next_job(*state, A, &job));
     assert_int_equal(job.requeued_at_us, -1);
 }
 
-/* `check delivery` accepts more of a cluster that had a fault: from its beginning to its end. */
-TEST(a_cluster_knows_since_when_it_had_no_fault)
+/* `check delivery` is more lenient after a fault, so the cluster must track when faults start and end. */
+TEST(tracks_start_of_fault_free_period)
 {
     static const struct {
-        const char *begin, *end;
+        const char *start, *end;
         bool is_fault;
     } cases[] = {
         {"crash B", "restart B", true},    {"stop B", "restart B", true},
@@ -129,7 +129,7 @@ TEST(a_cluster_knows_since_when_it_had_no_fault)
 
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);
         assert_true(check->had_no_fault(check->ctx, MOCKD_EPOCH_US + 1));
-        assert_int_equal(mockd_step(cluster, cases[i].begin), 0);
+        assert_int_equal(mockd_step(cluster, cases[i].start), 0);
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);
         assert_int_equal(check->had_no_fault(check->ctx, mockd_now_us(cluster)), !cases[i].is_fault);
         assert_int_equal(mockd_step(cluster, cases[i].end), 0);
@@ -142,8 +142,8 @@ TEST(a_cluster_knows_since_when_it_had_no_fault)
     }
 }
 
-/* A replay of the run begins so too. Real time then catches up. */
-TEST(the_time_of_a_served_cluster_begins_at_a_whole_second)
+/* The clock starts on a whole second, as it does in a replay, and then catches up with real time. */
+TEST(real_time_clock_starts_on_whole_second)
 {
     struct mockd *cluster = cluster_new(&(struct cluster_options){
         .time = {.speed = 1, .since_1970_us = 1234 * SECONDS + 567000, .real_us = 5}});
@@ -157,14 +157,14 @@ static bool is_on_this_network(void *ctx, const char *host)
     return strncmp(host, ctx, strlen(ctx)) == 0;
 }
 
-TEST_NO_FIXTURE(a_node_can_be_met_at_another_address_of_its_cluster)
+TEST_NO_FIXTURE(meet_accepts_alternate_local_address)
 {
     struct mockd *cluster = cluster_new(&(struct cluster_options){
         .options = {.nodes = 3, .no_join = true}, .is_here = is_on_this_network, .here_ctx = "10.0.0."});
 
     (void)state;
-    ask(cluster, "CLUSTER MEET 10.0.0.7 7712\r\n", NULL, 0);
-    ask(cluster, "CLUSTER MEET 10.0.1.7 7713\r\n", NULL, 0); /* of another machine */
+    send_request(cluster, "CLUSTER MEET 10.0.0.7 7712\r\n", NULL, 0);
+    send_request(cluster, "CLUSTER MEET 10.0.1.7 7713\r\n", NULL, 0); /* address on another host */
     assert_int_equal(mockd_advance(cluster, SECONDS), 0);
 
     assert_int_equal(membership_size(cluster->processes[A].node), 2);

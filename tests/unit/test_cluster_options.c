@@ -11,8 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Creates a cluster from one line. Returns NULL if the line is invalid. */
-static struct mockd *new_from(const char *line, struct mockd_outcome *outcome)
+/* Creates a cluster from a line of options. Returns NULL if the line is invalid. */
+static struct mockd *cluster_from_line(const char *line, struct mockd_outcome *outcome)
 {
     struct mockd_options options = {0};
     struct mockd *cluster = NULL;
@@ -28,10 +28,10 @@ static struct mockd *new_from(const char *line, struct mockd_outcome *outcome)
     return cluster;
 }
 
-TEST_NO_FIXTURE(a_line_makes_the_cluster_that_it_says)
+TEST_NO_FIXTURE(creates_cluster_from_option_line)
 {
     struct mockd_outcome outcome;
-    struct mockd *cluster = new_from(
+    struct mockd *cluster = cluster_from_line(
         "2 seed=7 jitter=off joined=no link_delay=5ms check_delivery=yes config.maxmemory=1mb config.hz=20",
         &outcome);
     struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
@@ -45,11 +45,11 @@ TEST_NO_FIXTURE(a_line_makes_the_cluster_that_it_says)
     mockd_free(cluster);
 }
 
-TEST_NO_FIXTURE(a_wrong_word_is_told_by_its_index)
+TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
 {
     static const struct {
         const char *line;
-        const char *why; /* a part of the message */
+        const char *error; /* expected substring of the error message */
         int word;
     } lines[] = {
         {"", "expected the number of nodes", 0},
@@ -73,14 +73,14 @@ TEST_NO_FIXTURE(a_wrong_word_is_told_by_its_index)
     struct mockd_outcome outcome;
 
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
-        assert_null(new_from(lines[i].line, &outcome));
-        assert_non_null(strstr(outcome.text, lines[i].why));
+        assert_null(cluster_from_line(lines[i].line, &outcome));
+        assert_non_null(strstr(outcome.text, lines[i].error));
         assert_int_equal(outcome.word, lines[i].word);
     }
 }
 
-/* As mockd.h says. Negative means none. */
-TEST_NO_FIXTURE(zero_is_the_default_of_each_option)
+/* As documented in mockd.h, zero selects the default, and a negative value disables the delay or timeout. */
+TEST_NO_FIXTURE(zero_selects_default_for_each_option)
 {
     static const struct mockd_options given[] = {
         {0},
@@ -103,7 +103,7 @@ TEST_NO_FIXTURE(zero_is_the_default_of_each_option)
     }
 }
 
-TEST_NO_FIXTURE(options_left_out_are_those_of_the_defaults)
+TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
 {
     const struct mockd_options defaults = {
         .seed = 9, .no_join = true, .check_delivery = true, .config = "hz 20"};
@@ -121,8 +121,8 @@ TEST_NO_FIXTURE(options_left_out_are_those_of_the_defaults)
     free(config);
 }
 
-/* The others stay as they were. */
-TEST_NO_FIXTURE(each_word_sets_its_option)
+/* Each argument must change only the option that it names. */
+TEST_NO_FIXTURE(each_argument_sets_its_option)
 {
     static const struct {
         const char *word, *options;
@@ -132,7 +132,7 @@ TEST_NO_FIXTURE(each_word_sets_its_option)
         {"clock=manual", "3 9 manual -7 8 101 hz 20"},
         {"clock=auto", "3 9 auto -7 8 101 hz 20"},
         {"link_delay=5ms", "3 9 auto 5000 8 101 hz 20"},
-        {"link_delay=0ms", "3 9 auto -1 8 101 hz 20"}, /* no time; 0 would be the default */
+        {"link_delay=0ms", "3 9 auto -1 8 101 hz 20"}, /* -1 means no delay; 0 selects the default */
         {"idle_timeout=2s", "3 9 auto -7 2000000 101 hz 20"},
         {"idle_timeout=0s", "3 9 auto -7 -1 101 hz 20"},
         {"jitter=on", "3 9 auto -7 8 001 hz 20"},
@@ -166,7 +166,7 @@ TEST_NO_FIXTURE(each_word_sets_its_option)
     }
 }
 
-TEST_NO_FIXTURE(a_client_may_come_by_a_socket)
+TEST_NO_FIXTURE(client_can_connect_through_socket)
 {
     struct mockd *cluster = mockd_new(NULL);
     int fd = mockd_connect_fd(cluster, "A.worker");
