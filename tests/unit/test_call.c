@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests asynchronous calls, client events and completion callbacks. See also
- * tests/client_scripts/calls.txt. */
+/* Tests asynchronous calls, events and callbacks. See also tests/client_scripts/calls.txt. */
 #include "client/lab/lab.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
@@ -37,8 +36,7 @@ TEST(pipelined_calls_share_one_write, struct client_fixture *f)
     disq_job_free(client, job);
 }
 
-/* The socket accepts only a few bytes per write, so the second request is queued while the first is only
- * partially sent. */
+/* Writes are limited to a few bytes, so later requests are queued while the first is partially sent. */
 TEST(partial_writes_deliver_complete_requests, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
@@ -126,8 +124,7 @@ TEST(process_reports_status_of_first_call, struct client_fixture *f)
     assert_int_equal(disq_process(client), 0);
     assert_true(disq_is_done(client));
     assert_int_equal(disq_pending(client), 2);
-    assert_int_equal(disq_next_deadline(client),
-                     SCRIPTED_START_US + 5 * SECONDS); /* second call's deadline */
+    assert_int_equal(disq_next_deadline(client), SCRIPTED_START_US + 5 * SECONDS); /* second call */
     scripted_advance(f->world, 1 * SECONDS);
     /* The client reads the second reply even though the first call has not been finished. */
     assert_int_equal(disq_process(client), 0);

@@ -43,8 +43,7 @@ TEST_NO_FIXTURE(finds_error_before_test_runner_summary)
     assert_error("--- FAIL: TestOrders (0.00s)\n    x_test.go:9: there are 4 orders\nFAIL\nexit status "
                  "1\nFAIL\tx\t0.1s\n",
                  "x_test.go:9: there are 4 orders");
-    assert_error("Error: no order - tea is gone\n",
-                 "Error: no order - tea is gone"); /* not a pytest summary */
+    assert_error("Error: no order - tea is gone\n", "Error: no order - tea is gone"); /* not a summary */
 }
 
 TEST_NO_FIXTURE(finds_indented_error)
@@ -148,7 +147,7 @@ static struct trial failed_trial_with_fault(const char *fault, const char *comma
     return trial;
 }
 
-static bool have_same_cause(struct trial a, struct trial b)
+static bool same_cause(struct trial a, struct trial b)
 {
     bool is_same = bytes_equal(buffer_bytes(&a.cause), buffer_bytes(&b.cause));
 
@@ -159,26 +158,25 @@ static bool have_same_cause(struct trial a, struct trial b)
 
 TEST_NO_FIXTURE(assertion_failures_are_grouped_by_command)
 {
-    assert_true(have_same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
-                                failed_trial("ADDJOB", "there are 1 orders", false)));
-    assert_false(have_same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
-                                 failed_trial("GETJOB", "there are 2 orders", false)));
-    assert_false(have_same_cause(failed_trial("ADDJOB", "there are 4 orders", true),
-                                 failed_trial("ADDJOB", "there are 2 orders", false)));
+    assert_true(same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
+                           failed_trial("ADDJOB", "there are 1 orders", false)));
+    assert_false(same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
+                            failed_trial("GETJOB", "there are 2 orders", false)));
+    assert_false(same_cause(failed_trial("ADDJOB", "there are 4 orders", true),
+                            failed_trial("ADDJOB", "there are 2 orders", false)));
 }
 
 TEST_NO_FIXTURE(hang_fault_failures_are_grouped_across_commands)
 {
-    assert_true(have_same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
-                                failed_trial_with_fault("hang", "EXEC", "not handled: tea")));
-    assert_false(have_same_cause(failed_trial_with_fault("reply-late", "HSET", "not handled: tea"),
-                                 failed_trial_with_fault("reply-late", "EXEC", "not handled: tea")));
-    assert_false(have_same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
-                                 failed_trial_with_fault("closed", "HSET", "not handled: tea")));
+    assert_true(same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
+                           failed_trial_with_fault("hang", "EXEC", "not handled: tea")));
+    assert_false(same_cause(failed_trial_with_fault("reply-late", "HSET", "not handled: tea"),
+                            failed_trial_with_fault("reply-late", "EXEC", "not handled: tea")));
+    assert_false(same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
+                            failed_trial_with_fault("closed", "HSET", "not handled: tea")));
 }
 
-/* Hung trials are grouped regardless of their output. Trials that lose jobs are also compared by their
- * failure summary. */
+/* Hung trials are grouped regardless of output. Trials that lose jobs are grouped by failure summary. */
 TEST_NO_FIXTURE(grouping_depends_on_trial_result)
 {
     struct trial hung = {.result = TRIAL_HUNG, .victim = bytes_of("GETJOB")}, other = hung;
@@ -186,12 +184,12 @@ TEST_NO_FIXTURE(grouping_depends_on_trial_result)
 
     cause_write(&hung, bytes_of("tea"));
     cause_write(&other, bytes_of("cups"));
-    assert_true(have_same_cause(hung, other));
+    assert_true(same_cause(hung, other));
     buffer_add_text(&lost.failure_summary, "jobs added to queue tea: 1 instead of 2");
     buffer_add_text(&other_lost.failure_summary, "jobs added to queue cups: 1 instead of 2");
     cause_write(&lost, bytes_of(""));
     cause_write(&other_lost, bytes_of(""));
-    assert_false(have_same_cause(lost, other_lost));
+    assert_false(same_cause(lost, other_lost));
 }
 
 /* Trials that lose the same jobs share a cause even if they report different connection errors. */
@@ -211,7 +209,7 @@ TEST_NO_FIXTURE(lost_jobs_are_grouped_across_connection_errors)
             buffer_add_text(&lost[k].failure_summary, "jobs added to queue a: 1 instead of 2");
             cause_write(&lost[k], bytes_of(cases[i].errors[k]));
         }
-        assert_int_equal(have_same_cause(lost[0], lost[1]), cases[i].is_same);
+        assert_int_equal(same_cause(lost[0], lost[1]), cases[i].is_same);
     }
 }
 
@@ -297,10 +295,10 @@ TEST_NO_FIXTURE(recognizes_connection_errors_in_each_language)
                                          "write: broken pipe"};
 
     for (size_t i = 0; i < ARRAY_LEN(broken); i++)
-        assert_true(have_same_cause(failed_trial("ADDJOB", broken[i], false),
-                                    failed_trial("GETJOB", "Error: connection lost", false)));
-    assert_false(have_same_cause(failed_trial("ADDJOB", "no tea", false),
-                                 failed_trial("ADDJOB", "connection lost", false)));
+        assert_true(same_cause(failed_trial("ADDJOB", broken[i], false),
+                               failed_trial("GETJOB", "Error: connection lost", false)));
+    assert_false(same_cause(failed_trial("ADDJOB", "no tea", false),
+                            failed_trial("ADDJOB", "connection lost", false)));
 }
 
 /* An exception has the same cause regardless of which command the fault hit. Assertion failures are grouped
@@ -318,8 +316,8 @@ TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
                  {"XREADONLY no", false}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_int_equal(have_same_cause(failed_trial("ADDJOB", cases[i].error, false),
-                                         failed_trial("GETJOB", cases[i].error, false)),
+        assert_int_equal(same_cause(failed_trial("ADDJOB", cases[i].error, false),
+                                    failed_trial("GETJOB", cases[i].error, false)),
                          cases[i].is_same);
 }
 
@@ -337,7 +335,7 @@ TEST_NO_FIXTURE(hung_trials_are_grouped_by_missing_reply)
     cause_write(&late, bytes_of(""));
     cause_write(&closed, bytes_of(""));
     assert_false(bytes_equal(buffer_bytes(&hang.cause), buffer_bytes(&late.cause)));
-    assert_true(have_same_cause(late, closed));
+    assert_true(same_cause(late, closed));
     trial_reset(&hang);
 }
 

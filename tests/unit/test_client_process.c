@@ -88,8 +88,7 @@ TEST_NO_FIXTURE(kill_terminates_client_and_descendants)
     client_processes_fini(&processes);
 }
 
-/* Depth counts only ancestors that have connected, so an intermediate shell is ignored. A worker may connect
- * before its parent does. */
+/* Depth counts only ancestors that have connected, regardless of the order in which they connected. */
 TEST_NO_FIXTURE(depth_counts_connected_ancestors)
 {
     struct client_process list[] = {

@@ -204,8 +204,7 @@ TEST(all_clocks_except_cpu_clocks_agree, struct fixture *f)
     assert_int_equal(second, at_us / SECOND);
 }
 
-/* A timerfd does not follow the virtual clock, so arming one aborts the program instead of hanging the
- * test. */
+/* A timerfd ignores the virtual clock, so arming one aborts the program instead of hanging the test. */
 TEST(arming_timerfd_aborts_program)
 {
     const struct itimerspec second = {.it_value = {.tv_sec = 1}}, none = {.it_value = {0}};
