@@ -21,7 +21,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void say(struct mockd_conn *conn, const char *text)
+static void send_text(struct mockd_conn *conn, const char *text)
 {
     assert_int_equal(mockd_send(conn, text, strlen(text)), strlen(text));
 }
@@ -43,7 +43,7 @@ static bool is_readable(void *conn)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST_NO_FIXTURE(invalid_options_make_no_cluster)
+TEST_NO_FIXTURE(new_rejects_invalid_options)
 {
     static const struct mockd_options bad[] = {
         {.nodes = -1},
@@ -58,7 +58,7 @@ TEST_NO_FIXTURE(invalid_options_make_no_cluster)
         assert_null(mockd_new(&bad[i]));
 }
 
-TEST_NO_FIXTURE(options_at_the_end_of_their_range_are_valid)
+TEST_NO_FIXTURE(accepts_options_at_range_limits)
 {
     static const struct mockd_options good[] = {
         {.nodes = 1000, .base_port = 1},
@@ -70,7 +70,7 @@ TEST_NO_FIXTURE(options_at_the_end_of_their_range_are_valid)
         assert_null(mockd_options_check(&good[i]));
 }
 
-TEST_NO_FIXTURE(no_options_make_one_node)
+TEST_NO_FIXTURE(null_options_create_single_node)
 {
     struct mockd *cluster = mockd_new(NULL);
 
@@ -82,7 +82,7 @@ TEST_NO_FIXTURE(no_options_make_one_node)
     mockd_free(cluster);
 }
 
-TEST(an_index_out_of_range_is_no_node, struct mockd *cluster)
+TEST(lookup_of_unknown_node_fails, struct mockd *cluster)
 {
     assert_null(mockd_node_name(cluster, 3));
     assert_null(mockd_node_id(cluster, -1));
@@ -92,7 +92,7 @@ TEST(an_index_out_of_range_is_no_node, struct mockd *cluster)
     assert_null(mockd_connect(cluster, "127.0.0.1:7714"));
 }
 
-TEST(node_ids_come_from_the_seed)
+TEST(node_ids_derive_from_seed)
 {
     struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
     struct mockd *other = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 8});
@@ -105,24 +105,24 @@ TEST(node_ids_come_from_the_seed)
     mockd_free(other);
 }
 
-TEST(a_node_is_reached_by_its_address_too)
+TEST(connect_accepts_node_address)
 {
     struct mockd_conn *conn = mockd_connect(*state, "127.0.0.1:7712");
     char expected[64];
 
     snprintf(expected, sizeof(expected), "$40\r\n%s\r\n", mockd_node_id(*state, 1));
-    say(conn, "CLUSTER MYID\r\n");
+    send_text(conn, "CLUSTER MYID\r\n");
     mockd_advance(*state, 0);
 
     assert_reply(conn, expected);
 }
 
-TEST(time_stops_at_the_deadline)
+TEST(run_stops_at_deadline)
 {
     struct mockd_conn *conn = mockd_connect(*state, "A");
     int64_t deadline_us = MOCKD_EPOCH_US + 1234567;
 
-    say(conn, "GETJOB FROM q\r\n");
+    send_text(conn, "GETJOB FROM q\r\n");
 
     assert_int_equal(mockd_run(*state, deadline_us, is_readable, conn), MOCKD_TIMEOUT);
     assert_int_equal(mockd_now_us(*state), deadline_us);
@@ -130,19 +130,19 @@ TEST(time_stops_at_the_deadline)
     assert_int_equal(mockd_now_us(*state), deadline_us);
 }
 
-TEST(a_negative_duration_is_invalid)
+TEST(advance_rejects_out_of_range_duration)
 {
     assert_int_equal(mockd_advance(*state, -1), MOCKD_INVALID);
     assert_int_equal(mockd_advance(*state, INT64_MAX), MOCKD_INVALID);
     assert_int_equal(mockd_now_us(*state), MOCKD_EPOCH_US);
 }
 
-TEST(a_closed_connection_ends_after_its_replies)
+TEST(eof_follows_pending_replies)
 {
     struct mockd_conn *conn = mockd_connect(*state, "A");
     char byte;
 
-    say(conn, "QUIT\r\n");
+    send_text(conn, "QUIT\r\n");
     mockd_advance(*state, 0);
 
     assert_reply(conn, "+OK\r\n");
@@ -152,12 +152,12 @@ TEST(a_closed_connection_ends_after_its_replies)
     mockd_close(conn);
 }
 
-TEST(replies_can_be_read_in_parts)
+TEST(recv_supports_partial_reads)
 {
     struct mockd_conn *conn = mockd_connect(*state, "A");
     char got[20] = "";
 
-    say(conn, "PING\r\n");
+    send_text(conn, "PING\r\n");
     assert_false(mockd_is_readable(conn));
     mockd_advance(*state, 0);
     assert_true(mockd_is_readable(conn));
@@ -165,27 +165,27 @@ TEST(replies_can_be_read_in_parts)
     assert_int_equal(mockd_recv(conn, got, 3), 3);
     assert_string_equal(got, "+PO");
 
-    say(conn, "QLEN q\r\nPING\r\nQUIT\r\n"); /* more comes behind the rest */
+    send_text(conn, "QLEN q\r\nPING\r\nQUIT\r\n"); /* queue more replies after the unread bytes */
     mockd_advance(*state, 0);
     assert_int_equal(mockd_recv(conn, got, 8), 8);
     assert_string_equal(got, "NG\r\n:0\r\n");
     assert_true(mockd_is_readable(conn));
     assert_reply(conn, "+PONG\r\n+OK\r\n");
-    assert_true(mockd_is_readable(conn)); /* its end */
+    assert_true(mockd_is_readable(conn)); /* EOF also counts as readable */
     assert_int_equal(mockd_recv(conn, got, sizeof(got)), 0);
     assert_int_equal(mockd_recv(conn, got, 0), 0);
     assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
     mockd_close(conn);
 }
 
-TEST(a_crash_closes_connections_after_the_sent_replies_are_read)
+TEST(crash_preserves_replies_already_sent)
 {
     struct mockd_conn *conn = mockd_connect(*state, "A");
     char byte;
 
-    say(conn, "PING\r\n");
+    send_text(conn, "PING\r\n");
     assert_int_equal(mockd_advance(*state, 0), 0);
-    say(conn, "PING\r\n");
+    send_text(conn, "PING\r\n");
     assert_int_equal(mockd_step(*state, "crash A"), 0);
 
     assert_reply(conn, "+PONG\r\n");
@@ -196,16 +196,16 @@ TEST(a_crash_closes_connections_after_the_sent_replies_are_read)
     mockd_close(conn);
 }
 
-TEST_NO_FIXTURE(a_cluster_can_be_freed_while_clients_wait)
+TEST_NO_FIXTURE(cluster_can_be_freed_with_blocked_clients)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
     struct mockd_conn *worker = mockd_connect(cluster, "A");
     struct mockd_conn *producer = mockd_connect(cluster, "B");
 
-    say(worker, "GETJOB FROM q\r\n");
-    say(producer, "PAUSE q in\r\nADDJOB other body 0\r\n");
+    send_text(worker, "GETJOB FROM q\r\n");
+    send_text(producer, "PAUSE q in\r\nADDJOB other body 0\r\n");
     mockd_advance(cluster, 1 * MS);
-    say(producer, "ADDJOB third body 0\r\n*2\r\n$4\r\nhal");
+    send_text(producer, "ADDJOB third body 0\r\n*2\r\n$4\r\nhal");
 
     mockd_free(cluster);
 }

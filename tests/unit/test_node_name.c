@@ -3,7 +3,7 @@
 #include "mockd/base/passwords.h"
 #include "tests/support/test.h"
 
-TEST_NO_FIXTURE(nodes_have_names_like_columns_of_a_table)
+TEST_NO_FIXTURE(names_follow_spreadsheet_column_order)
 {
     static const struct {
         int index;
@@ -20,7 +20,7 @@ TEST_NO_FIXTURE(nodes_have_names_like_columns_of_a_table)
     }
 }
 
-TEST_NO_FIXTURE(a_name_may_be_in_small_letters_but_has_nothing_else)
+TEST_NO_FIXTURE(parse_accepts_only_letters_in_either_case)
 {
     static const struct {
         const char *name;
@@ -38,11 +38,11 @@ TEST_NO_FIXTURE(a_name_may_be_in_small_letters_but_has_nothing_else)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (node_name_parse(bytes_of(rows[i].name)) != rows[i].index)
-            fail_msg("%s is read as %d", rows[i].name, node_name_parse(bytes_of(rows[i].name)));
+            fail_msg("%s was parsed as %d", rows[i].name, node_name_parse(bytes_of(rows[i].name)));
 }
 
-/* What is a password contains "secret", and nothing else does. */
-TEST_NO_FIXTURE(passwords_are_known_in_each_command_that_has_some)
+/* In these commands, an argument is a password if and only if it contains "secret". */
+TEST_NO_FIXTURE(detects_password_arguments)
 {
     static const char *const rows[] = {
         "AUTH secret",
@@ -65,18 +65,18 @@ TEST_NO_FIXTURE(passwords_are_known_in_each_command_that_has_some)
     };
 
     for (size_t row = 0; row < ARRAY_LEN(rows); row++) {
-        struct bytes words[20], rest = bytes_of(rows[row]);
+        struct bytes args[20], rest = bytes_of(rows[row]);
         size_t count = 0;
 
         while (rest.size > 0)
-            words[count++] = bytes_cut(&rest, ' ');
+            args[count++] = bytes_cut(&rest, ' ');
         for (size_t i = 0; i < count; i++)
-            if (is_password(words, i) != (memmem(words[i].data, words[i].size, "secret", 6) != NULL))
-                fail_msg("%s: word %zu", rows[row], i);
+            if (is_password(args, i) != (memmem(args[i].data, args[i].size, "secret", 6) != NULL))
+                fail_msg("%s: argument %zu was misclassified", rows[row], i);
     }
 }
 
-TEST_NO_FIXTURE(the_same_password_has_the_same_name)
+TEST_NO_FIXTURE(equal_passwords_share_placeholder)
 {
     static const char *const passwords[] = {"one", "two", "one", "", "two", "One"};
     struct vars names = {0};

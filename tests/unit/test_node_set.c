@@ -2,8 +2,8 @@
 #include "mockd/node/node_set.h"
 #include "tests/support/test.h"
 
-/* Up to 64 nodes need no memory of their own. */
-TEST_NO_FIXTURE(a_set_has_what_was_added_in_ascending_order)
+/* The first 64 nodes are stored inline, so the test uses indexes on both sides of that limit. */
+TEST_NO_FIXTURE(iterates_members_in_ascending_order)
 {
     static const size_t indexes[] = {3, 64, 128, 63, 700, 3}, sorted[] = {3, 63, 64, 128, 700};
     struct node_set set = {0};

@@ -47,7 +47,7 @@ static void assert_saved(const struct nodes *nodes, const char *expected)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(loading_restores_what_was_saved, struct nodes *nodes)
+TEST(load_and_save_round_trip, struct nodes *nodes)
 {
     assert_true(load(nodes, ID_A " 127.0.0.1:7711 myself,leaving 0 0 connected\n" //
                      ID_B " 127.0.0.1:7712 fail,leaving 0 0 disconnected\n"       //
@@ -60,7 +60,7 @@ TEST(loading_restores_what_was_saved, struct nodes *nodes)
     assert_int_equal(peer_find(nodes->at[0], ID_C)->address.bus_index, -1);
 }
 
-TEST(the_number_of_the_run_is_saved, struct nodes *nodes)
+TEST(run_number_is_saved, struct nodes *nodes)
 {
     assert_true(load(nodes, SELF ID_B " 127.0.0.1:7712 noflags 0 0 disconnected\n"));
     nodes->at[0]->run = 3;
@@ -76,7 +76,7 @@ TEST(the_number_of_the_run_is_saved, struct nodes *nodes)
     assert_int_equal(nodes_conf_run(bytes_of(SELF)), 0);
 }
 
-TEST(addresses_of_nodes_that_start_later_are_found)
+TEST(resolves_addresses_of_nodes_started_later)
 {
     struct disk disks[2] = {0};
     struct mockd *cluster;
@@ -98,14 +98,14 @@ TEST(addresses_of_nodes_that_start_later_are_found)
     disk_fini(&disks[1]);
 }
 
-TEST(a_file_that_cannot_be_written_is_written_later, struct nodes *nodes)
+TEST(failed_save_is_retried, struct nodes *nodes)
 {
     char directory[] = "conf.XXXXXX", path[32];
 
     assert_non_null(mkdtemp(directory));
     snprintf(path, sizeof(path), "%s/nodes", directory);
     assert_int_equal(host_file_load(&nodes->disks[0], DISK_NODES_CONF, path), 0);
-    unlink(path); /* the lock */
+    unlink(path); /* remove the file that was created for locking */
     assert_int_equal(rmdir(directory), 0);
     assert_true(load(nodes, SELF ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"));
     membership_changed(nodes->at[0]);
@@ -117,7 +117,7 @@ TEST(a_file_that_cannot_be_written_is_written_later, struct nodes *nodes)
     rmdir(directory);
 }
 
-TEST(loaded_nodes_are_reachable_at_once, struct nodes *nodes)
+TEST(loaded_nodes_are_immediately_reachable, struct nodes *nodes)
 {
     disk_replace(&nodes->disks[0], DISK_NODES_CONF,
                  bytes_of(SELF ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"));
@@ -126,7 +126,7 @@ TEST(loaded_nodes_are_reachable_at_once, struct nodes *nodes)
     assert_int_equal(nodes->at[0]->reachable_count, 1);
 }
 
-TEST(invalid_lines_are_refused, struct nodes *nodes)
+TEST(rejects_invalid_lines, struct nodes *nodes)
 {
     assert_false(load(nodes, SELF "short 127.0.0.1:7712 noflags 0 0 connected\n"));
     assert_false(load(nodes, SELF ID_B "\n"));
@@ -136,8 +136,8 @@ TEST(invalid_lines_are_refused, struct nodes *nodes)
                       " a-host-name-that-is-longer-than-any-ip-address:7712 noflags 0 0 connected\n"));
 }
 
-/* Otherwise the node would get a new ID. */
-TEST(a_file_without_the_flag_myself_is_refused)
+/* If the file were accepted, the node would start with a new ID. */
+TEST(rejects_file_without_myself_flag)
 {
     assert_false(load(*state, ID_B " 127.0.0.1:7712 noflags 0 0 connected\n"));
 }

@@ -11,15 +11,15 @@
 
 #define ARGS_MAX 12
 
-/* Parses a command line. Returns the error, or "". */
-static const char *parse(struct options *options, char **argv, const char *const *words, struct buffer *error)
+/* Parses a command line. Returns the error message, or "" on success. */
+static const char *parse(struct options *options, char **argv, const char *const *args, struct buffer *error)
 {
     int argc = 0;
     FILE *out;
 
     argv[argc++] = (char *)(uintptr_t) "scn";
-    while (words[argc - 1] != NULL) {
-        argv[argc] = (char *)(uintptr_t)words[argc - 1];
+    while (args[argc - 1] != NULL) {
+        argv[argc] = (char *)(uintptr_t)args[argc - 1];
         argc++;
     }
     argv[argc] = NULL;
@@ -32,11 +32,11 @@ static const char *parse(struct options *options, char **argv, const char *const
 
 #define PARSE(...) parse(&options, argv, (const char *const[ARGS_MAX]){__VA_ARGS__}, &error)
 
-TEST_NO_FIXTURE(an_error_names_the_wrong_argument)
+TEST_NO_FIXTURE(error_names_invalid_argument)
 {
     static const struct {
-        const char *words[ARGS_MAX];
-        const char *named;
+        const char *args[ARGS_MAX];
+        const char *error_term;
     } rows[] = {
         {{NULL}, "run, survive, sweep, bench or proxy"},
         {{"walk"}, "walk"},
@@ -74,13 +74,13 @@ TEST_NO_FIXTURE(an_error_names_the_wrong_argument)
     char *argv[ARGS_MAX + 1];
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        if (strstr(parse(&options, argv, rows[i].words, &error), rows[i].named) == NULL)
-            fail_msg("expected an error about %s, got: %s", rows[i].named, buffer_bytes(&error).data);
+        if (strstr(parse(&options, argv, rows[i].args, &error), rows[i].error_term) == NULL)
+            fail_msg("expected an error about %s, got: %s", rows[i].error_term, buffer_bytes(&error).data);
     buffer_fini(&error);
 }
 
-/* Both sides of each limit. */
-TEST_NO_FIXTURE(a_value_has_limits)
+/* Checks values on both sides of each limit. */
+TEST_NO_FIXTURE(value_parsers_enforce_limits)
 {
     static const struct {
         bool (*read)(const char *value, void *field);
@@ -125,11 +125,11 @@ TEST_NO_FIXTURE(a_value_has_limits)
         bool ok = rows[i].read(rows[i].value, &got);
 
         if (ok != rows[i].ok || (ok && rows[i].read != option_read_dir && got != rows[i].got))
-            fail_msg("%s: %d, %ld", rows[i].value, ok, (long)got);
+            fail_msg("\"%s\": parser returned %d with value %ld", rows[i].value, ok, (long)got);
     }
 }
 
-TEST_NO_FIXTURE(the_help_lists_options_and_steps)
+TEST_NO_FIXTURE(help_lists_options_and_steps)
 {
     char *help = NULL;
     size_t size;
@@ -160,7 +160,7 @@ static void write_file(const char *path, const char *text)
     fclose(file);
 }
 
-TEST_NO_FIXTURE(a_folder_stands_for_its_scenarios)
+TEST_NO_FIXTURE(directory_expands_to_scenario_files)
 {
     char dir[] = "/tmp/test_options.XXXXXX";
     struct files files = {0};
@@ -182,16 +182,16 @@ TEST_NO_FIXTURE(a_folder_stands_for_its_scenarios)
     assert_int_equal(files_add(&files, "b/notes.txt"), 0);
     assert_int_equal(files_add(&files, "nowhere"), ENOENT);
     assert_int_equal(files.count, 4);
-    assert_string_equal(files.paths[0], "./C.scn"); /* capitals come first */
+    assert_string_equal(files.paths[0], "./C.scn"); /* uppercase sorts before lowercase */
     assert_string_equal(files.paths[1], "./a.scn");
     assert_string_equal(files.paths[2], "./b/d.scn");
     assert_string_equal(files.paths[3], "b/notes.txt");
     files_fini(&files);
 
-    /* A folder that cannot be read is an error, also if one that can be follows it. */
+    /* An unreadable directory is an error even if a readable directory follows it. */
     assert_int_equal(chmod("b", 0), 0);
     assert_int_equal(mkdir("c", 0755), 0);
-    if (geteuid() == 0) /* who may read anything */
+    if (geteuid() == 0) /* root bypasses permission checks */
         assert_int_equal(chmod(".", 0755) | seteuid(65534), 0);
     assert_int_equal(files_add(&files, "."), EACCES);
     assert_int_equal(seteuid(getuid()) | rmdir("c") | chmod("b", 0755), 0);
@@ -204,7 +204,7 @@ TEST_NO_FIXTURE(a_folder_stands_for_its_scenarios)
                      0);
 }
 
-TEST_NO_FIXTURE(a_whole_file_is_read)
+TEST_NO_FIXTURE(file_read_returns_entire_file)
 {
     struct buffer content = {0};
     struct stat program;
@@ -213,7 +213,7 @@ TEST_NO_FIXTURE(a_whole_file_is_read)
     assert_int_equal(content.size, 0);
     assert_int_equal(file_read("/nowhere/at/all", &content), ENOENT);
     assert_int_equal(file_read("/", &content), EISDIR);
-    assert_int_equal(file_read("/proc/self/exe", &content), 0); /* in several parts */
+    assert_int_equal(file_read("/proc/self/exe", &content), 0); /* large enough to need multiple reads */
     assert_int_equal(stat("/proc/self/exe", &program), 0);
     assert_int_equal(content.size, program.st_size);
     buffer_fini(&content);

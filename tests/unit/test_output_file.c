@@ -33,7 +33,7 @@ static int set_up(void **state)
     return 0;
 }
 
-/* Fails if a test has left another file. */
+/* Removes the temporary directory. Fails if the test left an unexpected file there. */
 static int tear_down(void **state)
 {
     struct fixture *f = *state;
@@ -44,7 +44,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void put(const char *path, struct bytes content)
+static void write_file(const char *path, struct bytes content)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
 
@@ -63,14 +63,14 @@ static void assert_content(const char *path, struct bytes expected)
     assert_memory_equal(content, expected.data, expected.size);
 }
 
-/* Returns NULL, or what has gone wrong. */
+/* Writes `text` to the output file at `path`. Returns NULL on success, or an error message. */
 static const char *write_output(const char *path, const struct output_kind *kind, const char *text)
 {
     struct output output;
-    const char *problem = output_open(&output, path, kind);
+    const char *error = output_open(&output, path, kind);
 
-    if (problem != NULL)
-        return problem;
+    if (error != NULL)
+        return error;
     fputs(text, output.file);
     return output_close(&output);
 }
@@ -78,7 +78,7 @@ static const char *write_output(const char *path, const struct output_kind *kind
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(an_output_replaces_only_its_own_kind, struct fixture *f)
+TEST(overwrites_only_files_of_same_kind, struct fixture *f)
 {
 #define FILE_OF(text)                                                                                        \
     {                                                                                                        \
@@ -99,26 +99,26 @@ TEST(an_output_replaces_only_its_own_kind, struct fixture *f)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        put(f->path, others[i]);
+        write_file(f->path, others[i]);
         assert_string_equal(write_output(f->path, &report, NEWER), report.refusal);
         assert_string_equal(write_output(f->path, &output_event_log, LOG), output_event_log.refusal);
         assert_content(f->path, others[i]);
     }
-    put(f->path, bytes_of(""));
+    write_file(f->path, bytes_of(""));
     assert_null(write_output(f->path, &report, OLDER));
     assert_null(write_output(f->path, &report, NEWER));
     assert_content(f->path, bytes_of(NEWER));
-    put(f->path, bytes_of("# a.scn\n# b.scn\n" LOG "1700000000.000000 A.1 connected\n"));
+    write_file(f->path, bytes_of("# a.scn\n# b.scn\n" LOG "1700000000.000000 A.1 connected\n"));
     assert_null(write_output(f->path, &output_event_log, LOG));
     assert_content(f->path, bytes_of(LOG));
 }
 
-/* People follow it while it grows. */
-TEST(an_event_log_is_overwritten_from_the_start, struct fixture *f)
+/* The event log is written in place so that users can follow it as it grows. */
+TEST(event_log_is_truncated_on_open, struct fixture *f)
 {
     struct output output;
 
-    put(f->path, bytes_of(LOG "1700000000.000000 A.1 connected\n"));
+    write_file(f->path, bytes_of(LOG "1700000000.000000 A.1 connected\n"));
     assert_null(output_open(&output, f->path, &output_event_log));
     assert_content(f->path, bytes_of(""));
     fputs(LOG, output.file);
@@ -127,15 +127,15 @@ TEST(an_event_log_is_overwritten_from_the_start, struct fixture *f)
     assert_null(output_close(&output));
 }
 
-TEST(a_read_only_file_stays, struct fixture *f)
+TEST(read_only_file_is_preserved, struct fixture *f)
 {
-    put(f->path, bytes_of(OLDER));
+    write_file(f->path, bytes_of(OLDER));
     assert_int_equal(chmod(f->path, 0444), 0);
     assert_non_null(strstr(write_output(f->path, &report, NEWER), "read-only"));
     assert_content(f->path, bytes_of(OLDER));
 }
 
-TEST(what_cannot_be_written_is_explained, struct fixture *f)
+TEST(write_errors_are_reported, struct fixture *f)
 {
     struct output output;
     char missing[80];
@@ -152,11 +152,11 @@ TEST(what_cannot_be_written_is_explained, struct fixture *f)
     assert_non_null(strstr(output_close(&output), "incomplete"));
 }
 
-TEST(without_a_kind_an_output_is_appended_to_any_file, struct fixture *f)
+TEST(output_without_kind_is_appended, struct fixture *f)
 {
     struct output output;
 
-    put(f->path, bytes_of("mine\n"));
+    write_file(f->path, bytes_of("mine\n"));
     assert_null(output_open(&output, f->path, NULL));
     assert_null(write_output(f->path, NULL, "one\n"));
     fputs("two\n", output.file);
@@ -164,12 +164,12 @@ TEST(without_a_kind_an_output_is_appended_to_any_file, struct fixture *f)
     assert_content(f->path, bytes_of("mine\none\ntwo\n"));
 }
 
-/* As with `scn run --log /dev/stdout a.scn >>results`. */
-TEST(an_output_follows_what_standard_output_has_written, struct fixture *f)
+/* Simulates `scn run --log /dev/stdout a.scn >>results`. */
+TEST(output_to_stdout_preserves_earlier_content, struct fixture *f)
 {
     int out = dup(STDOUT_FILENO), file;
 
-    put(f->path, bytes_of("before\n"));
+    write_file(f->path, bytes_of("before\n"));
     file = open(f->path, O_WRONLY | O_APPEND | O_CLOEXEC);
     fflush(stdout);
     dup2(file, STDOUT_FILENO);

@@ -4,11 +4,11 @@
 
 #include <stdlib.h>
 
-/* $job is D-7, $dots is a.b, $signs has signs of regular expressions, and $A.id is 0123. */
+/* Parser and matcher state. The variables $job, $dots, $A.id and $signs are predefined by setup(). */
 struct fixture {
     struct arena arena;
-    struct vars names; /* that are bound when the pattern is parsed */
-    struct vars vars;  /* their values */
+    struct vars names; /* variable names known at parse time */
+    struct vars vars;  /* variable values used for matching */
     struct cursor cursor;
     struct pattern pattern;
 };
@@ -62,7 +62,7 @@ static bool matches(struct fixture *f, const char *expected, const char *reply)
     return pattern_matches(&f->pattern, &value, &f->vars);
 }
 
-/* The error contains this text. */
+/* Asserts that parsing `pattern` fails at `column` with an error message that contains `text`. */
 static void assert_error(struct fixture *f, const char *pattern, int column, const char *text)
 {
     assert_false(parses(f, pattern));
@@ -74,7 +74,7 @@ static void assert_error(struct fixture *f, const char *pattern, int column, con
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(each_kind_matches_only_its_own)
+TEST(pattern_matches_only_same_reply_type)
 {
     assert_true(matches(*state, "\"OK\"", "$2\r\nOK\r\n"));
     assert_false(matches(*state, "\"OK\"", "+OK\r\n"));
@@ -91,7 +91,7 @@ TEST(each_kind_matches_only_its_own)
     assert_true(matches(*state, "[+a b , 1]", "*2\r\n+a b\r\n:1\r\n"));
 }
 
-TEST(an_integer_may_be_a_range)
+TEST(integer_matches_value_or_range)
 {
     assert_true(matches(*state, "42", ":42\r\n"));
     assert_false(matches(*state, "42", "$2\r\n42\r\n"));
@@ -103,7 +103,7 @@ TEST(an_integer_may_be_a_range)
     assert_true(matches(*state, "-9223372036854775808", ":-9223372036854775808\r\n"));
 }
 
-TEST(an_error_is_its_code_or_its_line)
+TEST(error_matches_code_or_full_line)
 {
     assert_true(matches(*state, "-ERR", "-ERR whatever\r\n"));
     assert_true(matches(*state, "-ERR", "-ERR\r\n"));
@@ -114,7 +114,7 @@ TEST(an_error_is_its_code_or_its_line)
     assert_true(matches(*state, "-E", "-E no\r\n"));
 }
 
-TEST(an_array_is_compared_in_order)
+TEST(array_matches_in_order)
 {
     assert_true(matches(*state, "[1, \"b\"]", "*2\r\n:1\r\n$1\r\nb\r\n"));
     assert_false(matches(*state, "[\"b\", 1]", "*2\r\n:1\r\n$1\r\nb\r\n"));
@@ -134,14 +134,14 @@ TEST(braces_match_in_any_order)
     assert_true(matches(*state, "{}", "*0\r\n"));
     assert_false(matches(*state, "{}", "*1\r\n:1\r\n"));
     assert_true(matches(*state, "{_, 1}", "*2\r\n:1\r\n:2\r\n"));
-    /* The first combinations, thousands of them, do not match. */
+    /* The matcher must get past thousands of permutations that do not match. */
     assert_true(matches(*state, "{_, _, _, _, _, _, _, 0}",
                         "*8\r\n:0\r\n:1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n:7\r\n"));
 }
 
-/* Matches {…} of `count` items and `also` with a reply of the strings in the opposite order and `got`. */
-__attribute__((format(printf, 3, 0))) static bool matches_many(struct fixture *f, int count, const char *item,
-                                                               const char *also, const char *got)
+/* Matches `count` unordered items and `extra_item` against `count` strings and `extra_reply`. */
+__attribute__((format(printf, 3, 0))) static bool
+matches_many(struct fixture *f, int count, const char *item, const char *extra_item, const char *extra_reply)
 {
     struct buffer expected = {0}, reply = {0};
     bool is_match;
@@ -152,15 +152,15 @@ __attribute__((format(printf, 3, 0))) static bool matches_many(struct fixture *f
         buffer_printf(&expected, item, i);
         buffer_printf(&reply, "$5\r\nq%04d\r\n", count - 1 - i);
     }
-    buffer_printf(&expected, "%s}", also);
-    buffer_add_text(&reply, got);
+    buffer_printf(&expected, "%s}", extra_item);
+    buffer_add_text(&reply, extra_reply);
     is_match = matches(f, expected.data, reply.data);
     buffer_fini(&expected);
     buffer_fini(&reply);
     return is_match;
 }
 
-TEST(braces_may_contain_many_items)
+TEST(braces_support_many_items)
 {
     assert_true(matches_many(*state, 1500, "\"q%04d\", ", "nil", "$-1\r\n"));
     assert_false(matches_many(*state, 1500, "\"q%04d\", ", "nil", ":1\r\n"));
@@ -171,8 +171,8 @@ TEST(braces_may_contain_many_items)
     assert_true(matches_many(*state, 500, "$x%d, ", "nil", "$-1\r\n"));
 }
 
-/* The names that are bound tell which element each item has matched. */
-TEST(braces_match_the_first_possible_combination, struct fixture *f)
+/* The variable bindings reveal which reply element each pattern item matched. */
+TEST(braces_use_first_matching_permutation, struct fixture *f)
 {
     static const char reply[] = "*3\r\n+x\r\n+y\r\n+x\r\n";
     struct bytes value;
@@ -191,7 +191,7 @@ TEST(braces_match_the_first_possible_combination, struct fixture *f)
                         "*2\r\n*4\r\n$1\r\na\r\n:1\r\n$1\r\nb\r\n:2\r\n*2\r\n+b\r\n:1\r\n"));
 }
 
-TEST(a_map_is_compared_by_its_keys)
+TEST(map_matches_by_key)
 {
     const char *reply = "*4\r\n$1\r\na\r\n:1\r\n$3\r\nD-7\r\n:2\r\n";
 
@@ -207,7 +207,7 @@ TEST(a_map_is_compared_by_its_keys)
     assert_true(matches(*state, "{\"b\": 1, \"a\": \"b\"}", "*4\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nb\r\n:1\r\n"));
 }
 
-TEST(a_name_is_bound_once_and_compared_afterwards, struct fixture *f)
+TEST(variable_is_bound_once_then_compared, struct fixture *f)
 {
     struct bytes value;
 
@@ -224,7 +224,7 @@ TEST(a_name_is_bound_once_and_compared_afterwards, struct fixture *f)
     assert_true(matches(f, "+$job x", "+$job x\r\n"));
 }
 
-TEST(a_pattern_that_does_not_match_binds_nothing, struct fixture *f)
+TEST(failed_match_binds_no_variables, struct fixture *f)
 {
     assert_false(matches(f, "[$x, 2]", "*2\r\n:1\r\n:1\r\n"));
     assert_false(vars_get(&f->vars, bytes_of("x"), NULL));
@@ -232,13 +232,13 @@ TEST(a_pattern_that_does_not_match_binds_nothing, struct fixture *f)
     assert_true(matches(f, "$x", "+b\r\n"));
 }
 
-TEST(a_string_may_contain_names)
+TEST(string_interpolates_variables)
 {
     assert_true(matches(*state, "\"<${job}> \\x41\\$\"", "$8\r\n<D-7> A$\r\n"));
     assert_false(matches(*state, "\"<${job}>\"", "$4\r\n<D->\r\n"));
 }
 
-TEST(a_regex_matches_a_part_of_a_string)
+TEST(regex_matches_substring)
 {
     assert_true(matches(*state, "/^D-[0-9]$/", "$3\r\nD-7\r\n"));
     assert_true(matches(*state, "/ONG/", "+PONG\r\n"));
@@ -252,7 +252,7 @@ TEST(a_regex_matches_a_part_of_a_string)
     assert_true(matches(*state, "//", "+\r\n"));
 }
 
-TEST(a_printed_string_matches_itself, struct fixture *f)
+TEST(printed_string_matches_itself, struct fixture *f)
 {
     static const char *const strings[] = {
         "a${b}c",  "${job}", "\\${job}", "$job", "$", "a$", "\\$", "\"q\\\"", "\x1b[0m\a\b\r\n\t\xff",
@@ -269,7 +269,7 @@ TEST(a_printed_string_matches_itself, struct fixture *f)
     }
 }
 
-TEST(a_library_error_matches_its_name, struct fixture *f)
+TEST(library_error_matches_by_name, struct fixture *f)
 {
     struct value value = value_string(&f->arena, VALUE_FAILURE, bytes_of("maybe-sent"));
 
@@ -280,7 +280,7 @@ TEST(a_library_error_matches_its_name, struct fixture *f)
     assert_false(pattern_matches(&f->pattern, &value, &f->vars));
 }
 
-TEST(too_many_combinations_count_as_no_match, struct fixture *f)
+TEST(too_many_permutations_fail_to_match, struct fixture *f)
 {
     struct buffer expected = {0}, reply = {0};
 
@@ -297,14 +297,14 @@ TEST(too_many_combinations_count_as_no_match, struct fixture *f)
     buffer_fini(&reply);
 }
 
-TEST(an_error_has_its_column)
+TEST(parse_error_reports_column)
 {
-    static const char *const not_values[] = {"hello", "nilly", "nope", "\xc3\xa9",
-                                             "__",    "12x",   "1..",  "-",
-                                             "-x",    "$",     "!",    "99999999999999999999"};
+    static const char *const invalid_values[] = {"hello", "nilly", "nope", "\xc3\xa9",
+                                                 "__",    "12x",   "1..",  "-",
+                                                 "-x",    "$",     "!",    "99999999999999999999"};
 
-    for (size_t i = 0; i < ARRAY_LEN(not_values); i++)
-        assert_error(*state, not_values[i], 1, not_values[i]);
+    for (size_t i = 0; i < ARRAY_LEN(invalid_values); i++)
+        assert_error(*state, invalid_values[i], 1, invalid_values[i]);
     assert_error(*state, "", 1, "expected a value");
     assert_error(*state, "5..3", 1, "range");
     assert_error(*state, "5..4", 1, "range");
@@ -335,7 +335,7 @@ TEST(an_error_has_its_column)
     assert_error(*state, "{$new: 1}", 2, "$new");
 }
 
-TEST(each_value_has_its_text, struct fixture *f)
+TEST(pattern_retains_source_text, struct fixture *f)
 {
     static const char *const items[] = {"1..3", "[ \"b\", _ ]", "+c d"};
 
@@ -345,7 +345,7 @@ TEST(each_value_has_its_text, struct fixture *f)
         assert_true(bytes_is(f->pattern.items[i].source, items[i]));
 }
 
-TEST(an_error_quotes_the_word, struct fixture *f)
+TEST(parse_error_quotes_invalid_token, struct fixture *f)
 {
     assert_error(f, "hello world", 1, "got hello");
     assert_string_equal(f->cursor.error, "expected a value such as \"OK\", +OK, 42, nil or [...], got hello");
@@ -353,12 +353,12 @@ TEST(an_error_quotes_the_word, struct fixture *f)
     assert_string_equal(strstr(f->cursor.error, "got "), "got x234567890123456789012345678901234567890");
 }
 
-/* What a fault gives: `fault A : reply VALUE`. */
-TEST(a_value_without_choice_is_a_reply, struct fixture *f)
+/* The step `fault A : reply VALUE` uses this conversion to build its reply. */
+TEST(literal_pattern_converts_to_reply, struct fixture *f)
 {
     static const struct {
         const char *text, *reply;
-        int column; /* of the error, if there is no reply */
+        int column; /* column of the expected error if `reply` is NULL */
     } rows[] = {
         {"nil", "$-1\r\n", 0},
         {"nil[]", "*-1\r\n", 0},
@@ -403,7 +403,7 @@ TEST(a_value_without_choice_is_a_reply, struct fixture *f)
     }
 }
 
-TEST(brackets_have_a_maximum_depth)
+TEST(rejects_deeply_nested_brackets)
 {
     char deep[201] = {0};
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Which faults a sweep tries, and where. */
+/* Tests which faults a sweep plans and where it injects them. */
 #include "scenarios/scn/sweep/plan.h"
 #include "tests/support/test.h"
 
@@ -7,7 +7,7 @@
 
 struct fixture {
     struct plan plan;
-    struct buffer titles; /* the titles of the trials, with commas between them */
+    struct buffer titles; /* comma-separated trial titles */
 };
 
 static int setup(void **state)
@@ -36,14 +36,13 @@ static void add_field(struct value *map, const char *key, struct value value)
     map->items[map->count++] = value;
 }
 
-/* Reads what the control port or the proxy would tell of these requests. Of "1:PING 2:SET/1 2:GET*", the
- * first is on connection 1, the second is of a worker, which the test has started, and the third is queued by
- * MULTI. A connection is opened before its first request; if its number is odd, to node A.
- * SET, LPUSH and the script `take` write. */
-static void read_requests(struct fixture *f, const char *sent)
+/* Loads requests into the plan as the control port or proxy would report them. In "1:PING 2:SET/1 2:GET*",
+ * the prefix is the connection number, "/1" marks a request from a worker at depth 1, and "*" marks a request
+ * queued by MULTI. Each connection opens just before its first request. Odd-numbered connections go to node A
+ * and the rest to node B. SET, LPUSH and the script `take` are write commands. */
+static void load_requests(struct fixture *f, const char *sent)
 {
-    static struct value writing[] = {
-        {.text = {"SET", 3}}, {.text = {"LPUSH", 5}}, {.text = {"take#12ab", 9}}};
+    static struct value writes[] = {{.text = {"SET", 3}}, {.text = {"LPUSH", 5}}, {.text = {"take#12ab", 9}}};
     struct arena *arena = &f->plan.arena;
     struct value reply = {.kind = VALUE_ARRAY};
     int64_t opened_after[10] = {0};
@@ -69,10 +68,10 @@ static void read_requests(struct fixture *f, const char *sent)
         reply.items = arena_grow(arena, reply.items, reply.count, sizeof(map));
         reply.items[reply.count] = map;
     }
-    plan_read_requests(&f->plan, &reply, &(struct value){.items = writing, .count = ARRAY_LEN(writing)});
+    plan_read_requests(&f->plan, &reply, &(struct value){.items = writes, .count = ARRAY_LEN(writes)});
 }
 
-/* With this --only, the plan must have the trials with these titles. */
+/* Builds a plan with the given --only filter and asserts that its trials have the given titles. */
 static void assert_plan(struct fixture *f, const char *only, const char *titles)
 {
     f->plan.only = only;
@@ -90,14 +89,14 @@ static void assert_step(const struct fixture *f, size_t index, const char *step)
     assert_string_equal(f->plan.trials[index].step, step);
 }
 
-/* ---- In a simulated cluster ---- */
+/* ---- Simulated clusters ---- */
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(a_fault_strikes_each_request, struct fixture *f)
+TEST(fault_is_planned_for_each_request, struct fixture *f)
 {
-    read_requests(f, "1:addjob 1:ADDJOB 2:GETJOB 2:ACKJOB 1:ADDJOB");
+    load_requests(f, "1:addjob 1:ADDJOB 2:GETJOB 2:ACKJOB 1:ADDJOB");
     assert_plan(
         f, "closed",
         "closed at ADDJOB 1, closed at ADDJOB 2, closed at GETJOB 1, closed at ACKJOB 1, closed at ADDJOB 3");
@@ -108,10 +107,10 @@ TEST(a_fault_strikes_each_request, struct fixture *f)
                 "leaving at ADDJOB 1, leaving at ADDJOB 2, leaving at GETJOB 1, leaving at ADDJOB 3");
 }
 
-TEST(a_fault_before_a_connection_strikes_at_the_request_before_it, struct fixture *f)
+TEST(connect_fault_triggers_on_preceding_request, struct fixture *f)
 {
-    /* Disque does not know two of these requests, so no fault can name them. */
-    read_requests(f, "1:HELLO 1:ADDJOB 1:ADDJOB 1: 1: 2:GETJOB 3:GETJOB");
+    /* The two unnamed requests are unknown to Disque, so they cannot trigger a fault. */
+    load_requests(f, "1:HELLO 1:ADDJOB 1:ADDJOB 1: 1: 2:GETJOB 3:GETJOB");
     assert_plan(f, "refused", "refused at connect 1, refused at connect 2, refused at connect 3");
     assert_step(f, 0, "refuse A for 1300ms");
     assert_step(f, 1, "fault any on ADDJOB after 1 : refuse B for 1300ms");
@@ -122,7 +121,7 @@ TEST(a_fault_before_a_connection_strikes_at_the_request_before_it, struct fixtur
     assert_plan(f, "connect,hang", "hang at connect 1, hang at connect 2, hang at connect 3");
     assert_step(f, 0, "fault any conn=1 : hang");
     assert_true(bytes_is(f->plan.trials[0].command, "connect"));
-    assert_true(bytes_is(f->plan.trials[0].victim, "HELLO")); /* its first request */
+    assert_true(bytes_is(f->plan.trials[0].victim, "HELLO")); /* the connection's first request */
     assert_true(bytes_is(f->plan.trials[1].victim, "GETJOB"));
     assert_step(f, 1, "fault any conn=2 : hang");
     assert_plan(
@@ -130,15 +129,15 @@ TEST(a_fault_before_a_connection_strikes_at_the_request_before_it, struct fixtur
         "closed at HELLO 1, closed at ADDJOB 1, closed at ADDJOB 2, closed at GETJOB 1, closed at GETJOB 2");
 }
 
-TEST(connections_that_are_opened_together_are_struck_once, struct fixture *f)
+TEST(simultaneous_connections_share_one_trial, struct fixture *f)
 {
-    read_requests(f, "1: 3: 5:PING");
+    load_requests(f, "1: 3: 5:PING");
     assert_plan(f, "refused", "refused at connect 1");
 }
 
-TEST(what_a_cluster_cannot_have_is_not_tried, struct fixture *f)
+TEST(skips_faults_unsupported_by_cluster, struct fixture *f)
 {
-    read_requests(f, "1:PING");
+    load_requests(f, "1:PING");
     assert_plan(f,
                 "refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,"
                 "partition,"
@@ -151,11 +150,11 @@ TEST(what_a_cluster_cannot_have_is_not_tried, struct fixture *f)
     assert_plan(f, "crash-restart,partition", "crash-restart at PING 1");
 }
 
-TEST(a_name_that_is_neither_a_fault_nor_a_command_is_refused, struct fixture *f)
+TEST(only_filter_rejects_unknown_name, struct fixture *f)
 {
     struct buffer error = {0};
 
-    read_requests(f, "1:ADDJOB 1: 1:ADDJOB 1:GETJOB");
+    load_requests(f, "1:ADDJOB 1: 1:ADDJOB 1:GETJOB");
     f->plan.only = "addjob,connect,reply-lost";
     assert_true(plan_check_only(&f->plan, &error));
     f->plan.only = "ADDJOB,ACKJOB";
@@ -166,16 +165,16 @@ TEST(a_name_that_is_neither_a_fault_nor_a_command_is_refused, struct fixture *f)
     buffer_fini(&error);
 }
 
-TEST(names_are_the_same_in_any_case, struct fixture *f)
+TEST(only_filter_ignores_case, struct fixture *f)
 {
-    read_requests(f, "1:AddJob 1:GETJOB");
+    load_requests(f, "1:AddJob 1:GETJOB");
     assert_plan(f, "CLOSED,addjob", "closed at ADDJOB 1");
     assert_plan(f, "closed,Connect,Refused", "refused at connect 1");
 }
 
-TEST(a_sample_has_the_command_with_its_number, struct fixture *f)
+TEST(sample_selects_nth_occurrence, struct fixture *f)
 {
-    read_requests(f, "1:ADDJOB 1:ADDJOB 1:ADDJOB 1:GETJOB");
+    load_requests(f, "1:ADDJOB 1:ADDJOB 1:ADDJOB 1:GETJOB");
     f->plan.sample = 1;
     assert_plan(f, "closed,hang,ADDJOB", "hang at ADDJOB 1, closed at ADDJOB 1");
     f->plan.sample = 3;
@@ -184,37 +183,37 @@ TEST(a_sample_has_the_command_with_its_number, struct fixture *f)
     assert_plan(f, "closed", "closed at ADDJOB 1, closed at GETJOB 1");
 }
 
-/* ---- With a real server ---- */
+/* ---- Real servers ---- */
 
-/* Of each command the first that the test sends, and the first that a worker sends; or one that comes behind
- * another command. */
-TEST(a_real_server_is_struck_at_two_commands_of_each_kind, struct fixture *f)
+/* Each command gets at most two trials: its first use by the test and its first use by a worker. If no worker
+ * sends the command, the second trial targets a use that follows a different command. */
+TEST(real_server_limits_trials_per_command, struct fixture *f)
 {
     f->plan.is_real = true;
-    read_requests(
+    load_requests(
         f, "1:PING 1:PING 1:SET 1:SET 1:SET 2:GET/1 2:SET/1 2:GET/1 1:GET 1:LPUSH 1:LPUSH 1:SET 1:LPUSH");
     assert_plan(f, "closed",
                 "closed at PING 1, closed at SET 1, closed at GET 1, closed at SET 4, closed at GET 3, "
                 "closed at LPUSH 1, closed at LPUSH 2");
 }
 
-TEST(a_connection_that_begins_like_another_one_is_not_struck, struct fixture *f)
+TEST(similar_connections_share_one_trial, struct fixture *f)
 {
     f->plan.is_real = true;
-    read_requests(f, "1:SET 1:GET 3:SET/1 3:GET/1 5:SET/1 5:TTL/1 7:GET 7:TTL");
+    load_requests(f, "1:SET 1:GET 3:SET/1 3:GET/1 5:SET/1 5:TTL/1 7:GET 7:TTL");
     assert_plan(f, "refused", "refused at connect 1, refused at connect 3, refused at connect 7");
     assert_step(f, 2, "fault any on TTL : refuse A for 1300ms");
-    f->plan.sample = 4; /* the first again */
+    f->plan.sample = 4; /* wraps around to the first connection */
     assert_plan(f, "refused", "refused at connect 1");
 }
 
-TEST(a_sample_begins_with_what_is_most_useful, struct fixture *f)
+TEST(sample_orders_requests_by_priority, struct fixture *f)
 {
     f->plan.is_real = true;
-    read_requests(f, "1:SET 1:SET 2:SET/1 3:SET/2 1:GET");
+    load_requests(f, "1:SET 1:SET 2:SET/1 3:SET/2 1:GET");
     f->plan.sample = 1;
     assert_plan(f, "closed,hang", "hang at SET 1, closed at SET 1, hang at GET 1, closed at GET 1");
-    f->plan.sample = 2; /* what the deepest worker does comes next */
+    f->plan.sample = 2; /* the deepest worker's request ranks second */
     assert_plan(f, "closed", "closed at SET 4, closed at GET 1");
     f->plan.sample = 3;
     assert_plan(f, "closed", "closed at SET 3, closed at GET 1");
@@ -222,17 +221,17 @@ TEST(a_sample_begins_with_what_is_most_useful, struct fixture *f)
     assert_plan(f, "closed", "closed at SET 1, closed at GET 1");
 }
 
-TEST(faults_of_real_servers_have_conditions, struct fixture *f)
+TEST(real_server_faults_apply_conditionally, struct fixture *f)
 {
     static struct value unsupported[] = {{.text = {"write-lost", 10}}, {.text = {"nothing is saved", 16}}};
 
     f->plan.is_real = true;
-    read_requests(f, "1:LPUSH 2:LPUSH/1 2:GET/1 1:SET* 2:LPUSH/1");
-    assert_plan(f, "worker-killed",
-                "worker-killed at LPUSH 1, worker-killed at GET 1"); /* only workers, and only theirs count */
+    load_requests(f, "1:LPUSH 2:LPUSH/1 2:GET/1 1:SET* 2:LPUSH/1");
+    /* This fault applies only to workers, so only their requests are counted. */
+    assert_plan(f, "worker-killed", "worker-killed at LPUSH 1, worker-killed at GET 1");
     assert_step(f, 0, "fault any on LPUSH : execute-then kill");
-    assert_plan(f, "write-lost",
-                "write-lost at LPUSH 1, write-lost at LPUSH 2"); /* only what writes at once */
+    /* This fault applies only to writes that are not queued by MULTI. */
+    assert_plan(f, "write-lost", "write-lost at LPUSH 1, write-lost at LPUSH 2");
     assert_plan(f, "read-only,GET", "read-only at GET 1");
     assert_plan(f, "crash-restart,partition,leaving,all-refused", "");
     f->plan.sample = 2;
@@ -242,31 +241,31 @@ TEST(faults_of_real_servers_have_conditions, struct fixture *f)
     f->plan.unsupported = (struct value){.kind = VALUE_ARRAY, .items = unsupported, .count = 2};
     assert_plan(f, "write-lost,oom,LPUSH", "oom at LPUSH 1, oom at LPUSH 2");
 
-    /* A script is called by its title here, and by its hash where the server tells what writes. */
+    /* Trial titles use a script's short name, whereas the list of write commands includes its hash. */
     f->plan.unsupported.count = 0;
-    read_requests(f, "1:take#12ab 1:GET");
+    load_requests(f, "1:take#12ab 1:GET");
     assert_plan(f, "write-lost", "write-lost at take 1");
-    read_requests(f, "1:take#12ab 1:take#34cd"); /* two scripts with the same title */
+    load_requests(f, "1:take#12ab 1:take#34cd"); /* two scripts with the same short name */
     assert_plan(f, "closed", "closed at take#12ab 1, closed at take#34cd 1");
 }
 
-/* Disque has neither replicas nor a limit of memory that the proxy could set. */
-TEST(a_real_disque_has_fewer_faults, struct fixture *f)
+/* The proxy cannot make a Disque server a replica or set its memory limit. */
+TEST(real_disque_skips_redis_only_faults, struct fixture *f)
 {
     f->plan.is_real = true;
-    read_requests(f, "1:ADDJOB");
+    load_requests(f, "1:ADDJOB");
     assert_plan(f, "read-only,oom,write-lost,restart", "restart at ADDJOB 1");
 }
 
-/* Places are SET behind nothing, behind SET and behind GET, that of the worker, and GET. A greeting is none.
- */
-TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
+/* There are five injection points: the first SET, SET after SET, SET after GET, the worker's SET, and GET.
+ * Connection setup commands such as PING do not count. */
+TEST(coverage_distinguishes_preceding_command, struct fixture *f)
 {
     struct coverage coverage;
 
     f->plan.is_real = true;
     f->plan.sample = 1;
-    read_requests(f, "1:SET 1:SET 1:GET 1:SET 1:SET 2:SET/1 3:PING");
+    load_requests(f, "1:SET 1:SET 1:GET 1:SET 1:SET 2:SET/1 3:PING");
     assert_plan(f, "closed", "closed at SET 1, closed at GET 1, closed at PING 1");
     assert_int_equal(plan_measure_coverage(&f->plan).hit, 0);
     f->plan.trials[0].result = TRIAL_PASSED;
@@ -277,7 +276,7 @@ TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
     assert_int_equal(coverage.points, 5);
     assert_int_equal(coverage.hit, 2);
 
-    /* The next sample hits what is missed. */
+    /* The suggested occurrence selects the injection point that was missed. */
     assert_ptr_equal(coverage.missed, &f->plan.requests[5]);
     f->plan.sample = coverage.occurrence;
     assert_plan(f, "SET,closed", "closed at SET 5");
@@ -288,7 +287,7 @@ TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
     assert_ptr_equal(coverage.missed, &f->plan.requests[0]);
     assert_int_equal(coverage.occurrence, 1);
 
-    /* Who cannot connect has sent no request that could be hit. */
+    /* A refused connection carries no requests, so it covers no injection points. */
     f->plan.sample = 1;
     assert_plan(f, "refused", "refused at connect 1");
     f->plan.trials[0].result = TRIAL_PASSED;
@@ -297,13 +296,13 @@ TEST(a_place_is_a_command_and_the_one_before_it, struct fixture *f)
     assert_int_equal(plan_measure_coverage(&f->plan).hit, 0);
 }
 
-/* ---- Tests that wait for ever ---- */
+/* ---- Tests that hang ---- */
 
-TEST(a_test_that_waits_for_ever_is_not_run_again_for_the_same_reply, struct fixture *f)
+TEST(hang_skips_equivalent_trials, struct fixture *f)
 {
     struct trial *trials;
 
-    read_requests(f, "1:GET 1:GET 1:SET");
+    load_requests(f, "1:GET 1:GET 1:SET");
     assert_plan(f, "hang,reply-late,closed,GET,SET",
                 "hang at GET 1, closed at GET 1, reply-late at GET 1, hang at GET 2, closed at GET 2, "
                 "reply-late at GET 2, hang at SET 1, closed at SET 1, reply-late at SET 1");
@@ -318,8 +317,8 @@ TEST(a_test_that_waits_for_ever_is_not_run_again_for_the_same_reply, struct fixt
     assert_ptr_equal(f->plan.trials[0].first_open_ended, &f->plan.trials[1]);
 }
 
-/* What the sweep asks for at the second request of a connection to B, and at that connection. */
-TEST(each_fault_is_a_step, struct fixture *f)
+/* Checks the steps generated for the second request, which is sent to node B, and for its connection. */
+TEST(each_fault_generates_expected_step, struct fixture *f)
 {
 #define AT "fault any on ADDJOB after 1 : "
     static const struct {
@@ -346,7 +345,7 @@ TEST(each_fault_is_a_step, struct fixture *f)
         struct buffer steps = {0};
 
         f->plan.is_real = cases[i].is_real;
-        read_requests(f, "1:ADDJOB 2:ADDJOB");
+        load_requests(f, "1:ADDJOB 2:ADDJOB");
         f->plan.only = cases[i].only;
         f->plan.trials = NULL;
         f->plan.count = 0;
@@ -360,15 +359,15 @@ TEST(each_fault_is_a_step, struct fixture *f)
 #undef AT
 }
 
-/* Any of these commands shows it. */
-TEST(a_real_disque_is_known_by_its_commands, struct fixture *f)
+/* A single job command such as GETJOB or ACKJOB is enough to identify the server as Disque. */
+TEST(real_disque_is_detected_by_commands, struct fixture *f)
 {
     f->plan.is_real = true;
-    read_requests(f, "1:GETJOB");
+    load_requests(f, "1:GETJOB");
     assert_plan(f, "read-only,closed", "closed at GETJOB 1");
-    read_requests(f, "1:PING 1:ackjob");
+    load_requests(f, "1:PING 1:ackjob");
     assert_plan(f, "oom,PING", "");
-    read_requests(f, "1:PING 1:QLEN");
+    load_requests(f, "1:PING 1:QLEN");
     assert_plan(f, "oom,PING", "oom at PING 1");
 }
 

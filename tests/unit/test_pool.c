@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Replies to HELLO. What else happens when the client connects is in tests/client_scripts/connecting.txt. */
+/* Tests the handling of HELLO replies. tests/client_scripts/connecting.txt covers other connection setup. */
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
@@ -10,7 +10,7 @@
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
 
-TEST(an_empty_address_in_hello_means_the_dialled_one, struct client_fixture *f)
+TEST(empty_hello_address_defaults_to_connected_address, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
@@ -19,13 +19,13 @@ TEST(an_empty_address_in_hello_means_the_dialled_one, struct client_fixture *f)
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.node_count, 3);
-    assert_string_equal(hello.nodes[2].address, ""); /* another node's address is not known */
+    assert_string_equal(hello.nodes[2].address, ""); /* only the replying node has a default address */
     assert_string_equal(hello.nodes[0].address, "a:1");
     assert_string_equal(hello.nodes[1].address, "b:1");
     assert_int_equal(hello.version, 1);
 }
 
-TEST(malformed_replies_to_hello_are_refused, struct client_fixture *f)
+TEST(rejects_malformed_hello_replies, struct client_fixture *f)
 {
     static const char *const tables[] = {
         "+OK\r\n",
@@ -59,7 +59,7 @@ TEST(malformed_replies_to_hello_are_refused, struct client_fixture *f)
     }
 }
 
-TEST(an_address_that_is_too_long_is_refused, struct client_fixture *f)
+TEST(rejects_overlong_address, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 1});
     char table[600] = "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*4\r\n"
@@ -72,7 +72,7 @@ TEST(an_address_that_is_too_long_is_refused, struct client_fixture *f)
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
 }
 
-TEST(an_ipv6_address_is_written_in_brackets, struct client_fixture *f)
+TEST(ipv6_address_is_bracketed, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
@@ -84,8 +84,8 @@ TEST(an_ipv6_address_is_written_in_brackets, struct client_fixture *f)
     assert_int_equal(hello.nodes[0].priority, 32767);
 }
 
-/* A later version of Disque may say more about a node. */
-TEST(unknown_fields_in_hello_are_ignored, struct client_fixture *f)
+/* A future version of Disque may add fields to each node entry. */
+TEST(ignores_unknown_hello_fields, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
@@ -100,7 +100,7 @@ TEST(unknown_fields_in_hello_are_ignored, struct client_fixture *f)
     assert_int_equal(hello.nodes[0].priority, 7);
 }
 
-TEST(a_new_node_id_at_a_known_address_is_another_node, struct client_fixture *f)
+TEST(new_id_at_known_address_replaces_node, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
@@ -116,8 +116,8 @@ TEST(a_new_node_id_at_a_known_address_is_another_node, struct client_fixture *f)
     assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
 }
 
-/* The address of b now leads to a, whose list of nodes is too long. */
-TEST(a_failed_handshake_keeps_the_nodes_other_connection, struct client_fixture *f)
+/* Node b's address now reaches node a, which replies with an oversized node list. */
+TEST(failed_handshake_keeps_existing_connection, struct client_fixture *f)
 {
     enum { ROWS = 5000, ROW_MAX = 100 };
     struct disq *client;
@@ -139,8 +139,8 @@ TEST(a_failed_handshake_keeps_the_nodes_other_connection, struct client_fixture 
     assert_string_equal(scripted_requests(f->a), "NACK D-bbbbbbbb-000000000000000000000007-05a1|");
 }
 
-/* A reply to HELLO with a and `count` more nodes, numbered from `first` on. */
-static void list_strangers(struct scripted_server *server, int first, int count)
+/* Sets the server's HELLO reply to list node a and `count` other nodes, numbered from `first`. */
+static void set_hello_nodes(struct scripted_server *server, int first, int count)
 {
     static const char row[] = "*4\r\n$40\r\n%s\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\n1\r\n";
     char id[DISQ_ID_SIZE + 1] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
@@ -156,12 +156,12 @@ static void list_strangers(struct scripted_server *server, int first, int count)
     free(text);
 }
 
-TEST(nodes_that_are_gone_are_forgotten, struct client_fixture *f)
+TEST(removed_nodes_are_forgotten, struct client_fixture *f)
 {
     struct disq *client = fixture_connected(f, (struct disq_options){0});
 
     for (int i = 0; i < 5; i++) {
-        list_strangers(f->a, 2000 * i, 2000);
+        set_hello_nodes(f->a, 2000 * i, 2000);
         assert_int_equal(disq_hello(client, NULL), 0);
     }
     scripted_close_all(f->a);

@@ -7,21 +7,21 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { NUMBERS = 20 };
+enum { MAX_TASKS = 20 };
 
-/* What the processes share with this one. */
+/* State shared between the test and the worker processes. */
 struct tally {
-    int tried[NUMBERS]; /* how often each number was tried; of a large one, the last digit counts */
+    int run_counts[MAX_TASKS]; /* run count for each task, indexed by task number modulo MAX_TASKS */
     uint64_t failing, crashing;
-    uint64_t failed; /* the sum of the numbers for which on_failure was called */
+    uint64_t failed; /* sum of the task numbers passed to on_failure */
     uint64_t progress;
 };
 
-static bool try(void *ctx, uint64_t number)
+static bool task(void *ctx, uint64_t number)
 {
     struct tally *tally = ctx;
 
-    __atomic_fetch_add(&tally->tried[number % NUMBERS], 1, __ATOMIC_RELAXED);
+    __atomic_fetch_add(&tally->run_counts[number % MAX_TASKS], 1, __ATOMIC_RELAXED);
     if (number == tally->crashing)
         raise(SIGKILL);
     return number != tally->failing;
@@ -34,11 +34,11 @@ static void on_failure(void *ctx, uint64_t number)
     tally->failed += number;
 }
 
-static void on_progress(void *ctx, uint64_t tried)
+static void on_progress(void *ctx, uint64_t started)
 {
     struct tally *tally = ctx;
 
-    tally->progress = tried;
+    tally->progress = started;
 }
 
 static int setup(void **state)
@@ -52,81 +52,81 @@ static int teardown(void **state)
     return munmap(*state, sizeof(struct tally));
 }
 
-static struct process_pool processes(struct tally *tally, uint64_t count)
+static struct process_pool make_pool(struct tally *tally, uint64_t count)
 {
     return (struct process_pool){
-        .count = count, .ctx = tally, .try = try, .on_failure = on_failure, .on_progress = on_progress};
+        .count = count, .ctx = tally, .try = task, .on_failure = on_failure, .on_progress = on_progress};
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-/* After a failure, even a single process is followed by another one. */
-TEST(each_number_is_tried_once_whatever_fails, struct tally *tally)
+/* A worker that fails is replaced, even if it is the only worker in the pool. */
+TEST(each_task_runs_once_despite_failures, struct tally *tally)
 {
     for (uint64_t count = 1; count <= 3; count++) {
-        const struct process_pool some = processes(tally, count);
+        const struct process_pool pool = make_pool(tally, count);
 
         *tally = (struct tally){.failing = 5, .crashing = 12};
-        assert_int_equal(process_pool_run(&some, 3, 12), 10);
-        for (int i = 0; i < NUMBERS; i++)
-            assert_int_equal(tally->tried[i], i >= 3 && i <= 12);
+        assert_int_equal(process_pool_run(&pool, 3, 12), 10);
+        for (int i = 0; i < MAX_TASKS; i++)
+            assert_int_equal(tally->run_counts[i], i >= 3 && i <= 12);
         assert_int_equal(tally->failed, 5 + 12);
         assert_int_equal(tally->progress, 10);
     }
 }
 
-TEST(the_largest_number_is_the_last, struct tally *tally)
+TEST(range_can_end_at_uint64_max, struct tally *tally)
 {
-    const struct process_pool one = processes(tally, 1);
+    const struct process_pool pool = make_pool(tally, 1);
 
-    assert_int_equal(process_pool_run(&one, UINT64_MAX - 1, UINT64_MAX), 2);
+    assert_int_equal(process_pool_run(&pool, UINT64_MAX - 1, UINT64_MAX), 2);
 }
 
-TEST(it_may_end_at_the_first_failure_or_at_a_time, struct tally *tally)
+TEST(stops_at_first_failure_or_deadline, struct tally *tally)
 {
-    struct process_pool one = processes(tally, 1);
+    struct process_pool pool = make_pool(tally, 1);
 
     tally->failing = 5;
-    one.ends_early = true;
-    assert_int_equal(process_pool_run(&one, 1, 1000), 5);
+    pool.ends_early = true;
+    assert_int_equal(process_pool_run(&pool, 1, 1000), 5);
     assert_int_equal(tally->failed, 5);
-    one.over_at_us = 1; /* long ago */
-    assert_int_equal(process_pool_run(&one, 1, 1000), 0);
+    pool.over_at_us = 1; /* a deadline in the past */
+    assert_int_equal(process_pool_run(&pool, 1, 1000), 0);
 }
 
-static bool talk(void *ctx, uint64_t number)
+static bool noisy_task(void *ctx, uint64_t number)
 {
     fprintf(stderr, "%d", (int)number);
     return number != 2;
 }
 
-/* What was printed before comes once, and what a process says of its end not at all. */
-TEST(processes_print_nothing)
+/* Output buffered before the fork must appear only once, and the workers' stderr must be discarded. */
+TEST(workers_produce_no_output)
 {
-    struct process_pool some = processes(*state, 2);
+    struct process_pool pool = make_pool(*state, 2);
     int out = dup(STDOUT_FILENO), err = dup(STDERR_FILENO);
-    FILE *said = tmpfile();
+    FILE *output = tmpfile();
     char text[20] = "";
 
-    some.try = talk;
+    pool.try = noisy_task;
     fflush(stdout);
-    dup2(fileno(said), STDOUT_FILENO);
-    dup2(fileno(said), STDERR_FILENO);
+    dup2(fileno(output), STDOUT_FILENO);
+    dup2(fileno(output), STDERR_FILENO);
     printf("once ");
-    process_pool_run(&some, 1, 3);
+    process_pool_run(&pool, 1, 3);
     fflush(stdout);
     dup2(out, STDOUT_FILENO);
     dup2(err, STDERR_FILENO);
     close(out);
     close(err);
-    rewind(said);
-    assert_non_null(fgets(text, sizeof(text), said));
+    rewind(output);
+    assert_non_null(fgets(text, sizeof(text), output));
     assert_string_equal(text, "once ");
-    fclose(said);
+    fclose(output);
 }
 
-TEST(there_is_a_process_for_each_processor)
+TEST(default_size_equals_cpu_count)
 {
     assert_int_equal(process_pool_default_size(), sysconf(_SC_NPROCESSORS_ONLN));
 }

@@ -6,27 +6,27 @@
 
 enum { JOBS = 400 };
 
-/* A queue of one node, with jobs of random creation times. */
+/* A queue on a single node, and jobs with random creation times. */
 struct fixture {
     struct nodes *nodes;
     struct queue *queue;
     struct job *jobs[JOBS];
 };
 
-static void push_jobs(struct fixture *fixture, uint64_t different_ctimes)
+static void push_jobs(struct fixture *f, uint64_t distinct_ctimes)
 {
-    struct node *node = fixture->nodes->at[0];
+    struct node *node = f->nodes->at[0];
     struct rng rng = rng_stream(4, "test", 0);
 
     for (int i = 0; i < JOBS; i++) {
         struct job_id id = job_id_new(&rng, &node->self->id, 60, false);
         struct job *job = job_new(node, &id, JOB_ACTIVE, bytes_of("q"), bytes_of(""));
 
-        job->ctime_ns = (int64_t)rng_below(&rng, different_ctimes);
+        job->ctime_ns = (int64_t)rng_below(&rng, distinct_ctimes);
         job->etime_s = (uint32_t)node_now_s(node) + 1000;
         node_add_job(job, ADDED_COPY);
-        queue_push(fixture->queue, job);
-        fixture->jobs[i] = job;
+        queue_push(f->queue, job);
+        f->jobs[i] = job;
     }
 }
 
@@ -60,61 +60,61 @@ static void assert_in_order(const struct queue *queue, size_t count)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(jobs_can_be_removed_from_anywhere, struct fixture *fixture)
+TEST(jobs_can_be_removed_at_any_position, struct fixture *f)
 {
-    push_jobs(fixture, 1000000);
+    push_jobs(f, 1000000);
 
     for (int i = 0; i < JOBS; i += 2)
-        queue_remove(fixture->jobs[i]);
-    assert_in_order(fixture->queue, JOBS / 2);
+        queue_remove(f->jobs[i]);
+    assert_in_order(f->queue, JOBS / 2);
     for (int i = 1; i < JOBS; i += 2)
-        queue_remove(fixture->jobs[i]);
-    assert_in_order(fixture->queue, 0);
+        queue_remove(f->jobs[i]);
+    assert_in_order(f->queue, 0);
 }
 
-/* There may be a million younger ones. */
-TEST(the_oldest_job_is_queued_again_without_moving_others, struct fixture *fixture)
+/* Requeuing an old job must be cheap, because the queue may hold a million newer jobs. */
+TEST(requeuing_oldest_job_rarely_moves_others, struct fixture *f)
 {
-    const struct job_array *jobs = &fixture->queue->jobs;
+    const struct job_array *jobs = &f->queue->jobs;
     struct job *fetched[JOBS * 3 / 4], *youngest;
     int moves = 0;
 
-    push_jobs(fixture, 1000000);
+    push_jobs(f, 1000000);
     for (size_t i = 0; i < ARRAY_LEN(fetched); i++)
-        fetched[i] = queue_fetch(fixture->queue);
-    youngest = queue_job(fixture->queue, jobs->count - 1);
+        fetched[i] = queue_fetch(f->queue);
+    youngest = queue_job(f->queue, jobs->count - 1);
     queue_remove(youngest);
-    queue_push(fixture->queue, youngest);
+    queue_push(f->queue, youngest);
 
     for (size_t i = ARRAY_LEN(fetched); i-- > 0;) {
         struct job *const *before = &jobs->slots[jobs->start + jobs->count - 1];
 
-        queue_push(fixture->queue, fetched[i]);
+        queue_push(f->queue, fetched[i]);
         moves += &jobs->slots[jobs->start + jobs->count - 1] != before;
     }
 
-    assert_in_order(fixture->queue, JOBS);
+    assert_in_order(f->queue, JOBS);
     assert_in_range(moves, 0, 5);
 }
 
-/* Other processes may want more than 100. A request for none gets one (B-01). */
-TEST(a_node_gets_as_many_jobs_as_it_wants_up_to_half, struct fixture *fixture)
+/* Remote nodes may request more than 100 jobs. A request for zero jobs receives one (B-01). */
+TEST(needjobs_exports_at_most_half_of_queue, struct fixture *f)
 {
     static const struct {
-        uint32_t wanted;
-        size_t left;
+        uint32_t requested;
+        size_t remaining;
     } rows[] = {{150, 250}, {0, 249}, {125, 125}, {UINT32_MAX, 63}, {31, 32}, {31, 16}};
-    struct node *node = fixture->nodes->at[0];
+    struct node *node = f->nodes->at[0];
     struct node_id id = {"0123456789012345678901234567890123456789"};
     struct peer *sender = peer_add(node, &id, &(struct address){.bus_index = 1, .port = 7712});
 
-    push_jobs(fixture, 40);
+    push_jobs(f, 40);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct message *message = message_about_queue(MSG_NEEDJOBS, bytes_of("q"), rows[i].wanted);
+        struct message *message = message_about_queue(MSG_NEEDJOBS, bytes_of("q"), rows[i].requested);
 
         federation_on_needjobs(node, sender, message);
         message->base.free(&message->base);
-        assert_int_equal(fixture->queue->jobs.count, rows[i].left);
+        assert_int_equal(f->queue->jobs.count, rows[i].remaining);
     }
 }
 

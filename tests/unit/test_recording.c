@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a recording looks like. That it can be replayed is tested by test_save.c and test_record_replay.c. */
+/* Tests the text of recorded transcripts. Replay is tested in test_save.c and test_record_replay.c. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/recording.h"
 #include "tests/support/test.h"
@@ -8,63 +8,63 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A client, and what it does after `wait_ms`: with NULL it closes its connection. Or a step; with ! it fails.
- */
-struct act {
+/* An input to apply after `wait_ms`. The client sends `text`, or disconnects if `text` is NULL. If
+ * `client` is NULL, `text` is a step, and a leading "!" means that the step is expected to fail. */
+struct test_input {
     int wait_ms;
     const char *client, *text;
 };
 
 #define ID "D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1"
 
-enum { CLIENTS_MAX = 8, ACTS_MAX = 8 };
+enum { CLIENTS_MAX = 8, INPUTS_MAX = 8 };
 
-static void play(struct mockd *cluster, const struct act *acts, size_t count)
+static void run_script(struct mockd *cluster, const struct test_input *inputs, size_t count)
 {
     struct mockd_conn *conns[CLIENTS_MAX] = {0};
     const char *names[CLIENTS_MAX] = {0};
 
     for (size_t i = 0, at; i < count; i++) {
-        assert_int_equal(mockd_advance(cluster, acts[i].wait_ms * INT64_C(1000)), 0);
-        if (acts[i].client == NULL) {
-            bool fails = acts[i].text[0] == '!';
+        assert_int_equal(mockd_advance(cluster, inputs[i].wait_ms * INT64_C(1000)), 0);
+        if (inputs[i].client == NULL) {
+            bool fails = inputs[i].text[0] == '!';
 
-            assert_int_equal(mockd_step(cluster, acts[i].text + fails), fails ? MOCKD_FAILED : 0);
+            assert_int_equal(mockd_step(cluster, inputs[i].text + fails), fails ? MOCKD_FAILED : 0);
             continue;
         }
-        for (at = 0; names[at] != NULL && strcmp(names[at], acts[i].client) != 0; at++)
+        for (at = 0; names[at] != NULL && strcmp(names[at], inputs[i].client) != 0; at++)
             ;
         if (names[at] == NULL)
-            conns[at] = mockd_connect(cluster, acts[i].client);
-        names[at] = acts[i].text != NULL ? acts[i].client : "";
-        if (acts[i].text == NULL) {
+            conns[at] = mockd_connect(cluster, inputs[i].client);
+        names[at] = inputs[i].text != NULL ? inputs[i].client : "";
+        if (inputs[i].text == NULL) {
             mockd_close(conns[at]);
             continue;
         }
-        mockd_send(conns[at], acts[i].text, strlen(acts[i].text));
+        mockd_send(conns[at], inputs[i].text, strlen(inputs[i].text));
         mockd_send(conns[at], "\r\n", 2);
         assert_int_equal(mockd_advance(cluster, 0), 0);
     }
 }
 
-static void assert_transcript(const struct act *acts, size_t count, const char *expected)
+static void assert_transcript(const struct test_input *inputs, size_t count, const char *expected)
 {
     struct mockd_options options = {
         .nodes = 2, .no_jitter = true, .record = true, .config = "maxmemory 1gb\nhz 20\n"};
     struct mockd *cluster = mockd_new(&options);
     char *text;
 
-    play(cluster, acts, count);
+    run_script(cluster, inputs, count);
     text = mockd_transcript(cluster);
     assert_string_equal(text, expected);
     free(text);
     mockd_free(cluster);
 }
 
-/* B.v gets the job after 2 ms, as A has to hand it over. So the replay has only 18 ms to wait after that. */
-TEST_NO_FIXTURE(a_transcript_has_requests_replies_steps_and_times)
+/* Transferring the job from node A to client B.v takes 2 ms, so the replay waits only the remaining 18 ms. */
+TEST_NO_FIXTURE(records_requests_replies_steps_and_waits)
 {
-    static const struct act acts[] = {
+    static const struct test_input inputs[] = {
         {0, "A.w", "ADDJOB mail \"tea for two\" 0 REPLICATE 1"},
         {1000, "B.v", "GETJOB FROM mail"},
         {20, NULL, "fault A.w on QLEN : close"},
@@ -77,7 +77,7 @@ TEST_NO_FIXTURE(a_transcript_has_requests_replies_steps_and_times)
         {0, "A.y", "GETJOB FROM none"},
     };
 
-    assert_transcript(acts, ARRAY_LEN(acts),
+    assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 8 requests in 3520ms\n"
                       "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> ADDJOB mail \"tea for two\" 0 REPLICATE 1\n"
@@ -109,11 +109,11 @@ TEST_NO_FIXTURE(a_transcript_has_requests_replies_steps_and_times)
                       "A.y close\n");
 }
 
-/* What differs in each run has a name, or any reply is accepted. Bytes that are no request may have a
- * password: others with the same error take their place. */
-TEST_NO_FIXTURE(a_transcript_does_not_depend_on_ids_ports_and_passwords)
+/* Values that vary between runs are replaced by variables or left unchecked. A malformed request may contain
+ * a password, so it is replaced by other bytes that cause the same error. */
+TEST_NO_FIXTURE(transcript_omits_variable_values_and_passwords)
 {
-    static const struct act acts[] = {
+    static const struct test_input inputs[] = {
         {0, "A.w", "CLIENT SETINFO lib-name x"},
         {0, "A.w", "CLUSTER MYID"},
         {0, "A.w", "TIME"},
@@ -123,7 +123,7 @@ TEST_NO_FIXTURE(a_transcript_does_not_depend_on_ids_ports_and_passwords)
         {0, "A.x", "PING \"sesame"},
     };
 
-    assert_transcript(acts, ARRAY_LEN(acts),
+    assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 5 requests in 0ms\n"
                       "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> CLUSTER MYID\n"
@@ -140,11 +140,11 @@ TEST_NO_FIXTURE(a_transcript_does_not_depend_on_ids_ports_and_passwords)
                       "  -ERR Protocol error: unbalanced quotes in request\n");
 }
 
-/* Two clients have the same name at the same time. Of an error with an ID only the code is expected, as an
- * expected error has no variables. */
-TEST_NO_FIXTURE(a_transcript_has_one_name_for_each_connection)
+/* Two concurrent clients with the same name get distinct names in the transcript. An error that contains a
+ * job ID is reduced to its code, because error patterns cannot contain variables. */
+TEST_NO_FIXTURE(each_connection_gets_unique_name)
 {
-    static const struct act acts[] = {
+    static const struct test_input inputs[] = {
         {0, "A", "CLIENT SETNAME w"},
         {0, "127.0.0.1:7711", "CLIENT SETNAME w"},
         {0, NULL, "fault A on QLEN : error \"-NOJOB D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1\""},
@@ -152,7 +152,7 @@ TEST_NO_FIXTURE(a_transcript_has_one_name_for_each_connection)
         {0, "127.0.0.1:7711", "QLEN q"},
     };
 
-    assert_transcript(acts, ARRAY_LEN(acts),
+    assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 4 requests in 0ms\n"
                       "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> CLIENT SETNAME w\n"
@@ -167,7 +167,7 @@ TEST_NO_FIXTURE(a_transcript_has_one_name_for_each_connection)
                       "  0\n");
 }
 
-TEST_NO_FIXTURE(a_transcript_has_requests_that_no_node_got)
+TEST_NO_FIXTURE(records_refused_requests)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.record = true});
     char *text;
@@ -183,14 +183,14 @@ TEST_NO_FIXTURE(a_transcript_has_requests_that_no_node_got)
     mockd_free(cluster);
 }
 
-/* Each row: what clients and steps do, and the whole text. */
-TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
+/* Each row lists a sequence of input and the complete transcript that they must produce. */
+TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
 {
     static const struct {
-        struct act acts[ACTS_MAX];
+        struct test_input inputs[INPUTS_MAX];
         const char *text;
     } rows[] = {
-        /* A step that has failed is a comment. */
+        /* A failed step is recorded as a comment. */
         {{{0, NULL, "fault f = A on PING optional : close"},
           {0, NULL, "!hits f 1 within 2s"},
           {0, NULL, "hits f 0"}},
@@ -202,7 +202,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "# hits f 1 within 2s\n"
          "hits f 0\n"},
 
-        /* A step that waits comes after what it has waited for. */
+        /* A blocking step is recorded after the time that it spent waiting. */
         {{{0, "A.w", "ADDJOB q b 0 REPLICATE 1"},
           {0, NULL, "consume A queue=q count=1 work=2s"},
           {0, NULL, "drain within 9s"},
@@ -216,7 +216,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "drain within 9s\n"
          "expect A ACKJOB\n"},
 
-        /* The end of a fault is a part of its step. Of `chaos`, only what it did. */
+        /* A timed fault is recorded as one step, and `chaos` is replaced by the faults that it injected. */
         {{{0, NULL, "partition A | B for 2s"}, {0, NULL, "crash B for 1500us"}, {3000, NULL, "heal"}},
          "# Recorded by mockd: 0 requests in 3s\n"
          "cluster 2 seed=1 jitter=off link_delay=1ms\n"
@@ -242,7 +242,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "wait 68ms\n"
          "settle\n"},
 
-        /* These arguments may be passwords. */
+        /* Arguments that may be passwords are replaced or omitted. */
         {{{0, "A.w", "AUTH sesame"},
           {0, NULL, "expect A AUTH sesame"},
           {0, NULL, "expect A config set requirepass x0"},
@@ -269,7 +269,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "# This step failed: expected an earlier ADDJOB, got none\n"
          "# drain \"\\\"q\\\"\" within 0s\n"},
 
-        /* An ID has a name once a reply has had it. */
+        /* A job ID is replaced by a variable once it has appeared in a reply. */
         {{{0, "A.w", "QLEN " ID},
           {0, "A.w", "ADDJOB q " ID " 0 REPLICATE 1"},
           {0, "A.w", "QPEEK q 1"},
@@ -306,7 +306,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "A.w> QPEEK q 1\n"
          "  [[\"q\", $job1, \"say \\\"${job2}\"]]\n"},
 
-        /* Values and strings stay as they are. */
+        /* Values and quoted strings keep their meaning in the transcript. */
         {{{0, NULL, "fault A on PING optional : reply [1, \"a b\"]"},
           {0, NULL, "expect A QLEN '/a b/' /ab/ '\"a b\"' x0"},
           {0, NULL, "wait 1500us"},
@@ -319,7 +319,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "A.w> QLEN \"a b\"\n"
          "  0\n"},
 
-        /* Several requests at once. */
+        /* Pipelined requests are recorded individually. */
         {{{0, "A.w", "PING\r\nGETJOB TIMEOUT 900 FROM q\r\nPING"},
           {0, "A.v", "PING\r\nQLEN q"},
           {2000, "A.w", "QLEN r"}},
@@ -365,7 +365,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "B.w> PING\n"
          "  +PONG\n"},
 
-        /* A monitor is left out. */
+        /* Connections that run MONITOR are omitted. */
         {{{0, "A", "MONITOR"}, {0, "A.w", "PING"}, {0, "A", NULL}, {0, "A.w", "QLEN q"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
          "cluster 2 seed=1 jitter=off link_delay=1ms\n"
@@ -374,7 +374,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "A.w> QLEN q\n"
          "  0\n"},
 
-        /* Connections are closed if the replay would differ otherwise. */
+        /* A disconnect is recorded only if it affects the replay. */
         {{{0, "A", "PING"}, {0, "A", NULL}, {0, "B", "GETJOB FROM q"}, {5, "B", NULL}, {5, "B.x", "PING"}},
          "# Recorded by mockd: 3 requests in 10ms\n"
          "cluster 2 seed=1 jitter=off link_delay=1ms\n"
@@ -398,7 +398,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "A.w> PING\n"
          "  +PONG\n"},
 
-        /* A scenario cannot have this name. */
+        /* A client name that is invalid in a scenario is replaced by a number. */
         {{{0, "A", "CLIENT SETNAME Ada"}, {0, "A", "PING"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
          "cluster 2 seed=1 jitter=off link_delay=1ms\n"
@@ -407,7 +407,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "A.1> PING\n"
          "  +PONG\n"},
 
-        /* scn has to wait for more than a minute. A fault is left at the end. */
+        /* A wait of over a minute adds reply_timeout=, and an unused fault adds allow_unfinished=yes. */
         {{{0, "A.w", "GETJOB TIMEOUT 50000 FROM q"},
           {0, "A.v", "GETJOB TIMEOUT 90000 FROM q"},
           {95000, "A.w", "GETJOB TIMEOUT 70000 FROM q"},
@@ -426,7 +426,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
          "wait 9900ms\n"
          "fault f = B on QLEN : close\n"},
 
-        /* What client libraries send for each connection. */
+        /* The setup commands that client libraries send on every connection are omitted. */
         {{{0, "A.w", "CLIENT SETINFO a b"},
           {0, "A.w", "CLIENT MAINT_NOTIFICATIONS ON"},
           {0, "A.w", "CLUSTER FORGET x"},
@@ -446,27 +446,28 @@ TEST_NO_FIXTURE(a_transcript_has_what_a_replay_needs)
         size_t count = 0;
         char *text;
 
-        while (count < ACTS_MAX && (rows[i].acts[count].text != NULL || rows[i].acts[count].client != NULL))
+        while (count < INPUTS_MAX &&
+               (rows[i].inputs[count].text != NULL || rows[i].inputs[count].client != NULL))
             count++;
-        play(cluster, rows[i].acts, count);
+        run_script(cluster, rows[i].inputs, count);
         text = mockd_transcript(cluster);
         if (strcmp(text, rows[i].text) != 0)
-            fail_msg("%s\nexpected:\n%s\ngot:\n%s", rows[i].acts[0].text, rows[i].text, text);
+            fail_msg("%s\nexpected:\n%s\ngot:\n%s", rows[i].inputs[0].text, rows[i].text, text);
         free(text);
-        text = mockd_transcript(cluster); /* the first has changed nothing */
+        text = mockd_transcript(cluster); /* generating a transcript has no side effects */
         assert_string_equal(text, rows[i].text);
         free(text);
         mockd_free(cluster);
     }
 }
 
-/* The transcript of one request ends like this. */
-static void assert_ends(const struct mockd_options *options, const char *request, const char *expected)
+/* Records a single request and asserts that the transcript ends with `expected`. */
+static void assert_tail(const struct mockd_options *options, const char *request, const char *expected)
 {
     struct mockd *cluster = mockd_new(options);
     char *text;
 
-    play(cluster, &(struct act){.client = "A.w", .text = request}, 1);
+    run_script(cluster, &(struct test_input){.client = "A.w", .text = request}, 1);
     text = mockd_transcript(cluster);
     if (strlen(text) < strlen(expected) || strcmp(text + strlen(text) - strlen(expected), expected) != 0)
         fail_msg("expected %s at the end of:\n%s", expected, text);
@@ -474,8 +475,8 @@ static void assert_ends(const struct mockd_options *options, const char *request
     mockd_free(cluster);
 }
 
-/* Without a line for the reply, a scenario accepts any but an error. */
-TEST_NO_FIXTURE(any_reply_is_expected_where_it_may_differ)
+/* If a request has no reply line, the scenario accepts any reply except an error. */
+TEST_NO_FIXTURE(variable_replies_are_left_unchecked)
 {
     static const char *const requests[] = {"TIME",          "INFO",  "HELLO", "CLIENT LIST", "CLUSTER INFO",
                                            "CLUSTER NODES", "JSCAN", "QSCAN", "COMMAND"};
@@ -484,16 +485,16 @@ TEST_NO_FIXTURE(any_reply_is_expected_where_it_may_differ)
 
     for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
         snprintf(expected, sizeof(expected), "\nA.w> %s\n", requests[i]);
-        assert_ends(&options, requests[i], expected);
+        assert_tail(&options, requests[i], expected);
     }
-    assert_ends(&options, "CLIENT GETNAME", "A.w> CLIENT GETNAME\n  nil\n");
-    assert_ends(&options, "QLEN q", "\nA.w> QLEN q\n  0\n");
+    assert_tail(&options, "CLIENT GETNAME", "A.w> CLIENT GETNAME\n  nil\n");
+    assert_tail(&options, "QLEN q", "\nA.w> QLEN q\n  0\n");
 }
 
-/* What a fault holds back comes in the replay when it came here. */
-TEST_NO_FIXTURE(a_transcript_has_replies_where_they_were_sent)
+/* A reply delayed by a fault is recorded at the time it was sent, so that the replay has the same timing. */
+TEST_NO_FIXTURE(delayed_replies_are_recorded_when_sent)
 {
-    static const struct act acts[] = {
+    static const struct test_input inputs[] = {
         {0, NULL, "fault A on PING x2 : delay 20ms"},
         {0, NULL, "fault A on QLEN x2 : late"},
         {0, NULL, "fault any on SHOW : hang"},
@@ -507,7 +508,7 @@ TEST_NO_FIXTURE(a_transcript_has_replies_where_they_were_sent)
         {1, "A.w", "PING"},
     };
 
-    assert_transcript(acts, ARRAY_LEN(acts),
+    assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 7 requests in 36ms\n"
                       "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "fault A on PING x2 : delay 20ms\n"
@@ -545,10 +546,10 @@ TEST_NO_FIXTURE(a_transcript_has_replies_where_they_were_sent)
                       "A.z close\n");
 }
 
-/* The node reads its clients in turn when it goes on. */
-TEST_NO_FIXTURE(a_transcript_has_what_came_while_a_node_stood_still)
+/* After a node is thawed, it reads pending requests one client at a time. */
+TEST_NO_FIXTURE(records_requests_sent_to_frozen_node)
 {
-    static const struct act acts[] = {
+    static const struct test_input inputs[] = {
         {0, "A.w", "PING"},
         {0, NULL, "freeze A"},
         {5, "A.x", "ADDJOB mail one 0 REPLICATE 1"},
@@ -559,7 +560,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_came_while_a_node_stood_still)
         {5, "A.w", "QLEN mail"},
     };
 
-    assert_transcript(acts, ARRAY_LEN(acts),
+    assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 5 requests in 30ms\n"
                       "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> PING\n"
@@ -583,7 +584,7 @@ TEST_NO_FIXTURE(a_transcript_has_what_came_while_a_node_stood_still)
                       "  2\n");
 }
 
-TEST_NO_FIXTURE(a_cluster_that_is_not_recorded_has_no_transcript)
+TEST_NO_FIXTURE(transcript_is_null_without_recording)
 {
     struct mockd *cluster = mockd_new(NULL);
 
@@ -591,7 +592,7 @@ TEST_NO_FIXTURE(a_cluster_that_is_not_recorded_has_no_transcript)
     mockd_free(cluster);
 }
 
-TEST_NO_FIXTURE(a_transcript_begins_with_the_options_of_the_cluster)
+TEST_NO_FIXTURE(transcript_starts_with_cluster_options)
 {
     const struct mockd_options options = {.nodes = 3,
                                           .seed = 7,
@@ -601,25 +602,25 @@ TEST_NO_FIXTURE(a_transcript_begins_with_the_options_of_the_cluster)
                                           .config = "hz 20",
                                           .record = true};
 
-    assert_ends(&options, "PING",
+    assert_tail(&options, "PING",
                 "\ncluster 3 seed=7 jitter=off joined=no link_delay=5ms config.hz=20\nA.w> PING\n  +PONG\n");
-    assert_ends(&(struct mockd_options){.record = true, .config = "requirepass sesame\nhz 20\n"},
+    assert_tail(&(struct mockd_options){.record = true, .config = "requirepass sesame\nhz 20\n"},
                 "AUTH sesame",
                 "\ncluster 1 seed=1 link_delay=1ms config.requirepass=password1 config.hz=20\n"
                 "A.w> AUTH password1\n  +OK\n");
 }
 
-/* Somebody else has sent a request since. */
-TEST_NO_FIXTURE(a_transcript_has_a_fault_at_the_request_that_it_has_hit)
+/* The fault annotates the request that it hit, even though another client has sent a request since then. */
+TEST_NO_FIXTURE(fault_annotates_request_that_it_hit)
 {
-    static const struct act acts[] = {
+    static const struct test_input inputs[] = {
         {0, "A.w", "GETJOB FROM mail"},
         {0, "A.v", "PING"},
         {0, NULL, "fault A.w on GETJOB : close"},
         {0, "A.v", "ADDJOB mail tea 0 REPLICATE 1"},
     };
 
-    assert_transcript(acts, ARRAY_LEN(acts),
+    assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 3 requests in 0ms\n"
                       "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "# Hit by fault A.w on GETJOB : close\n"
@@ -634,9 +635,9 @@ TEST_NO_FIXTURE(a_transcript_has_a_fault_at_the_request_that_it_has_hit)
                       "  $job1\n");
 }
 
-/* It keeps 16 MB: eight of these requests with their replies, which are as long. Its first lines say what is
- * missing. */
-TEST_NO_FIXTURE(a_long_recording_counts_the_requests_that_are_missing)
+/* A recording holds 16 MB, which is enough for eight 1 MB requests and their equally large replies. Older
+ * requests are dropped and counted so that the transcript header can report them. */
+TEST_NO_FIXTURE(long_recording_counts_dropped_requests)
 {
     enum { BODY = 1 << 20 };
     static const char ping[] = "*2\r\n$4\r\nPING\r\n$1048576\r\n";
