@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The default environment: addresses and sockets. This file replaces getaddrinfo, recv and poll. */
+/* Tests name resolution and socket I/O in the default environment. Overrides getaddrinfo, recv and poll. */
 #include "client/disq.h"
 #include "tests/support/test.h"
 
@@ -20,11 +20,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-enum { SIZE = 2 };
+enum { MAX_ADDRESSES = 2 };
 
-static sem_t name_server; /* "slow" is resolved after sem_post */
+static sem_t resolver_gate; /* posted to let the lookup of "slow" finish */
 
-/* Resolves "many" to more addresses than the client asks for, and no other name. */
+/* Resolves "many" and "slow" to more addresses than the caller has room for. Other names fail to resolve. */
 int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **found)
 {
     static struct sockaddr_in v4 = {.sin_family = AF_INET};
@@ -41,11 +41,11 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
         {.ai_family = AF_INET, .ai_addr = (struct sockaddr *)&v4, .ai_addrlen = sizeof(v4)},
     };
 
-    assert_int_equal(hints->ai_socktype, SOCK_STREAM); /* otherwise each address comes several times */
+    assert_int_equal(hints->ai_socktype, SOCK_STREAM); /* avoids one result per socket type */
     if (hints->ai_flags & AI_NUMERICHOST)
         return EAI_NONAME;
     if (strcmp(host, "slow") == 0)
-        sem_wait(&name_server);
+        sem_wait(&resolver_gate);
     v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     v4.sin_port = v6.sin6_port = htons((in_port_t)atoi(port));
     *found = list;
@@ -56,9 +56,9 @@ void freeaddrinfo(struct addrinfo *found)
 {
 }
 
-static int blocking_calls;  /* how often recv was called in a way that may block */
-static bool recv_times_out; /* these calls end without a byte */
-static int poll_timeout;    /* of the last call */
+static int blocking_calls;  /* number of recv calls without MSG_DONTWAIT */
+static bool recv_times_out; /* if true, blocking recv calls fail with EAGAIN */
+static int poll_timeout;    /* timeout passed to the last poll call */
 
 ssize_t recv(int fd, void *bytes, size_t size, int flags)
 {
@@ -71,10 +71,10 @@ ssize_t recv(int fd, void *bytes, size_t size, int flags)
 
 int poll(struct pollfd *fds, nfds_t count, int timeout)
 {
-    const struct timespec left = {.tv_sec = timeout / 1000, .tv_nsec = timeout % 1000 * 1000000};
+    const struct timespec remaining = {.tv_sec = timeout / 1000, .tv_nsec = timeout % 1000 * 1000000};
 
     poll_timeout = timeout;
-    return ppoll(fds, count, timeout >= 0 ? &left : NULL, NULL);
+    return ppoll(fds, count, timeout >= 0 ? &remaining : NULL, NULL);
 }
 
 static int resolve(const char *address, char (*found)[DISQ_ADDRESS_SIZE])
@@ -82,67 +82,67 @@ static int resolve(const char *address, char (*found)[DISQ_ADDRESS_SIZE])
     struct disq_env env;
 
     disq_env_default(&env);
-    return env.resolve(env.ctx, address, found, SIZE);
+    return env.resolve(env.ctx, address, found, MAX_ADDRESSES);
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST_NO_FIXTURE(a_host_name_resolves_to_all_its_addresses_in_order)
+TEST_NO_FIXTURE(host_name_resolves_to_addresses_in_order)
 {
-    char found[SIZE][DISQ_ADDRESS_SIZE];
+    char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 
-    assert_int_equal(resolve("many:7711", found), SIZE);
+    assert_int_equal(resolve("many:7711", found), MAX_ADDRESSES);
     assert_string_equal(found[0], "127.0.0.1:7711");
     assert_string_equal(found[1], "[::1]:7711");
 }
 
-TEST_NO_FIXTURE(an_address_in_brackets_is_looked_up_without_them)
+TEST_NO_FIXTURE(resolve_strips_brackets)
 {
-    char found[SIZE][DISQ_ADDRESS_SIZE];
+    char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 
-    assert_int_equal(resolve("[many]:7711", found), SIZE);
+    assert_int_equal(resolve("[many]:7711", found), MAX_ADDRESSES);
     assert_string_equal(found[0], "127.0.0.1:7711");
     assert_int_equal(resolve("[manyx:7711", found), DISQ_REFUSED);
 }
 
-TEST_NO_FIXTURE(an_address_without_a_port_has_disques)
+TEST_NO_FIXTURE(port_defaults_to_7711)
 {
-    char found[SIZE][DISQ_ADDRESS_SIZE];
+    char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 
-    assert_int_equal(resolve("many", found), SIZE);
+    assert_int_equal(resolve("many", found), MAX_ADDRESSES);
     assert_string_equal(found[0], "127.0.0.1:7711");
-    assert_int_equal(resolve("[many]", found), SIZE);
+    assert_int_equal(resolve("[many]", found), MAX_ADDRESSES);
 }
 
-TEST_NO_FIXTURE(a_unix_path_resolves_to_itself)
+TEST_NO_FIXTURE(unix_path_resolves_to_itself)
 {
-    char found[SIZE][DISQ_ADDRESS_SIZE];
+    char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 
     assert_int_equal(resolve("unix:/run/disque", found), 1);
     assert_string_equal(found[0], "unix:/run/disque");
 }
 
-TEST_NO_FIXTURE(an_invalid_address_does_not_resolve)
+TEST_NO_FIXTURE(resolve_rejects_invalid_address)
 {
-    char found[SIZE][DISQ_ADDRESS_SIZE];
+    char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 
     assert_int_equal(resolve("unknown:7711", found), DISQ_REFUSED);
     assert_int_equal(resolve("many:", found), DISQ_INVALID);
     assert_int_equal(resolve(":7711", found), DISQ_INVALID);
 }
 
-/* There is no server at the address: so the call ends as soon as the name is resolved. */
-TEST_NO_FIXTURE(a_name_does_not_block_an_event_loop)
+/* No server listens on this port, so the call fails as soon as the name is resolved. */
+TEST_NO_FIXTURE(name_lookup_does_not_block_event_loop)
 {
     struct disq *client = disq_new(&(struct disq_options){.nodes = "slow:1", .connect_attempts = 1});
 
-    sem_init(&name_server, 0, 0);
+    sem_init(&resolver_gate, 0, 0);
     assert_int_equal(disq_use_event_loop(client), 0);
     assert_int_equal(disq_ping_start(client), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN);
     assert_true(disq_next_deadline(client) > disq_now_us(client) - 1000000);
-    sem_post(&name_server);
+    sem_post(&resolver_gate);
     disq_wait(client);
     assert_int_equal(disq_finish(client), DISQ_CANNOT_CONNECT);
     assert_string_equal(disq_error_text(client), disq_strerror(DISQ_REFUSED));
@@ -152,11 +152,11 @@ TEST_NO_FIXTURE(a_name_does_not_block_an_event_loop)
     disq_use_event_loop(client);
     disq_ping_start(client);
     disq_process(client);
-    disq_free(client); /* while the thread waits */
-    sem_post(&name_server);
+    disq_free(client); /* the resolver thread is still blocked */
+    sem_post(&resolver_gate);
 }
 
-/* A connection of the environment, and its other end. */
+/* A Unix socket connection opened through the environment, along with its server end. */
 struct pair {
     struct disq_env env;
     char path[sizeof("unix:/tmp/test-env-XXXXXX/socket")];
@@ -199,8 +199,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* A TCP socket at any port. Its address has the name "many". */
-static int bind_somewhere(char *text)
+/* Binds a TCP socket to an ephemeral port and writes "many:PORT" to `text`. Returns the socket. */
+static int bind_ephemeral_port(char *text)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof(address);
@@ -212,7 +212,7 @@ static int bind_somewhere(char *text)
     return listener;
 }
 
-static int option(int handle, int level, int name)
+static int sockopt(int handle, int level, int name)
 {
     socklen_t size = sizeof(int);
     int value = 0;
@@ -221,10 +221,10 @@ static int option(int handle, int level, int name)
     return value;
 }
 
-TEST_NO_FIXTURE(keepalive_detects_nodes_that_vanish)
+TEST_NO_FIXTURE(connect_enables_keepalive_and_nodelay)
 {
     char text[DISQ_ADDRESS_SIZE];
-    int listener = bind_somewhere(text), handle;
+    int listener = bind_ephemeral_port(text), handle;
     struct disq_env env;
 
     assert_int_equal(listen(listener, 1), 0);
@@ -233,27 +233,28 @@ TEST_NO_FIXTURE(keepalive_detects_nodes_that_vanish)
 
     assert_true(handle >= 0);
     assert_true(fcntl(handle, F_GETFD) & FD_CLOEXEC);
-    assert_int_equal(option(handle, SOL_SOCKET, SO_KEEPALIVE), 1);
-    assert_int_equal(option(handle, IPPROTO_TCP, TCP_KEEPIDLE) + option(handle, IPPROTO_TCP, TCP_KEEPINTVL) *
-                                                                     option(handle, IPPROTO_TCP, TCP_KEEPCNT),
+    assert_int_equal(sockopt(handle, SOL_SOCKET, SO_KEEPALIVE), 1);
+    assert_int_equal(sockopt(handle, IPPROTO_TCP, TCP_KEEPIDLE) +
+                         sockopt(handle, IPPROTO_TCP, TCP_KEEPINTVL) *
+                             sockopt(handle, IPPROTO_TCP, TCP_KEEPCNT),
                      120); /* seconds */
-    assert_int_equal(option(handle, IPPROTO_TCP, TCP_NODELAY), 1);
+    assert_int_equal(sockopt(handle, IPPROTO_TCP, TCP_NODELAY), 1);
     env.close(env.ctx, handle);
     close(listener);
 }
 
-/* Nobody listens there. */
-TEST_NO_FIXTURE(an_address_that_refuses_is_told_from_a_lost_connection)
+/* The socket is bound but not listening, so the kernel refuses the connection. */
+TEST_NO_FIXTURE(closed_port_reports_connection_refused)
 {
     char text[DISQ_ADDRESS_SIZE], byte;
-    int port = bind_somewhere(text);
+    int port = bind_ephemeral_port(text);
     struct disq_ready ready = {.events = DISQ_READABLE};
     struct disq_env env;
     ssize_t rc;
 
     disq_env_default(&env);
     rc = ready.handle = env.connect(env.ctx, text);
-    if (rc >= 0) { /* the kernel says so later */
+    if (rc >= 0) { /* a non-blocking connect may report the error later */
         assert_int_equal(env.wait(env.ctx, &ready, 1, DISQ_NEVER), 1);
         assert_true(ready.revents & DISQ_READABLE);
         rc = env.recv(env.ctx, ready.handle, &byte, 1);
@@ -263,17 +264,17 @@ TEST_NO_FIXTURE(an_address_that_refuses_is_told_from_a_lost_connection)
     close(port);
 }
 
-TEST_NO_FIXTURE(a_unix_path_must_fit_into_its_address)
+TEST_NO_FIXTURE(connect_checks_unix_path_length)
 {
-    enum { ROOM = sizeof(((struct sockaddr_un *)NULL)->sun_path) };
-    char text[5 + ROOM + 1];
+    enum { PATH_SIZE = sizeof(((struct sockaddr_un *)NULL)->sun_path) };
+    char text[5 + PATH_SIZE + 1];
     struct disq_env env;
 
     disq_env_default(&env);
-    snprintf(text, sizeof(text), "unix:/%0*d", ROOM - 1, 0);
+    snprintf(text, sizeof(text), "unix:/%0*d", PATH_SIZE - 1, 0);
     assert_int_equal(env.connect(env.ctx, text), DISQ_INVALID);
     text[strlen(text) - 1] = '\0';
-    assert_int_equal(env.connect(env.ctx, text), DISQ_REFUSED); /* there is no such file */
+    assert_int_equal(env.connect(env.ctx, text), DISQ_REFUSED); /* the path fits but does not exist */
     assert_int_equal(env.connect(env.ctx, "unix:"), DISQ_INVALID);
 }
 
@@ -282,7 +283,7 @@ static ssize_t receive_until(const struct pair *pair, char bytes[8], int64_t dea
     return pair->env.recv_until(pair->env.ctx, pair->handle, bytes, 8, deadline_us);
 }
 
-TEST(recv_until_returns_the_available_bytes)
+TEST(recv_until_returns_available_bytes)
 {
     const struct pair *pair = *state;
     char bytes[8];
@@ -297,7 +298,7 @@ TEST(recv_until_returns_the_available_bytes)
     assert_memory_equal(bytes, "n 8", 3);
 }
 
-TEST(recv_until_ends_at_the_deadline_or_the_end_of_the_stream, struct pair *pair)
+TEST(recv_until_returns_on_deadline_or_eof, struct pair *pair)
 {
     char bytes[8];
 
@@ -307,8 +308,8 @@ TEST(recv_until_ends_at_the_deadline_or_the_end_of_the_stream, struct pair *pair
     assert_int_equal(receive_until(pair, bytes, DISQ_NEVER), 0);
 }
 
-/* recv would block for a tenth of a second. */
-TEST(recv_until_does_not_block_beyond_the_deadline, struct pair *pair)
+/* A blocking recv could take 100 ms, which would overrun the 20 ms deadline. */
+TEST(recv_until_does_not_block_past_deadline, struct pair *pair)
 {
     char bytes[8];
 
@@ -317,10 +318,10 @@ TEST(recv_until_does_not_block_beyond_the_deadline, struct pair *pair)
     assert_int_equal(blocking_calls, 0);
     assert_int_equal(send(pair->peer, "x", 1, 0), 1);
     assert_int_equal(receive_until(pair, bytes, DISQ_NEVER), 1);
-    assert_int_equal(blocking_calls, 1); /* waits and receives in one system call */
+    assert_int_equal(blocking_calls, 1); /* a single system call both waits and receives */
 }
 
-TEST(recv_until_waits_on_when_recv_has_timed_out, struct pair *pair)
+TEST(recv_until_retries_after_recv_timeout, struct pair *pair)
 {
     char bytes[8];
 
@@ -330,10 +331,10 @@ TEST(recv_until_waits_on_when_recv_has_timed_out, struct pair *pair)
     recv_times_out = false;
 }
 
-TEST(a_wait_lasts_as_long_as_poll_allows)
+TEST(wait_clamps_poll_timeout)
 {
     const struct pair *pair = *state;
-    struct disq_ready ready = {.handle = pair->handle, .events = DISQ_WRITABLE}; /* it is at once */
+    struct disq_ready ready = {.handle = pair->handle, .events = DISQ_WRITABLE}; /* already writable */
     const int64_t year_us = INT64_C(365) * 86400 * 1000000;
 
     assert_int_equal(pair->env.wait(pair->env.ctx, &ready, 1, DISQ_NEVER), 1);
@@ -344,7 +345,7 @@ TEST(a_wait_lasts_as_long_as_poll_allows)
     assert_int_equal(poll_timeout, 0);
 }
 
-TEST(any_number_of_connections_can_be_waited_for, const struct pair *pair)
+TEST(wait_supports_many_handles, const struct pair *pair)
 {
     enum { COUNT = 100 };
     struct disq_ready ready[COUNT];
@@ -361,7 +362,7 @@ TEST(any_number_of_connections_can_be_waited_for, const struct pair *pair)
     assert_int_equal(ready[COUNT - 1].revents, DISQ_WRITABLE);
 }
 
-TEST(wait_says_what_is_ready, struct pair *pair)
+TEST(wait_reports_ready_events, struct pair *pair)
 {
     struct disq_ready ready[2] = {{.handle = pair->handle, .events = DISQ_READABLE | DISQ_WRITABLE},
                                   {.handle = pair->handle, .events = DISQ_READABLE}};
@@ -375,18 +376,18 @@ TEST(wait_says_what_is_ready, struct pair *pair)
     assert_int_equal(ready[1].revents, DISQ_READABLE);
 }
 
-static void ignore(int signal)
+static void ignore_signal(int signal)
 {
 }
 
-/* So that a worker notices a disq_worker_stop in a signal handler. */
-TEST(a_signal_ends_waiting_without_an_error, struct pair *pair)
+/* Signals must interrupt the wait so that a signal handler can stop a worker with disq_worker_stop. */
+TEST(signal_interrupts_wait_without_error, struct pair *pair)
 {
     const struct itimerval soon = {.it_interval.tv_usec = 1000, .it_value.tv_usec = 1000}, never = {0};
     struct disq_ready ready = {.handle = pair->handle, .events = DISQ_READABLE};
     char bytes[8];
 
-    assert_int_equal(sigaction(SIGALRM, &(struct sigaction){.sa_handler = ignore}, NULL), 0);
+    assert_int_equal(sigaction(SIGALRM, &(struct sigaction){.sa_handler = ignore_signal}, NULL), 0);
     setitimer(ITIMER_REAL, &soon, NULL);
     assert_int_equal(receive_until(pair, bytes, DISQ_NEVER), DISQ_AGAIN);
     assert_int_equal(pair->env.wait(pair->env.ctx, &ready, 1, DISQ_NEVER), 0);
@@ -394,7 +395,6 @@ TEST(a_signal_ends_waiting_without_an_error, struct pair *pair)
     setitimer(ITIMER_REAL, &never, NULL);
 }
 
-/* Only recv_until blocks. */
 TEST(send_and_recv_do_not_block)
 {
     const struct pair *pair = *state;
@@ -408,15 +408,15 @@ TEST(send_and_recv_do_not_block)
     assert_int_equal(n, DISQ_AGAIN);
 }
 
-TEST(writing_to_a_closed_connection_raises_no_signal, struct pair *pair)
+TEST(send_to_closed_peer_avoids_sigpipe, struct pair *pair)
 {
     close(pair->peer);
     pair->peer = -1;
     assert_int_equal(pair->env.send(pair->env.ctx, pair->handle, "x", 1), DISQ_RESET);
 }
 
-/* poll takes whole milliseconds. */
-TEST_NO_FIXTURE(a_wait_does_not_end_early)
+/* The timeout must be rounded up because poll has millisecond resolution. */
+TEST_NO_FIXTURE(wait_does_not_return_early)
 {
     struct disq_env env;
     int64_t deadline_us;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What is kept of the conversation with a real server, and where its fault strikes. */
+/* Tests how the proxy records exchanges with a real server and selects the request that triggers a fault. */
 #include "mockd/base/value.h"
 #include "scenarios/scn/proxy/exchanges.h"
 #include "tests/support/test.h"
@@ -11,7 +11,7 @@ static const struct sender test = {.connection = 1}, worker = {.connection = 2, 
 
 struct fixture {
     struct exchanges all;
-    struct buffer said;
+    struct buffer transcript;
 };
 
 static int setup(void **state)
@@ -25,21 +25,21 @@ static int teardown(void **state)
     struct fixture *f = *state;
 
     exchanges_fini(&f->all);
-    buffer_fini(&f->said);
+    buffer_fini(&f->transcript);
     free(f);
     return 0;
 }
 
-static void strike(struct fixture *f, const char *step)
+static void start_trial(struct fixture *f, const char *step)
 {
     struct buffer error = {0};
 
     assert_true(exchanges_begin(&f->all, bytes_of(step), &error));
 }
 
-/* Sends words, with blanks between them, at this time. An empty reply is none. */
-static struct exchange *ask_at(struct fixture *f, int64_t now_us, const struct sender *sender,
-                               const char *words, const char *reply)
+/* Records a space-separated request and its reply at `now_us`. An empty `reply` means no reply. */
+static struct exchange *add_exchange_at(struct fixture *f, int64_t now_us, const struct sender *sender,
+                                        const char *words, const char *reply)
 {
     struct bytes argv[20], rest = bytes_of(words);
     struct exchange *exchange;
@@ -53,12 +53,12 @@ static struct exchange *ask_at(struct fixture *f, int64_t now_us, const struct s
     return exchange;
 }
 
-static struct exchange *ask(struct fixture *f, const char *words, const char *reply)
+static struct exchange *add_exchange(struct fixture *f, const char *words, const char *reply)
 {
-    return ask_at(f, 0, &test, words, reply);
+    return add_exchange_at(f, 0, &test, words, reply);
 }
 
-static void assert_said(struct fixture *f, const char *expected)
+static void assert_log(struct fixture *f, const char *expected)
 {
     struct buffer reply = {0};
     struct arena arena = {0};
@@ -66,10 +66,10 @@ static void assert_said(struct fixture *f, const char *expected)
 
     exchanges_print(&f->all, UINT64_MAX, &reply);
     assert_int_equal(value_parse(buffer_bytes(&reply), &arena, &lines), reply.size);
-    f->said.size = 0;
+    f->transcript.size = 0;
     for (size_t i = 0; i < lines.count; i++)
-        buffer_printf(&f->said, "%.*s\n", BYTES_ARG(lines.items[i].text));
-    assert_string_equal(buffer_bytes(&f->said).data, expected);
+        buffer_printf(&f->transcript, "%.*s\n", BYTES_ARG(lines.items[i].text));
+    assert_string_equal(buffer_bytes(&f->transcript).data, expected);
     buffer_fini(&reply);
     arena_fini(&arena);
 }
@@ -79,11 +79,11 @@ static void assert_said(struct fixture *f, const char *expected)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-/* The second PING is hit. A reply that the client did not get has a word before it. */
-TEST(each_fault_shows_what_became_of_the_reply, struct fixture *f)
+/* The fault hits the second PING. A prefix in the transcript marks lost, truncated and late replies. */
+TEST(transcript_shows_outcome_of_each_fault, struct fixture *f)
 {
     static const struct {
-        const char *action, *reply, *said;
+        const char *action, *reply, *transcript;
     } cases[] = {
         {"hang", "", "no reply"},
         {"close", "", "closed"},
@@ -102,97 +102,97 @@ TEST(each_fault_shows_what_became_of_the_reply, struct fixture *f)
         struct exchange *hit;
 
         snprintf(step, sizeof(step), "fault any on PING after 1 : %s", cases[i].action);
-        strike(f, step);
-        assert_null(ask(f, "PING", "+PONG\r\n")->action);
-        hit = ask(f, "PING", cases[i].reply);
+        start_trial(f, step);
+        assert_null(add_exchange(f, "PING", "+PONG\r\n")->action);
+        hit = add_exchange(f, "PING", cases[i].reply);
         hit->done = true;
         assert_non_null(hit->action);
-        assert_null(ask(f, "PING", "+PONG\r\n")->action);
+        assert_null(add_exchange(f, "PING", "+PONG\r\n")->action);
         snprintf(expected, sizeof(expected),
                  "A.1> PING\n  +PONG\n# Hit by %s\nA.1> PING\n  %s\nA.1> PING\n  +PONG\n", step,
-                 cases[i].said);
-        assert_said(f, expected);
+                 cases[i].transcript);
+        assert_log(f, expected);
     }
 }
 
-/* In a fixture. Else the fault would hit a worker that polls, and what it should lose would not be lost. */
-TEST(a_reply_with_nothing_in_it_is_not_hit, struct fixture *f)
+/* In fixture mode, a fault must skip empty replies, or it would be wasted on an idle worker's poll. */
+TEST(fault_skips_empty_replies, struct fixture *f)
 {
-    static const char *const nothing[] = {"$-1\r\n", "*-1\r\n", "*0\r\n",
-                                          "*3\r\n:0\r\n$0\r\n\r\n*1\r\n$-1\r\n"};
-    static const char *const something[] = {":0\r\n", "$0\r\n\r\n", "*2\r\n:0\r\n:1\r\n", "-ERR no\r\n"};
+    static const char *const empty[] = {"$-1\r\n", "*-1\r\n", "*0\r\n",
+                                        "*3\r\n:0\r\n$0\r\n\r\n*1\r\n$-1\r\n"};
+    static const char *const nonempty[] = {":0\r\n", "$0\r\n\r\n", "*2\r\n:0\r\n:1\r\n", "-ERR no\r\n"};
 
-    for (size_t i = 0; i < ARRAY_LEN(something); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(nonempty); i++) {
         f->all.is_for_fixture = true;
-        strike(f, "fault any on LPOP after 1 : execute-then close");
-        assert_null(ask(f, "LPOP a", "$1\r\nb\r\n")->action);
-        for (size_t k = 0; k < ARRAY_LEN(nothing); k++)
-            assert_null(ask(f, "LPOP a", nothing[k])->action);
-        assert_non_null(ask(f, "LPOP a", something[i])->action);
-        assert_null(ask(f, "LPOP a", something[i])->action);
+        start_trial(f, "fault any on LPOP after 1 : execute-then close");
+        assert_null(add_exchange(f, "LPOP a", "$1\r\nb\r\n")->action);
+        for (size_t k = 0; k < ARRAY_LEN(empty); k++)
+            assert_null(add_exchange(f, "LPOP a", empty[k])->action);
+        assert_non_null(add_exchange(f, "LPOP a", nonempty[i])->action);
+        assert_null(add_exchange(f, "LPOP a", nonempty[i])->action);
         assert_int_equal(exchanges_count_hits(&f->all, f->all.steps), 1);
     }
 }
 
-TEST(two_faults_strike_in_one_run, struct fixture *f)
+TEST(two_faults_trigger_in_one_run, struct fixture *f)
 {
-    strike(f, "fault any on SET : close then fault any on GET after 1 : execute-then reset");
-    ask(f, "SET a 1", "")->done = true;
-    ask(f, "GET a", "+1\r\n");
-    ask(f, "GET a", "+1\r\n");
-    assert_said(f, "# Hit by fault any on SET : close\nA.1> SET a 1\n  closed\nA.1> GET a\n  +1\n"
-                   "# Hit by fault any on GET after 1 : execute-then reset\nA.1> GET a\n  lost: +1\n");
+    start_trial(f, "fault any on SET : close then fault any on GET after 1 : execute-then reset");
+    add_exchange(f, "SET a 1", "")->done = true;
+    add_exchange(f, "GET a", "+1\r\n");
+    add_exchange(f, "GET a", "+1\r\n");
+    assert_log(f, "# Hit by fault any on SET : close\nA.1> SET a 1\n  closed\nA.1> GET a\n  +1\n"
+                  "# Hit by fault any on GET after 1 : execute-then reset\nA.1> GET a\n  lost: +1\n");
 }
 
-/* The reply to the second is a refusal, that to the third is none. */
-TEST(a_server_that_has_refused_something_was_struck, struct fixture *f)
+/* The fault counts as a hit only in the first trial, in which the server rejects a write with -OOM. */
+TEST(oom_hit_requires_rejected_write, struct fixture *f)
 {
-    strike(f, "fault any on GET : oom");
-    ask(f, "GET a", "$-1\r\n");
-    ask(f, "SET a 1", "-OOM command not allowed\r\n");
-    ask(f, "GET a", "$-1\r\n");
-    assert_said(f, "# Hit by fault any on GET : oom\nA.1> GET a\n  nil\nA.1> SET a 1\n  -OOM command not "
-                   "allowed\nA.1> GET a\n  nil\n");
-    strike(f, "fault any on GET : oom"); /* another trial */
-    ask(f, "GET a", "$-1\r\n");
-    assert_said(f, "A.1> GET a\n  nil\n");
+    start_trial(f, "fault any on GET : oom");
+    add_exchange(f, "GET a", "$-1\r\n");
+    add_exchange(f, "SET a 1", "-OOM command not allowed\r\n");
+    add_exchange(f, "GET a", "$-1\r\n");
+    assert_log(f, "# Hit by fault any on GET : oom\nA.1> GET a\n  nil\nA.1> SET a 1\n  -OOM command not "
+                  "allowed\nA.1> GET a\n  nil\n");
+    start_trial(f, "fault any on GET : oom"); /* start a new trial */
+    add_exchange(f, "GET a", "$-1\r\n");
+    assert_log(f, "A.1> GET a\n  nil\n");
 }
 
-/* The connection must have been opened after the request: the first was opened before any, the second after
- * it. */
-TEST(a_refused_connection_comes_after_the_request, struct fixture *f)
+/* A `refuse` fault counts as a hit only if a connection is opened after the triggering request. Here,
+ * `before` is opened before the second PING and `after` is opened after it. */
+TEST(refuse_hit_requires_later_connection, struct fixture *f)
 {
     static const struct sender before = {.connection = 2, .opened_after = 1},
                                after = {.connection = 3, .opened_after = 2};
 
-    strike(f, "fault any on PING after 1 : refuse A for 1300ms");
-    ask(f, "PING", "+PONG\r\n");
-    ask(f, "PING", "+PONG\r\n");
-    ask_at(f, 0, &before, "GET", "$-1\r\n");
-    assert_said(f, "A.1> PING\n  +PONG\nA.1> PING\n  +PONG\nA.2> GET\n  nil\n");
-    ask_at(f, 0, &after, "GET", "$-1\r\n");
-    assert_said(
+    start_trial(f, "fault any on PING after 1 : refuse A for 1300ms");
+    add_exchange(f, "PING", "+PONG\r\n");
+    add_exchange(f, "PING", "+PONG\r\n");
+    add_exchange_at(f, 0, &before, "GET", "$-1\r\n");
+    assert_log(f, "A.1> PING\n  +PONG\nA.1> PING\n  +PONG\nA.2> GET\n  nil\n");
+    add_exchange_at(f, 0, &after, "GET", "$-1\r\n");
+    assert_log(
         f,
         "A.1> PING\n  +PONG\n# Hit by fault any on PING after 1 : refuse A for 1300ms\nA.1> PING\n  +PONG\n"
         "A.2> GET\n  nil\nA.3> GET\n  nil\n");
-    strike(f, "fault any on PING : refuse A for 1300ms"); /* nothing else comes between them */
-    ask(f, "PING", "+PONG\r\n");
-    ask_at(f, 0, &before, "GET", "$-1\r\n");
-    assert_said(f, "# Hit by fault any on PING : refuse A for 1300ms\nA.1> PING\n  +PONG\nA.2> GET\n  nil\n");
+    start_trial(f, "fault any on PING : refuse A for 1300ms"); /* here `before` is opened after the trigger */
+    add_exchange(f, "PING", "+PONG\r\n");
+    add_exchange_at(f, 0, &before, "GET", "$-1\r\n");
+    assert_log(f, "# Hit by fault any on PING : refuse A for 1300ms\nA.1> PING\n  +PONG\nA.2> GET\n  nil\n");
 }
 
-/* A fault names it as the report does. */
-TEST(a_script_is_struck_by_its_title, struct fixture *f)
+/* A fault identifies a Lua script by the title shown in the report. */
+TEST(fault_matches_script_by_title, struct fixture *f)
 {
     const struct bytes argv[] = {bytes_of("EVAL"), bytes_of("-- Add it\nreturn 1"), bytes_of("0")};
 
-    strike(f, "fault any on add-it : late");
+    start_trial(f, "fault any on add-it : late");
     exchanges_end(&f->all, exchanges_add(&f->all, 0, &test, argv, ARRAY_LEN(argv)), bytes_of(":1\r\n"));
-    assert_said(f, "# Hit by fault any on add-it : late\nA.1> add-it 0\n  late: 1\n");
+    assert_log(f, "# Hit by fault any on add-it : late\nA.1> add-it 0\n  late: 1\n");
 }
 
-/* Only then the request has no effect yet. */
-TEST(a_request_is_queued_if_the_server_says_so, struct fixture *f)
+/* Only the status reply +QUEUED means that the server has deferred the command. */
+TEST(queued_reply_marks_request_as_queued, struct fixture *f)
 {
     static const struct {
         const char *reply;
@@ -203,7 +203,7 @@ TEST(a_request_is_queued_if_the_server_says_so, struct fixture *f)
     struct value list;
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        ask(f, "SET a 1", cases[i].reply);
+        add_exchange(f, "SET a 1", cases[i].reply);
     exchanges_list(&f->all, &reply);
     assert_int_equal(value_parse(buffer_bytes(&reply), &arena, &list), reply.size);
     assert_int_equal(list.count, ARRAY_LEN(cases));
@@ -213,32 +213,32 @@ TEST(a_request_is_queued_if_the_server_says_so, struct fixture *f)
     arena_fini(&arena);
 }
 
-TEST(only_requests_of_workers_count_for_their_fault, struct fixture *f)
+TEST(kill_fault_matches_only_worker_requests, struct fixture *f)
 {
-    strike(f, "fault any on PING : execute-then kill");
-    assert_null(ask(f, "PING", "+PONG\r\n")->action);
-    assert_non_null(ask_at(f, 0, &worker, "PING", "+PONG\r\n")->action);
-    assert_said(f, "A.1> PING\n  +PONG\n# Hit by fault any on PING : execute-then kill\nA.2> PING\n  killed "
-                   "before: +PONG\n");
+    start_trial(f, "fault any on PING : execute-then kill");
+    assert_null(add_exchange(f, "PING", "+PONG\r\n")->action);
+    assert_non_null(add_exchange_at(f, 0, &worker, "PING", "+PONG\r\n")->action);
+    assert_log(f, "A.1> PING\n  +PONG\n# Hit by fault any on PING : execute-then kill\nA.2> PING\n  killed "
+                  "before: +PONG\n");
 }
 
-/* A condition that was ignored would be another fault. */
-TEST(a_step_that_is_no_fault_is_an_error, struct fixture *f)
+/* Unsupported conditions must be rejected, because ignoring them would inject a different fault. */
+TEST(rejects_invalid_fault_steps, struct fixture *f)
 {
-#define NO_FAULT "real server: "
-#define NUMBER   "integer, got "
-#define KNOWN    "; expected `refuse A for 1300ms`, `ignore"
+#define UNSUPPORTED "real server: "
+#define NUMBER      "integer, got "
+#define EXPECTED    "; expected `refuse A for 1300ms`, `ignore"
     static const char *const cases[][2] = {
         {"fault any on PING after -1 : close", NUMBER "'-1'"},
         {"fault any on PING after : close", NUMBER "''"},
         {"fault any on PING after 1x : close", NUMBER "'1x'"},
-        {"fault any on PING : close x", NO_FAULT "fault any on PING : close x" KNOWN},
-        {"fault any on PING : closed", NO_FAULT "fault any on PING : closed" KNOWN},
-        {"fault any on PING : refuse A for 2", NO_FAULT "fault any on PING : refuse A for 2" KNOWN},
+        {"fault any on PING : close x", UNSUPPORTED "fault any on PING : close x" EXPECTED},
+        {"fault any on PING : closed", UNSUPPORTED "fault any on PING : closed" EXPECTED},
+        {"fault any on PING : refuse A for 2", UNSUPPORTED "fault any on PING : refuse A for 2" EXPECTED},
         {"fault any on PING queue=mail : close", "got 'queue=mail'"},
-        {"hang", NO_FAULT "hang" KNOWN},
-        {"fault any on PING : error \"-OOM no", NO_FAULT "fault any on PING : error \"-OOM no" KNOWN},
-        {"fault any on PING", NO_FAULT "fault any on PING" KNOWN},
+        {"hang", UNSUPPORTED "hang" EXPECTED},
+        {"fault any on PING : error \"-OOM no", UNSUPPORTED "fault any on PING : error \"-OOM no" EXPECTED},
+        {"fault any on PING", UNSUPPORTED "fault any on PING" EXPECTED},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -250,75 +250,75 @@ TEST(a_step_that_is_no_fault_is_an_error, struct fixture *f)
             fail_msg("expected %s in %s", cases[i][1], error.data);
         buffer_fini(&error);
     }
-#undef NO_FAULT
+#undef UNSUPPORTED
 #undef NUMBER
-#undef KNOWN
+#undef EXPECTED
 }
 
-/* ---- The conversation ---- */
+/* ---- Transcript ---- */
 
-TEST(a_pause_of_more_than_half_a_second_is_shown, struct fixture *f)
+TEST(transcript_shows_gaps_over_500_ms, struct fixture *f)
 {
-    ask_at(f, 7000000, &test, "PING", "");
-    ask_at(f, 7500000, &test, "PING", "");
-    ask_at(f, 8199999, &test, "PING", "");
-    assert_said(f, "A.1> PING\n  no reply\nA.1> PING\n  no reply\n# after 0.600 s\nA.1> PING\n  no reply\n");
+    add_exchange_at(f, 7000000, &test, "PING", "");
+    add_exchange_at(f, 7500000, &test, "PING", "");
+    add_exchange_at(f, 8199999, &test, "PING", "");
+    assert_log(f, "A.1> PING\n  no reply\nA.1> PING\n  no reply\n# after 0.600 s\nA.1> PING\n  no reply\n");
 }
 
-/* A word with a blank, a quote or nothing in it has quotes. */
-TEST(requests_are_shown_as_people_type_them, struct fixture *f)
+/* An argument is quoted if it is empty or contains a space, a double quote or a control character. */
+TEST(transcript_quotes_arguments_when_needed, struct fixture *f)
 {
     const struct bytes argv[] = {bytes_of("SET"), bytes_of("a b"),  bytes_of("say\"so\""),
                                  bytes_of(""),    bytes_of("it's"), {"\0\n", 2}};
 
     exchanges_add(&f->all, 0, &test, argv, ARRAY_LEN(argv));
-    assert_said(f, "A.1> SET \"a b\" \"say\\\"so\\\"\" \"\" it's \"\\x00\\n\"\n  no reply\n");
+    assert_log(f, "A.1> SET \"a b\" \"say\\\"so\\\"\" \"\" it's \"\\x00\\n\"\n  no reply\n");
 }
 
-/* As when a message comes before it that is no reply. */
-TEST(the_last_reply_counts, struct fixture *f)
+/* An exchange can be completed twice if an out-of-band message precedes the actual reply. */
+TEST(later_reply_replaces_earlier_reply, struct fixture *f)
 {
-    struct exchange *exchange = ask(f, "GET a", ":1\r\n");
+    struct exchange *exchange = add_exchange(f, "GET a", ":1\r\n");
 
     exchanges_end(&f->all, exchange, bytes_of(":2\r\n"));
-    assert_said(f, "A.1> GET a\n  2\n");
+    assert_log(f, "A.1> GET a\n  2\n");
 }
 
-TEST(passwords_are_told_apart_by_their_names, struct fixture *f)
+TEST(distinct_passwords_get_distinct_placeholders, struct fixture *f)
 {
-    ask(f, "HELLO 3 AUTH default secret", "+OK\r\n");
-    ask(f, "auth other", "+OK\r\n");
-    ask(f, "AUTH secret", "+OK\r\n");
-    ask(f, "GET secret", "+secret\r\n");
-    assert_said(f, "A.1> HELLO 3 AUTH password1 password2\n  +OK\nA.1> auth password3\n  +OK\n"
-                   "A.1> AUTH password2\n  +OK\nA.1> GET secret\n  +secret\n");
+    add_exchange(f, "HELLO 3 AUTH default secret", "+OK\r\n");
+    add_exchange(f, "auth other", "+OK\r\n");
+    add_exchange(f, "AUTH secret", "+OK\r\n");
+    add_exchange(f, "GET secret", "+secret\r\n");
+    assert_log(f, "A.1> HELLO 3 AUTH password1 password2\n  +OK\nA.1> auth password3\n  +OK\n"
+                  "A.1> AUTH password2\n  +OK\nA.1> GET secret\n  +secret\n");
 }
 
-TEST(replies_have_no_passwords, struct fixture *f)
+TEST(passwords_are_redacted_from_replies, struct fixture *f)
 {
-    ask(f, "CONFIG GET *", "*4\r\n$10\r\nmasterauth\r\n$6\r\nsecret\r\n$3\r\ndir\r\n$1\r\n/\r\n");
-    ask(f, "ACL LIST", "*1\r\n$20\r\nuser default #123456\r\n");
-    assert_said(f, "A.1> CONFIG GET *\n  [\"masterauth\", _, \"dir\", \"/\"]\nA.1> ACL LIST\n  not shown\n");
+    add_exchange(f, "CONFIG GET *", "*4\r\n$10\r\nmasterauth\r\n$6\r\nsecret\r\n$3\r\ndir\r\n$1\r\n/\r\n");
+    add_exchange(f, "ACL LIST", "*1\r\n$20\r\nuser default #123456\r\n");
+    assert_log(f, "A.1> CONFIG GET *\n  [\"masterauth\", _, \"dir\", \"/\"]\nA.1> ACL LIST\n  not shown\n");
 }
 
-/* Of a reply 200 bytes are shown, of a request 1000. */
-TEST(only_what_is_too_long_is_cut, struct fixture *f)
+/* Replies are truncated after 200 bytes and requests after 1000 bytes. */
+TEST(only_oversized_messages_are_truncated, struct fixture *f)
 {
     char text[1100], reply[300];
 
-    for (int more = 0; more < 2; more++) {
+    for (int extra = 0; extra < 2; extra++) {
         const struct exchange *exchange;
 
-        snprintf(reply, sizeof(reply), "+%0*d\r\n", 199 + more, 0);
-        snprintf(text, sizeof(text), "GET %0*d", 996 + more, 0);
-        exchange = ask(f, text, reply);
-        assert_int_equal(exchange->reply.size, more ? 200 + strlen("...") : 200);
-        assert_int_equal(exchange->request.size, more ? 1000 + strlen("... (hash 0123456789abcdef)") : 1000);
+        snprintf(reply, sizeof(reply), "+%0*d\r\n", 199 + extra, 0);
+        snprintf(text, sizeof(text), "GET %0*d", 996 + extra, 0);
+        exchange = add_exchange(f, text, reply);
+        assert_int_equal(exchange->reply.size, extra ? 200 + strlen("...") : 200);
+        assert_int_equal(exchange->request.size, extra ? 1000 + strlen("... (hash 0123456789abcdef)") : 1000);
     }
 }
 
-/* Both have the same first 1000 bytes. */
-TEST(long_requests_that_end_differently_differ, struct fixture *f)
+/* The requests differ only after the 1000-byte truncation limit. */
+TEST(truncated_requests_remain_distinguishable, struct fixture *f)
 {
     char text[1300];
     struct bytes words[3];
@@ -332,7 +332,7 @@ TEST(long_requests_that_end_differently_differ, struct fixture *f)
     }
     assert_false(bytes_equal(words[0], words[1]));
     assert_true(bytes_equal(words[0], words[2]));
-    for (int i = 0; i < 3; i++) { /* a single word */
+    for (int i = 0; i < 3; i++) { /* repeat with a single long argument */
         struct bytes argv[] = {bytes_of("SET"), {text, 1200}};
 
         text[1199] = i == 1 ? 'y' : 'x';

@@ -13,9 +13,9 @@
 
 struct fixture {
     char dir[64];
-    char path[96]; /* of the report */
+    char path[96]; /* path of the report file */
     struct output report;
-    struct buffer content; /* what follows the page */
+    struct buffer content; /* report data after the HTML template */
 };
 
 static int setup(void **state)
@@ -41,20 +41,21 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Adds a result of a scenario with this content. */
-static void add(struct fixture *f, const char *path, const char *content, const char *why)
+/* Parses `content` as a scenario and adds a failed result for it to the report. */
+static void add_failure(struct fixture *f, const char *path, const char *content, const char *reason)
 {
     struct scenario *scenario = parse_scenario(path, content, strlen(content));
 
     assert_int_equal(scenario->error.size, 0);
-    html_report_add(
-        f->report.file,
-        &(struct result){.scenario = scenario, .outcome = RESULT_FAILED, .explanation = why, .command = ""});
+    html_report_add(f->report.file, &(struct result){.scenario = scenario,
+                                                     .outcome = RESULT_FAILED,
+                                                     .explanation = reason,
+                                                     .command = ""});
     scenario_free(scenario);
 }
 
-/* Runs a scenario whose cluster has the seed 7. */
-static void run(struct fixture *f, const char *content)
+/* Runs a scenario and adds its result to the report, which records the seed as 7. */
+static void run_and_report(struct fixture *f, const char *content)
 {
     char *text = NULL;
     size_t size;
@@ -63,14 +64,14 @@ static void run(struct fixture *f, const char *content)
                             .seed = 7,
                             .real_start_us = real_now_us() - INT64_C(7200000000)};
     struct scenario *scenario = parse_scenario("x.scn", content, strlen(content));
-    struct buffer why = {0};
+    struct buffer reason = {0};
     struct target *target;
     struct run run = {0};
 
-    report.log = fopen("/dev/null", "w"); /* the page has the events all the same */
+    report.log = fopen("/dev/null", "w"); /* the HTML report must still include the events */
     scenario->cluster.on_event = report_event;
     scenario->cluster.event_ctx = &report;
-    target = target_mock_new(&scenario->cluster, false, &why);
+    target = target_mock_new(&scenario->cluster, false, &reason);
     run_scenario(&run, scenario, target);
     report_run(&report, &run);
     run_fini(&run);
@@ -79,11 +80,11 @@ static void run(struct fixture *f, const char *content)
     report_end(&report, 0);
     fclose(report.out);
     fclose(report.log);
-    assert_null(strstr(text, "to see what the cluster did")); /* the page shows it */
+    assert_null(strstr(text, "to see what the cluster did")); /* the HTML report replaces this hint */
     free(text);
 }
 
-static const char *finish(struct fixture *f)
+static const char *finish_report(struct fixture *f)
 {
     html_report_end(f->report.file, NULL);
     assert_null(output_close(&f->report));
@@ -94,12 +95,12 @@ static const char *finish(struct fixture *f)
     return f->content.data;
 }
 
-static int count(const struct fixture *f, const char *part)
+static int count_occurrences(const struct fixture *f, const char *needle)
 {
     const char *at = f->content.data, *end = at + f->content.size;
     int found = 0;
 
-    for (; (at = memmem(at, (size_t)(end - at), part, strlen(part))) != NULL; at++)
+    for (; (at = memmem(at, (size_t)(end - at), needle, strlen(needle))) != NULL; at++)
         found++;
     return found;
 }
@@ -107,80 +108,81 @@ static int count(const struct fixture *f, const char *part)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(markup_stays_text_wherever_it_comes_from, struct fixture *f)
+TEST(markup_is_escaped_in_all_fields, struct fixture *f)
 {
     const char *content;
 
-    add(f, "</script><b>.scn", "# <!-- </SCRIPT>\ncluster 1\n", "<!--<script>");
-    content = finish(f);
+    add_failure(f, "</script><b>.scn", "# <!-- </SCRIPT>\ncluster 1\n", "<!--<script>");
+    content = finish_report(f);
 
-    /* A block for the run and one for the end, and no other tag. */
-    assert_int_equal(count(f, "<"), 4);
-    assert_int_equal(count(f, "</script>\n"), 2);
+    /* The only tags are those of two script elements, one for the result and one for the end marker. */
+    assert_int_equal(count_occurrences(f, "<"), 4);
+    assert_int_equal(count_occurrences(f, "</script>\n"), 2);
     assert_non_null(strstr(content, "\"path\": \"\\u003c/script>\\u003cb>.scn\""));
     assert_non_null(strstr(content, "\"why\": \"\\u003c!--\\u003cscript>\""));
 }
 
-static void has(const struct fixture *f, const char *member)
+static void assert_has(const struct fixture *f, const char *member)
 {
     if (strstr(f->content.data, member) == NULL)
         fail_msg("expected %s in %s", member, f->content.data);
 }
 
-/* page.js reads these members. */
-TEST(the_page_gets_what_is_known_of_a_failure, struct fixture *f)
+/* page.js depends on these JSON member names. */
+TEST(report_includes_failure_details, struct fixture *f)
 {
-    run(f, "# It fails.\ncluster 1\nA> PING a\n  $x\nwait 90s\nA> PING\n  [1, 2]\n");
-    finish(f);
+    run_and_report(f, "# It fails.\ncluster 1\nA> PING a\n  $x\nwait 90s\nA> PING\n  [1, 2]\n");
+    finish_report(f);
 
-    has(f, "{\"result\": \"failed\", \"path\": \"x.scn\", \"title\": \"It fails.\", \"source\": \"# It "
-           "fails.\\u000acluster");
-    has(f, ", \"command\": \"scn run --seed 7 x.scn\", \"seed\": \"7\", \"cluster_us\": 90000000, "
-           "\"real_us\": 72");
-    has(f, ", \"$x\": \"a\", \"line\": 6, \"expected\": \"[1, 2]\", \"got\": \"+PONG\", "
-           "\"log\": \"");
-    has(f, " A.1 > \\\"PING\\\" \\\"a\\\"");
+    assert_has(f,
+               "{\"result\": \"failed\", \"path\": \"x.scn\", \"title\": \"It fails.\", \"source\": \"# It "
+               "fails.\\u000acluster");
+    assert_has(f, ", \"command\": \"scn run --seed 7 x.scn\", \"seed\": \"7\", \"cluster_us\": 90000000, "
+                  "\"real_us\": 72");
+    assert_has(f, ", \"$x\": \"a\", \"line\": 6, \"expected\": \"[1, 2]\", \"got\": \"+PONG\", "
+                  "\"log\": \"");
+    assert_has(f, " A.1 > \\\"PING\\\" \\\"a\\\"");
 }
 
-TEST(the_page_gets_what_is_known_of_other_failures, struct fixture *f)
+TEST(report_includes_details_for_each_outcome, struct fixture *f)
 {
-    run(f, "# T\ncluster 1\nA.w> GETJOB FROM q\n  blocked\nA> ADDJOB q b 0\nA> PING\n");
-    run(f, "# T\ncluster 1\nfault A on PING : reply [1, 2]\nA> PING\n  [1, 3]\n");
-    run(f, "# T\ncluster 1\nA> ADDJOB q b 0 RETRY 0\nA> GETJOB FROM q\ncheck delivery\n");
-    run(f, "# T\ncluster 2\ndrop A->B SETACK\n");
-    finish(f);
+    run_and_report(f, "# T\ncluster 1\nA.w> GETJOB FROM q\n  blocked\nA> ADDJOB q b 0\nA> PING\n");
+    run_and_report(f, "# T\ncluster 1\nfault A on PING : reply [1, 2]\nA> PING\n  [1, 3]\n");
+    run_and_report(f, "# T\ncluster 1\nA> ADDJOB q b 0 RETRY 0\nA> GETJOB FROM q\ncheck delivery\n");
+    run_and_report(f, "# T\ncluster 2\ndrop A->B SETACK\n");
+    finish_report(f);
 
-    has(f, "\"line\": 3, \"why\": \"it was never hit\"");
-    has(f, "\"notes\": \"line 5: 1 added, 1 delivered");
-    has(f, "\"line\": 3, \"noticed\": 6, ");
-    has(f, ", \"difference\": \"at [1]: ");
-    has(f, "{\"result\": \"passed\"");
+    assert_has(f, "\"line\": 3, \"why\": \"it was never hit\"");
+    assert_has(f, "\"notes\": \"line 5: 1 added, 1 delivered");
+    assert_has(f, "\"line\": 3, \"noticed\": 6, ");
+    assert_has(f, ", \"difference\": \"at [1]: ");
+    assert_has(f, "{\"result\": \"passed\"");
 }
 
-TEST(a_table_is_data_of_the_whole_report, struct fixture *f)
+TEST(end_marker_includes_table, struct fixture *f)
 {
     html_report_end(f->report.file, "{\"rows\": []}");
     assert_null(output_close(&f->report));
     assert_int_equal(file_read(f->path, &f->content), 0);
-    has(f, "{\"end\": true, \"table\": {\"rows\": []}}</script>\n");
+    assert_has(f, "{\"end\": true, \"table\": {\"rows\": []}}</script>\n");
 }
 
 TEST(quotes_and_control_characters_are_escaped, struct fixture *f)
 {
-    add(f, "a.scn", "# T\ncluster 1\n", "a \"b\" \\ \n\t\r\x01 \xff \xe2\x80\xa8");
+    add_failure(f, "a.scn", "# T\ncluster 1\n", "a \"b\" \\ \n\t\r\x01 \xff \xe2\x80\xa8");
 
-    assert_non_null(
-        strstr(finish(f), "\"why\": \"a \\\"b\\\" \\\\ \\u000a\\u0009\\\\x0d\\\\x01 \\\\xff \xe2\x80\xa8\""));
+    assert_non_null(strstr(
+        finish_report(f), "\"why\": \"a \\\"b\\\" \\\\ \\u000a\\u0009\\\\x0d\\\\x01 \\\\xff \xe2\x80\xa8\""));
 }
 
-TEST(a_file_that_cannot_be_created_is_an_error, struct fixture *f)
+TEST(unwritable_path_returns_error, struct fixture *f)
 {
     struct output output;
 
     assert_string_equal(html_report_open(&output, "/no/such/folder/report.html", page_html, page_size),
                         strerror(ENOENT));
     assert_string_equal(html_report_check(f->dir), strerror(EISDIR));
-    finish(f);
+    finish_report(f);
 }
 
 RUN_TESTS

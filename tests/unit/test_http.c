@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What test_web.c cannot reach without millions of events. */
+/* Tests HTTP server behavior that would take millions of events to trigger from test_web.c. */
 #include "mockd/server/host_time.h"
 #include "mockd/server/http.h"
 
@@ -13,103 +13,103 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { PART_BYTES = 1 << 20, BROWSERS = 16, GREEDY = 1 /* gets two parts at a time */ };
+enum { PART_BYTES = 1 << 20, BROWSERS = 16, LARGEST = 1 /* index of the browser sent twice as much data */ };
 
-struct world {
+struct fixture {
     struct clock *clock;
     struct loop *loop;
     struct http_server *server;
-    struct task task;                      /* adds a part to an answer now and then, once all are there */
-    struct http_answer *answers[BROWSERS]; /* NULL: it is gone */
+    struct task task;                        /* appends data periodically once all browsers connect */
+    struct http_answer *responses[BROWSERS]; /* NULL once the connection has closed */
     int count;
-    int next; /* that gets a part */
+    int next; /* round-robin counter that selects the next response */
     char *part;
-    size_t added;      /* bytes */
-    int64_t add_at_us; /* time for the next part */
+    size_t added;      /* total bytes appended */
+    int64_t add_at_us; /* time at which to append the next part */
 };
 
-static void on_gone(void *ctx)
+static void on_response_closed(void *ctx)
 {
-    struct http_answer **answer = ctx;
+    struct http_answer **response = ctx;
 
-    *answer = NULL;
+    *response = NULL;
 }
 
-/* Ends the loop when a browser is gone. */
+/* Appends data to the next response every 3 ms. Stops the loop once a browser has been disconnected. */
 static int64_t add_part(struct task *task)
 {
-    struct world *world = container_of(task, struct world, task);
+    struct fixture *f = container_of(task, struct fixture, task);
     int index;
 
-    for (int i = 0; i < world->count; i++) {
-        if (world->answers[i] != NULL)
+    for (int i = 0; i < f->count; i++) {
+        if (f->responses[i] != NULL)
             continue;
-        host_stop(world->loop);
+        host_stop(f->loop);
         return TASK_OVER;
     }
-    if (clock_now_us(world->clock) < world->add_at_us)
-        return world->add_at_us;
-    index = world->next++ % world->count;
-    for (int parts = index == GREEDY ? 2 : 1; parts > 0; parts--) {
-        http_answer_add(world->answers[index], (struct bytes){world->part, PART_BYTES});
-        world->added += PART_BYTES;
+    if (clock_now_us(f->clock) < f->add_at_us)
+        return f->add_at_us;
+    index = f->next++ % f->count;
+    for (int parts = index == LARGEST ? 2 : 1; parts > 0; parts--) {
+        http_answer_add(f->responses[index], (struct bytes){f->part, PART_BYTES});
+        f->added += PART_BYTES;
     }
-    world->add_at_us = clock_now_us(world->clock) + 3000;
-    return world->add_at_us;
+    f->add_at_us = clock_now_us(f->clock) + 3000;
+    return f->add_at_us;
 }
 
-static void answer_endlessly(void *ctx, struct http_answer *answer, struct bytes posted)
+static void start_streaming_response(void *ctx, struct http_answer *response, struct bytes body)
 {
-    struct world *world = ctx;
+    struct fixture *f = ctx;
 
-    world->answers[world->count] = answer;
-    http_answer_watch(answer, on_gone, &world->answers[world->count]);
-    if (++world->count == BROWSERS)
-        loop_start_task(world->loop, &world->task);
+    f->responses[f->count] = response;
+    http_answer_watch(response, on_response_closed, &f->responses[f->count]);
+    if (++f->count == BROWSERS)
+        loop_start_task(f->loop, &f->task);
 }
 
-static const struct http_resource resources[] = {{"/", NULL, "text/plain", answer_endlessly}, {0}};
+static const struct http_resource resources[] = {{"/", NULL, "text/plain", start_streaming_response}, {0}};
 
 static int setup(void **state)
 {
-    struct world *world = calloc(1, sizeof(*world));
-    const struct http_site site = {NULL, resources, world};
+    struct fixture *f = calloc(1, sizeof(*f));
+    const struct http_site site = {NULL, resources, f};
     char error[256];
 
-    world->clock = clock_new(0);
-    clock_follow(world->clock, 0, host_time(1).real_us, 1);
-    world->loop = loop_new();
-    world->loop->clock = world->clock;
-    world->server = http_new(world->loop, "127.0.0.1", 0, &site, error, sizeof(error));
-    world->task.run = add_part;
-    world->part = calloc(1, PART_BYTES);
-    *state = world;
-    return world->server == NULL;
+    f->clock = clock_new(0);
+    clock_follow(f->clock, 0, host_time(1).real_us, 1);
+    f->loop = loop_new();
+    f->loop->clock = f->clock;
+    f->server = http_new(f->loop, "127.0.0.1", 0, &site, error, sizeof(error));
+    f->task.run = add_part;
+    f->part = calloc(1, PART_BYTES);
+    *state = f;
+    return f->server == NULL;
 }
 
 static int teardown(void **state)
 {
-    struct world *world = *state;
+    struct fixture *f = *state;
 
-    http_free(world->server);
-    loop_free(world->loop);
-    clock_free(world->clock);
-    free(world->part);
-    free(world);
+    http_free(f->server);
+    loop_free(f->loop);
+    clock_free(f->clock);
+    free(f->part);
+    free(f);
     return 0;
 }
 
-static int connect_browser(const struct world *world)
+static int connect_browser(const struct fixture *f)
 {
     static const char request[] = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
     struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_port = htons((uint16_t)http_port(world->server)),
+                                  .sin_port = htons((uint16_t)http_port(f->server)),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int received_max = 65536;
+    int rcvbuf_size = 65536;
 
-    /* Otherwise the system receives up to 32 MB that the browser does not read. */
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &received_max, sizeof(received_max)), 0);
+    /* Limit the receive buffer, or the kernel could absorb up to 32 MB of unread data. */
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &rcvbuf_size, sizeof(rcvbuf_size)), 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
     assert_int_equal(write(fd, request, sizeof(request) - 1), sizeof(request) - 1);
     return fd;
@@ -118,34 +118,34 @@ static int connect_browser(const struct world *world)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-/* The system keeps some MB for each of them too. */
-TEST(browsers_that_read_nothing_leave_64_mb_unread_together, struct world *world)
+/* The upper bound allows for the few megabytes that the kernel buffers for each connection. */
+TEST(total_backlog_is_limited_to_64_mb, struct fixture *f)
 {
     int browsers[BROWSERS];
 
     for (int i = 0; i < BROWSERS; i++)
-        browsers[i] = connect_browser(world);
-    host_serve(world->loop);
+        browsers[i] = connect_browser(f);
+    host_serve(f->loop);
 
-    assert_int_equal(world->count, BROWSERS);
-    assert_true(world->added > 64 * PART_BYTES);
-    assert_true(world->added < (64 + 8 * BROWSERS) * PART_BYTES);
-    for (int i = 0; i < BROWSERS; i++) /* who leaves the most is disconnected */
-        assert_int_equal(world->answers[i] == NULL, i == GREEDY);
+    assert_int_equal(f->count, BROWSERS);
+    assert_true(f->added > 64 * PART_BYTES);
+    assert_true(f->added < (64 + 8 * BROWSERS) * PART_BYTES);
+    for (int i = 0; i < BROWSERS; i++) /* only the browser with the largest backlog is disconnected */
+        assert_int_equal(f->responses[i] == NULL, i == LARGEST);
     for (int i = 0; i < BROWSERS; i++)
         close(browsers[i]);
 }
 
-TEST(an_answer_ends_with_its_server, struct world *world)
+TEST(freeing_server_closes_open_responses, struct fixture *f)
 {
-    int browser = connect_browser(world);
+    int browser = connect_browser(f);
 
-    while (world->count == 0)
-        loop_run(world->loop, 0, NULL, NULL);
-    http_free(world->server);
-    world->server = NULL;
+    while (f->count == 0)
+        loop_run(f->loop, 0, NULL, NULL);
+    http_free(f->server);
+    f->server = NULL;
 
-    assert_null(world->answers[0]);
+    assert_null(f->responses[0]);
     close(browser);
 }
 

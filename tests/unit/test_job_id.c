@@ -4,15 +4,15 @@
 
 static const struct node_id creator = {"6b12a1d5aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"};
 
-static struct job_id make(int64_t ttl_s, bool at_most_once)
+static struct job_id new_job_id(int64_t ttl_s, bool at_most_once)
 {
     struct rng rng = rng_stream(1, "test", 0);
 
     return job_id_new(&rng, &creator, ttl_s, at_most_once);
 }
 
-/* The table of §4. */
-TEST_NO_FIXTURE(the_ttl_is_in_minutes_and_odd_for_at_least_once)
+/* The expected values come from the table in §4. */
+TEST_NO_FIXTURE(ttl_field_encodes_minutes_and_delivery_mode)
 {
     static const struct {
         int64_t ttl_s;
@@ -22,37 +22,37 @@ TEST_NO_FIXTURE(the_ttl_is_in_minutes_and_odd_for_at_least_once)
         {1, "0001", "0000"},          {59, "0001", "0000"},    {119, "0001", "0000"},
         {120, "0003", "0002"},        {1000, "0011", "0010"},  {180, "0003", "0002"},
         {3000, "0033", "0032"},       {86400, "05a1", "05a0"}, {4000000, "ffff", "fffe"},
-        {4294967236, "0001", "0000"}, /* -60 s, as it wraps around (S-04) */
+        {4294967236, "0001", "0000"}, /* wraps around to -60 s (S-04) */
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct job_id often = make(rows[i].ttl_s, false);
-        struct job_id once = make(rows[i].ttl_s, true);
+        struct job_id retried = new_job_id(rows[i].ttl_s, false);
+        struct job_id once = new_job_id(rows[i].ttl_s, true);
 
-        assert_memory_equal(often.text + 36, rows[i].at_least_once, 4);
+        assert_memory_equal(retried.text + 36, rows[i].at_least_once, 4);
         assert_memory_equal(once.text + 36, rows[i].at_most_once, 4);
-        assert_true(job_id_is_at_least_once(&often));
+        assert_true(job_id_is_at_least_once(&retried));
         assert_false(job_id_is_at_least_once(&once));
     }
 }
 
-TEST_NO_FIXTURE(an_id_starts_with_the_id_of_its_creator)
+TEST_NO_FIXTURE(id_starts_with_creator_prefix)
 {
-    struct job_id id = make(1000, false);
+    struct job_id id = new_job_id(1000, false);
 
     assert_memory_equal(id.text, "D-6b12a1d5-", 11);
     assert_int_equal(id.text[35], '-');
 }
 
-static int digit_of(char c)
+static int base64_value(char c)
 {
     const char *alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
     return (int)(strchr(alphabet, c) - alphabet);
 }
 
-/* S-03: bits 2 to 5 of a group's fourth character are the low bits of the next group's first byte. */
-TEST_NO_FIXTURE(each_fourth_character_repeats_bits_of_the_next_group)
+/* Bits 2 to 5 of each group's fourth character repeat the low bits of the next group's first byte (S-03). */
+TEST_NO_FIXTURE(fourth_character_repeats_bits_of_next_group)
 {
     struct rng rng = rng_stream(9, "test", 0);
 
@@ -60,15 +60,15 @@ TEST_NO_FIXTURE(each_fourth_character_repeats_bits_of_the_next_group)
         struct job_id id = job_id_new(&rng, &creator, 1000, false);
 
         for (int group = 0; group < 5; group++) {
-            int fourth = digit_of(id.text[11 + 4 * group + 3]);
-            int next = digit_of(id.text[11 + 4 * group + 4]);
+            int fourth = base64_value(id.text[11 + 4 * group + 3]);
+            int next = base64_value(id.text[11 + 4 * group + 4]);
 
             assert_int_equal(fourth >> 2, next & 15);
         }
     }
 }
 
-TEST_NO_FIXTURE(the_example_of_the_specification_is_an_id)
+TEST_NO_FIXTURE(parses_example_from_specification)
 {
     struct job_id id;
 
@@ -77,7 +77,7 @@ TEST_NO_FIXTURE(the_example_of_the_specification_is_an_id)
     assert_true(job_id_is_at_least_once(&id));
 }
 
-TEST_NO_FIXTURE(digits_of_the_ttl_may_be_in_upper_case)
+TEST_NO_FIXTURE(parse_accepts_uppercase_ttl)
 {
     struct job_id id;
 
@@ -102,8 +102,8 @@ TEST_NO_FIXTURE(only_length_and_separators_are_checked)
     assert_false(job_id_parse(bytes_of(""), &id));
 }
 
-/* Clusters with the same seed give their nodes other IDs, but the first characters still tell a node. */
-TEST_NO_FIXTURE(a_salt_changes_all_but_the_first_characters_of_a_node_id)
+/* A salt makes node IDs differ between clusters with the same seed, but preserves a recognizable prefix. */
+TEST_NO_FIXTURE(salt_changes_node_id_except_prefix)
 {
     struct node_id ids[3];
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The random part of times: -250 to 249 ms (§9.2). */
+/* Tests the random jitter of -250 to 249 ms that is added to job timers (§9.2). */
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/ack.h"
 #include "mockd/node/node.h"
@@ -9,31 +9,31 @@
 enum { JOBS = 2000 };
 
 struct range {
-    int64_t least_ms, greatest_ms;
+    int64_t min_ms, max_ms;
 };
 
-static void widen(struct range *range, int64_t ms)
+static void extend_range(struct range *range, int64_t ms)
 {
-    range->least_ms = ms < range->least_ms ? ms : range->least_ms;
-    range->greatest_ms = ms > range->greatest_ms ? ms : range->greatest_ms;
+    range->min_ms = ms < range->min_ms ? ms : range->min_ms;
+    range->max_ms = ms > range->max_ms ? ms : range->max_ms;
 }
 
-/* With so many jobs both ends occur, or nearly. */
+/* Asserts that the observed jitter comes within 5 ms of both ends of the allowed range. */
 static void assert_jitter(const struct range *range)
 {
-    assert_in_range(range->least_ms + 250, 0, 5);
-    assert_in_range(249 - range->greatest_ms, 0, 5);
+    assert_in_range(range->min_ms + 250, 0, 5);
+    assert_in_range(249 - range->max_ms, 0, 5);
 }
 
-TEST_NO_FIXTURE(retries_and_acknowledgements_have_jitter)
+TEST_NO_FIXTURE(retry_and_ack_timers_have_jitter)
 {
     static const char add[] = "ADDJOB q x 0 RETRY 5 REPLICATE 2 ASYNC\r\n";
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
     struct mockd_conn *conn = mockd_connect(cluster, "A");
     struct node *a = cluster->processes[0].node, *b = cluster->processes[1].node;
-    struct range queued = {0}, copied = {0}, working = {0}, acked = {0}, dummy = {0};
+    struct range queued = {0}, replicated = {0}, working = {0}, acked = {0}, dummy = {0};
     int64_t queued_at_ms[JOBS];
-    int same = 0, i = 0;
+    int collisions = 0, i = 0;
 
     for (int k = 0; k < JOBS; k++)
         mockd_send(conn, add, strlen(add));
@@ -42,26 +42,26 @@ TEST_NO_FIXTURE(retries_and_acknowledgements_have_jitter)
     assert_int_equal(b->jobs.count, JOBS);
     AGE_LIST_FOR_EACH (struct job, job, &a->jobs_by_age, by_age) {
         queued_at_ms[i++] = job->qtime_ms;
-        widen(&queued, job->qtime_ms - node_now_ms(a) + 1 - 5000);
+        extend_range(&queued, job->qtime_ms - node_now_ms(a) + 1 - 5000);
         job_postpone(job);
-        widen(&working, job->qtime_ms - node_now_ms(a) - 5000);
+        extend_range(&working, job->qtime_ms - node_now_ms(a) - 5000);
         assert_true(ack_by_command(a, &job->id));
-        widen(&acked, job->gc_at_ms - node_now_ms(a) - 1000);
+        extend_range(&acked, job->gc_at_ms - node_now_ms(a) - 1000);
     }
     i = 0;
     AGE_LIST_FOR_EACH (const struct job, job, &b->jobs_by_age, by_age) {
-        widen(&copied, job->qtime_ms - node_now_ms(b) - 5000);
-        same += job->qtime_ms - 1 == queued_at_ms[i++]; /* the copy came a millisecond later */
+        extend_range(&replicated, job->qtime_ms - node_now_ms(b) - 5000);
+        collisions += job->qtime_ms - 1 == queued_at_ms[i++]; /* the replica arrived 1 ms later */
     }
-    assert_in_range(same, 0, JOBS / 50); /* else all holders would queue a job at once */
+    assert_in_range(collisions, 0, JOBS / 50); /* holders must rarely requeue a job at the same time */
     for (int k = 0; k < JOBS; k++) {
         struct job_id id = job_id_new(&a->ids, &a->self->id, 600, false);
 
         assert_false(ack_by_command(a, &id));
-        widen(&dummy, node_find_job(a, &id)->gc_at_ms - node_now_ms(a) - 1000);
+        extend_range(&dummy, node_find_job(a, &id)->gc_at_ms - node_now_ms(a) - 1000);
     }
     assert_jitter(&queued);
-    assert_jitter(&copied);
+    assert_jitter(&replicated);
     assert_jitter(&working);
     assert_jitter(&acked);
     assert_jitter(&dummy);

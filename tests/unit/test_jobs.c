@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What has become of each job: the answer of the control port to `jobs`, what `drain` says, and the report of
- * a failed test. */
+/* Tests how the `jobs` control command, the `drain` step and the failure report describe job states. */
 #include "mockd/base/value.h"
 #include "mockd/mockd.h"
 #include "mockd/steps/control.h"
@@ -22,23 +21,23 @@ enum { LINES_MAX = 7, ID_SIZE = 40 };
 
 static const struct mockd_options two_nodes = {.nodes = 2, .no_jitter = true, .check_delivery = true};
 
-/* Sends a request to the node that its line begins with. `$` at its end stands for the ID of the last job. */
-static void ask(struct mockd *cluster, const char *line, char *id)
+/* Sends a request of the form "NODE> COMMAND". A trailing `$` expands to the most recent job ID. */
+static void send_request(struct mockd *cluster, const char *line, char *id)
 {
-    char request[200], got[200] = "";
+    char request[200], actual[200] = "";
     struct mockd_conn *conn = mockd_connect(cluster, (const char[]){line[0], '\0'});
     int size = snprintf(request, sizeof(request), "%.*s%s\r\n", (int)strcspn(line + 3, "$"), line + 3,
                         strchr(line, '$') != NULL ? id : "");
 
     assert_int_equal(mockd_send(conn, request, (size_t)size), size);
     assert_int_equal(mockd_advance(cluster, SECONDS / 10), 0);
-    mockd_recv(conn, got, sizeof(got) - 1);
-    if (strncmp(got, "+D-", 3) == 0)
-        memcpy(id, got + 1, ID_SIZE);
+    mockd_recv(conn, actual, sizeof(actual) - 1);
+    if (strncmp(actual, "+D-", 3) == 0)
+        memcpy(id, actual + 1, ID_SIZE);
     mockd_close(conn);
 }
 
-/* Runs requests, steps, and numbers of seconds to wait. */
+/* Creates a cluster and runs `lines`. Each line is a request, a step or a number of seconds to wait. */
 static struct mockd *run_lines(const struct mockd_options *options, const char *const *lines)
 {
     struct mockd *cluster = mockd_new(options);
@@ -46,7 +45,7 @@ static struct mockd *run_lines(const struct mockd_options *options, const char *
 
     for (; *lines != NULL; lines++)
         if (strstr(*lines, "> ") != NULL)
-            ask(cluster, *lines, id);
+            send_request(cluster, *lines, id);
         else if (atoi(*lines) > 0)
             assert_int_equal(mockd_advance(cluster, atoi(*lines) * SECONDS), 0);
         else if (mockd_step(cluster, *lines) != 0)
@@ -54,8 +53,8 @@ static struct mockd *run_lines(const struct mockd_options *options, const char *
     return cluster;
 }
 
-/* Puts `$` in the place of each job's ID. */
-static void hide_ids(char *text)
+/* Replaces each job ID in `text` with `$`. */
+static void mask_job_ids(char *text)
 {
     for (char *id = text; (id = strstr(id, "D-")) != NULL; id++) {
         *id = '$';
@@ -63,11 +62,11 @@ static void hide_ids(char *text)
     }
 }
 
-TEST_NO_FIXTURE(each_job_has_a_state)
+TEST_NO_FIXTURE(jobs_command_reports_job_state)
 {
     static const struct {
         const char *lines[LINES_MAX];
-        const char *state, *node; /* NULL: there is no job */
+        const char *state, *node; /* NULL if no job should be listed */
         int deliveries, nacks;
     } rows[] = {
         {{ADD}, "queued", "A", 0, 0},
@@ -78,29 +77,29 @@ TEST_NO_FIXTURE(each_job_has_a_state)
         {{ADD, "A> GETJOB FROM q", "A> NACK $"}, "queued", "A", 1, 1},
         {{ADD, "A> GETJOB FROM q", "6", "A> GETJOB FROM q"}, "delivered", "A", 2, 0},
 
-        /* The other node has queued its copy. */
+        /* Node B queues its replica after A crashes. */
         {{ADD, "A> GETJOB FROM q", "crash A", "6"}, "queued", "B", 1, 0},
         {{ADD, "crash A", "6", "B> GETJOB FROM q"}, "delivered", "B", 1, 0},
 
-        /* Both have queued it: what counts is the last one. */
+        /* If both nodes have queued the job, the most recent one is reported. */
         {{"A> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "queued", "B", 0, 0},
         {{"B> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "queued", "A", 0, 0},
 
-        /* No node has a copy any more. */
+        /* The job is lost when its only holder crashes. */
         {{ADD_ONE, "crash A"}, "lost", "A", 0, 0},
         {{ADD_ONE, "A> GETJOB FROM q", "crash A"}, "lost", "A", 1, 0},
 
-        /* With RETRY 0 it is done when a client has got it. */
+        /* A job with RETRY 0 is complete as soon as it is delivered. */
         {{ADD_ONCE, "A> GETJOB FROM q"}, "delivered", "A", 1, 0},
         {{ADD_ONCE, "A> GETJOB FROM q", "crash A"}, "delivered", "A", 1, 0},
         {{ADD_ONCE, "crash A"}, "lost", "A", 0, 0},
 
-        /* Its time to live is over. */
+        /* The job's TTL expires. */
         {{"A> ADDJOB q body 0 REPLICATE 1 TTL 2 RETRY 1", "4"}, "lost", "A", 0, 0},
         {{"A> ADDJOB q body 0 TTL 9 RETRY 8", "A> GETJOB FROM q", "12"}, "deleted", "A", 1, 0},
 
-        /* Its client has left before the reply to ADDJOB, but B has a copy, and does not hear that it is
-           deleted. */
+        /* The client disconnects before ADDJOB replies. Node A deletes the job, but B keeps its replica
+         * because the DELJOB message is dropped. */
         {{"link B->A loss=100%", "drop A->B DELJOB", ADD}, "queued", "A", 0, 0},
         {{"link B->A loss=100%", "drop A->B DELJOB", ADD, "6", "B> GETJOB FROM q"}, "delivered", "B", 1, 0},
         {{"link B->A loss=100%", "drop A->B DELJOB", ADD, "6", "B> GETJOB FROM q", "crash B"},
@@ -111,7 +110,7 @@ TEST_NO_FIXTURE(each_job_has_a_state)
         {{"link B->A loss=100%", "drop A->B DELJOB", ADD, "crash B"}, NULL, NULL, 0, 0},
         {{"link B->A loss=100%", "drop A->B DELJOB", ADD " TTL 7", "9"}, "deleted", "B", 0, 0},
 
-        /* Its ADDJOB has failed. */
+        /* A job is not listed if its ADDJOB failed. */
         {{"freeze B", "A> ADDJOB q body 50 REPLICATE 2"}, NULL, NULL, 0, 0},
     };
 
@@ -119,8 +118,8 @@ TEST_NO_FIXTURE(each_job_has_a_state)
         struct mockd *cluster = run_lines(&two_nodes, rows[i].lines);
         struct control *control = control_new(cluster, &two_nodes, NULL);
         struct mockd_conn *conn = control_connect(control);
-        char got[1024] = "", expected[300] = "[]";
-        struct buffer told = {0};
+        char actual[1024] = "", expected[300] = "[]";
+        struct buffer output = {0};
 
         if (rows[i].state != NULL)
             snprintf(expected, sizeof(expected),
@@ -129,12 +128,12 @@ TEST_NO_FIXTURE(each_job_has_a_state)
                      rows[i].state, rows[i].node, rows[i].deliveries, rows[i].nacks);
         mockd_send(conn, "jobs\r\n", 6);
         assert_int_equal(mockd_advance(cluster, 0), 0);
-        assert_true(mockd_recv(conn, got, sizeof(got) - 1) > 0);
-        reply_print(bytes_of(got), NULL, &told);
-        hide_ids(told.data);
-        if (strcmp(told.data, expected) != 0)
-            fail_msg("row %zu: expected %s, got %s", i, expected, told.data);
-        buffer_fini(&told);
+        assert_true(mockd_recv(conn, actual, sizeof(actual) - 1) > 0);
+        reply_print(bytes_of(actual), NULL, &output);
+        mask_job_ids(output.data);
+        if (strcmp(output.data, expected) != 0)
+            fail_msg("row %zu: expected %s, got %s", i, expected, output.data);
+        buffer_fini(&output);
         mockd_close(conn);
         control_free(control);
         mockd_free(cluster);
@@ -145,13 +144,13 @@ static void ignore_event(void *ctx, const char *line)
 {
 }
 
-/* A job that is lost cannot be done any more, so `drain` fails at once. */
-TEST_NO_FIXTURE(drain_waits_for_all_jobs_and_names_what_is_left)
+/* A lost job can never complete, so `drain` fails immediately instead of waiting. */
+TEST_NO_FIXTURE(drain_waits_and_reports_unfinished_jobs)
 {
     static const struct {
         const char *lines[LINES_MAX];
-        const char *step, *got; /* how the answer begins; NULL: nothing is left */
-        int took_s;
+        const char *step, *actual; /* `actual` is the expected prefix, or NULL if the step succeeds */
+        int elapsed_s;
     } rows[] = {
         {{"1"}, "drain within 9s", "none", 0},
         {{ADD}, "drain other within 9s", "none", 0},
@@ -178,37 +177,37 @@ TEST_NO_FIXTURE(drain_waits_for_all_jobs_and_names_what_is_left)
     };
     struct mockd_options options = two_nodes;
 
-    options.on_event = ignore_event; /* the causes are found in the event log */
+    options.on_event = ignore_event; /* diagnoses require the event log */
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct mockd *cluster = run_lines(&options, rows[i].lines);
         int64_t start_us = mockd_now_us(cluster);
-        char got[512];
+        char actual[512];
 
-        assert_int_equal(mockd_step(cluster, rows[i].step), rows[i].got != NULL ? MOCKD_FAILED : 0);
-        assert_int_equal(mockd_now_us(cluster) - start_us, rows[i].took_s * SECONDS);
-        snprintf(got, sizeof(got), "%s", mockd_last_actual(cluster));
-        hide_ids(got);
-        if (rows[i].got != NULL && strncmp(got, rows[i].got, strlen(rows[i].got)) != 0)
-            fail_msg("expected %s, got %s", rows[i].got, got);
+        assert_int_equal(mockd_step(cluster, rows[i].step), rows[i].actual != NULL ? MOCKD_FAILED : 0);
+        assert_int_equal(mockd_now_us(cluster) - start_us, rows[i].elapsed_s * SECONDS);
+        snprintf(actual, sizeof(actual), "%s", mockd_last_actual(cluster));
+        mask_job_ids(actual);
+        if (rows[i].actual != NULL && strncmp(actual, rows[i].actual, strlen(rows[i].actual)) != 0)
+            fail_msg("expected %s, got %s", rows[i].actual, actual);
         mockd_free(cluster);
     }
 }
 
-/* The fixtures print this report when a test has failed. */
-TEST_NO_FIXTURE(a_report_has_the_first_causes_and_the_last_events)
+/* The test fixtures print this report when a test fails. */
+TEST_NO_FIXTURE(report_lists_first_diagnoses_and_last_events)
 {
     static const char *const lines[] = {"produce A queue=q count=30 every=1ms replicate=1", "1", NULL};
     struct mockd_options options = two_nodes;
     struct buffer report = {0};
     struct mockd *cluster;
     struct bytes rest, line;
-    int causes = 0, events = 0;
+    int diagnoses = 0, events = 0;
 
     options.on_event = ignore_event;
     options.record = true;
     cluster = run_lines(&options, lines);
     mockd_send(mockd_connect(cluster, "B.w"), "GETJOB FROM p\r\n", 15);
-    assert_int_equal(mockd_advance(cluster, 60 * SECONDS), 0); /* B asks A for jobs again and again */
+    assert_int_equal(mockd_advance(cluster, 60 * SECONDS), 0); /* B repeatedly sends NEEDJOBS to A */
     report_write(cluster, &report);
 
     rest = buffer_bytes(&report);
@@ -217,9 +216,9 @@ TEST_NO_FIXTURE(a_report_has_the_first_causes_and_the_last_events)
         bytes_is(line, "note B.w: GETJOB is waiting for a job from \"p\", but no node has one queued"));
     while ((line = bytes_cut(&rest, '\n')).size > 0) {
         assert_memory_equal(line.data, "leftover D-", 7);
-        causes++;
+        diagnoses++;
     }
-    assert_int_equal(causes, 7);
+    assert_int_equal(diagnoses, 7);
     assert_memory_equal(rest.data, "# Recorded by mockd: ", 21);
     while (bytes_cut(&rest, '\n').size > 0)
         ;

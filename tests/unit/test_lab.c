@@ -15,26 +15,26 @@ static int setup(void **state)
     return *state == NULL;
 }
 
-static int setup_on_sockets(void **state)
+static int setup_libevent(void **state)
 {
     *state = lab_new_libevent(&(struct mockd_options){.nodes = 2, .seed = 7});
     return *state == NULL;
 }
 
-static int teardown_on_sockets(void **state)
+static int teardown_libevent(void **state)
 {
     lab_free(*state);
     return 0;
 }
 
-/* The lab is needed until its connections are closed. */
+/* Closes all handles first, because a lab is not released while it has open connections. */
 static int teardown(void **state)
 {
     struct lab *lab = *state;
 
     for (int handle = 0; handle < 64; handle++)
         lab->env.close(lab->env.ctx, handle);
-    return teardown_on_sockets(state);
+    return teardown_libevent(state);
 }
 
 static int connect_to(struct lab *lab, const char *address)
@@ -42,9 +42,9 @@ static int connect_to(struct lab *lab, const char *address)
     return lab->env.connect(lab->env.ctx, address);
 }
 
-static int wait_for(struct lab *lab, int handle, unsigned wanted, int64_t duration_us)
+static int wait_for(struct lab *lab, int handle, unsigned events, int64_t duration_us)
 {
-    struct disq_ready ready = {.handle = handle, .events = wanted};
+    struct disq_ready ready = {.handle = handle, .events = events};
 
     return lab->env.wait(lab->env.ctx, &ready, 1, lab->env.now_us(lab->env.ctx) + duration_us);
 }
@@ -54,7 +54,7 @@ static ssize_t send_text(struct lab *lab, int handle, const char *text)
     return lab->env.send(lab->env.ctx, handle, text, strlen(text));
 }
 
-static void a_command_is_answered_at_once(void **state)
+static void reply_takes_no_virtual_time(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
@@ -70,7 +70,7 @@ static void a_command_is_answered_at_once(void **state)
     assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), DISQ_AGAIN);
 }
 
-static void on_sockets_a_handle_is_a_descriptor(void **state)
+static void libevent_handle_is_socket_descriptor(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A"), type = 0;
@@ -81,8 +81,8 @@ static void on_sockets_a_handle_is_a_descriptor(void **state)
     lab->env.close(lab->env.ctx, handle);
 }
 
-/* poll reports a closed socket even if nothing waits for it. */
-static void a_closed_connection_does_not_end_a_wait_for_nothing(void **state)
+/* poll reports a closed socket even if no events were requested, but that must not end the wait. */
+static void wait_without_events_ignores_closed_connection(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
@@ -95,7 +95,7 @@ static void a_closed_connection_does_not_end_a_wait_for_nothing(void **state)
     lab->env.close(lab->env.ctx, handle);
 }
 
-static void waiting_lets_time_pass_until_the_deadline(void **state)
+static void wait_advances_clock_to_deadline(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "127.0.0.1:7712");
@@ -109,13 +109,13 @@ static void waiting_lets_time_pass_until_the_deadline(void **state)
     assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 2000000);
 }
 
-static void an_unknown_address_is_refused(void **state)
+static void unknown_address_is_refused(void **state)
 {
     assert_int_equal(connect_to(*state, "C"), DISQ_REFUSED);
     assert_int_equal(connect_to(*state, "127.0.0.1:1"), DISQ_REFUSED);
 }
 
-static void a_closed_handle_is_reset(void **state)
+static void closed_handle_returns_reset(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
@@ -130,7 +130,7 @@ static void a_closed_handle_is_reset(void **state)
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
 }
 
-static void the_end_of_a_connection_is_reported(void **state)
+static void recv_reports_eof_after_quit(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
@@ -143,24 +143,24 @@ static void the_end_of_a_connection_is_reported(void **state)
     assert_int_equal(send_text(lab, handle, "PING\r\n"), DISQ_RESET);
 }
 
-static void random_numbers_depend_on_the_seed(void **state)
+static void random_numbers_depend_on_seed(void **state)
 {
     struct lab *lab = *state;
     struct lab *same = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
     struct lab *other = lab_new(NULL), *one = lab_new(&(struct mockd_options){.seed = 1});
-    uint64_t first = lab->env.random(lab->env.ctx), others = other->env.random(other->env.ctx);
+    uint64_t first = lab->env.random(lab->env.ctx), other_first = other->env.random(other->env.ctx);
 
     assert_non_null(same);
     assert_true(first == same->env.random(same->env.ctx));
-    assert_true(first != others);
-    assert_true(others == one->env.random(one->env.ctx)); /* 1 is the default, as of the cluster */
+    assert_true(first != other_first);
+    assert_true(other_first == one->env.random(one->env.ctx)); /* the default seed is 1 */
     assert_true(first != lab->env.random(lab->env.ctx));
     lab_free(same);
     lab_free(other);
     lab_free(one);
 }
 
-static void an_environment_has_a_name(void **state)
+static void fault_can_target_named_environment(void **state)
 {
     struct lab *lab = *state;
     const struct disq_env *worker = lab_env(lab, "worker"), *web = lab_env(lab, "web");
@@ -176,7 +176,7 @@ static void an_environment_has_a_name(void **state)
     assert_int_equal(worker->recv(worker->ctx, handle, &byte, 1), 0);
 }
 
-static void all_waits_together_have_a_limit(void **state)
+static void waits_share_one_budget(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
@@ -186,23 +186,23 @@ static void all_waits_together_have_a_limit(void **state)
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 2000000), 0);
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3000000), 0);
     assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 5000000);
-    assert_int_equal(send_text(lab, handle, "PING\r\n"), 6); /* it needs no time */
+    assert_int_equal(send_text(lab, handle, "PING\r\n"), 6); /* PING takes no virtual time */
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
 }
 
-static void invalid_options_create_no_lab(void **state)
+static void new_rejects_invalid_options(void **state)
 {
     assert_null(lab_new(&(struct mockd_options){.nodes = -1}));
     lab_free(NULL);
 }
 
-/* As disq_free does, which closes connections, and disq_worker_free, which closes those in use first. */
-static void clients_can_be_freed_after_the_lab(void **state)
+/* Freeing a client closes its connections through the lab, which must be safe even after lab_free. */
+static void clients_can_be_freed_after_lab(void **state)
 {
-    struct lab *(*const make[])(const struct mockd_options *options) = {lab_new, lab_new_libevent};
+    struct lab *(*const constructors[])(const struct mockd_options *options) = {lab_new, lab_new_libevent};
 
-    for (size_t i = 0; i < ARRAY_LEN(make); i++) {
-        struct lab *lab = make[i](&(struct mockd_options){.nodes = 2});
+    for (size_t i = 0; i < ARRAY_LEN(constructors); i++) {
+        struct lab *lab = constructors[i](&(struct mockd_options){.nodes = 2});
         struct disq *one = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
         struct disq *other = disq_new(&(struct disq_options){.nodes = "B", .env = lab_env(lab, "other")});
 
@@ -216,8 +216,8 @@ static void clients_can_be_freed_after_the_lab(void **state)
     }
 }
 
-/* What the function writes to stderr. */
-static void capture(void (*function)(void *ctx), void *ctx, char *text, size_t size)
+/* Calls `function` and stores its stderr output in `text`. */
+static void capture_stderr(void (*function)(void *ctx), void *ctx, char *text, size_t size)
 {
     FILE *file = tmpfile();
     int stderr_fd = dup(STDERR_FILENO);
@@ -231,11 +231,11 @@ static void capture(void (*function)(void *ctx), void *ctx, char *text, size_t s
     fclose(file);
 }
 
-static void wait_for_a_lost_job(void *ctx)
+static void wait_for_lost_job(void *ctx)
 {
     struct lab *lab = ctx;
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    const struct disq_getjob_options briefly = {.timeout_ms = 1000};
+    const struct disq_getjob_options short_timeout = {.timeout_ms = 1000};
     struct disq_job *job;
 
     assert_int_equal(disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.replicate = 1}, NULL),
@@ -244,30 +244,30 @@ static void wait_for_a_lost_job(void *ctx)
     assert_int_equal(mockd_step(lab->cluster, "restart A"), 0);
     lab->wait_budget_us = 100 * INT64_C(1000000);
     for (int i = 0; i < 10; i++)
-        assert_int_equal(disq_getjob(client, "q", &briefly, &job), 0);
+        assert_int_equal(disq_getjob(client, "q", &short_timeout, &job), 0);
     assert_int_equal(disq_getjob(client, "q", NULL, &job), DISQ_TIMEOUT);
     assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->wait_budget_us);
-    assert_int_equal(disq_getjob(client, "q", &briefly, &job), DISQ_TIMEOUT);
+    assert_int_equal(disq_getjob(client, "q", &short_timeout, &job), DISQ_TIMEOUT);
     assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->wait_budget_us);
     disq_free(client);
 }
 
-static void count_reasons(void *ctx, const char *line)
+static void count_diagnoses(void *ctx, const char *line)
 {
     int *count = ctx;
 
     *count += strstr(line, " why lost ") != NULL;
 }
 
-/* The reason is written once, and an event as well. */
-static void clients_that_wait_for_ever_fail_with_a_reason(void **state)
+/* The diagnosis is printed once and logged as one event, even though two calls time out. */
+static void blocked_client_times_out_with_diagnosis(void **state)
 {
     int count = 0;
     struct lab *lab = lab_new(
-        &(struct mockd_options){.nodes = 2, .seed = 7, .on_event = count_reasons, .event_ctx = &count});
+        &(struct mockd_options){.nodes = 2, .seed = 7, .on_event = count_diagnoses, .event_ctx = &count});
     char text[1000], *diagnosis;
 
-    capture(wait_for_a_lost_job, lab, text, sizeof(text));
+    capture_stderr(wait_for_lost_job, lab, text, sizeof(text));
     lab_free(lab);
     assert_int_equal(count, 1);
     assert_non_null(strstr(text, "100 s"));
@@ -277,7 +277,7 @@ static void clients_that_wait_for_ever_fail_with_a_reason(void **state)
     assert_string_equal(strchr(diagnosis, '\n'), "\n");
 }
 
-static void poll_for_a_job(struct lab *lab)
+static void poll_for_job(struct lab *lab)
 {
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     struct disq_job *job = NULL;
@@ -288,53 +288,53 @@ static void poll_for_a_job(struct lab *lab)
     disq_free(client);
 }
 
-static void a_client_that_never_waits_does_not_stop_time(void **state)
+static void clock_advances_while_client_polls(void **state)
 {
     struct lab *lab = *state;
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
 
     assert_int_equal(disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.delay_s = 10}, NULL), 0);
-    poll_for_a_job(lab);
+    poll_for_job(lab);
     assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10000000, 10200000);
     disq_free(client);
 }
 
-static void poll_in_vain(void *ctx)
+static void assert_polling_aborts(void *ctx)
 {
     int status = 0;
     pid_t child = fork();
 
     if (child == 0)
-        poll_for_a_job(ctx);
+        poll_for_job(ctx);
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_int_equal(WTERMSIG(status), SIGABRT);
 }
 
-static void a_client_that_polls_in_vain_is_ended_with_a_reason(void **state)
+static void endless_polling_aborts_with_message(void **state)
 {
     char text[1000];
 
-    capture(poll_in_vain, *state, text, sizeof(text));
+    capture_stderr(assert_polling_aborts, *state, text, sizeof(text));
     assert_non_null(strstr(text, "wait_budget_us"));
 }
 
-static void free_lab(void *lab)
+static void assert_lab_free_fails(void *lab)
 {
     assert_int_equal(lab_free(lab), MOCKD_FAILED);
 }
 
-static void a_fault_that_was_never_hit_is_reported(void **state)
+static void unused_fault_is_reported(void **state)
 {
     struct lab *lab = lab_new(NULL);
     char text[1000];
 
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB queue=mial : close"), 0);
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB optional : close"), 0);
-    capture(free_lab, lab, text, sizeof(text));
+    capture_stderr(assert_lab_free_fails, lab, text, sizeof(text));
     assert_non_null(strstr(text, "queue=mial"));
 }
 
-static void mistype_steps(void *ctx)
+static void run_misspelled_steps(void *ctx)
 {
     struct lab *lab = ctx;
     char error[200];
@@ -345,43 +345,43 @@ static void mistype_steps(void *ctx)
     mockd_server_free(server);
 }
 
-static void the_reason_for_an_invalid_step_is_reported(void **state)
+static void misspelled_step_prints_suggestion(void **state)
 {
     char text[1000];
 
-    capture(mistype_steps, *state, text, sizeof(text));
+    capture_stderr(run_misspelled_steps, *state, text, sizeof(text));
     assert_non_null(strstr(text, "mean crash?"));
     assert_non_null(strstr(text, "mean thaw?"));
 }
 
-#define LISTED(name)     cmocka_unit_test_setup_teardown(name, setup, teardown)
-#define ON_SOCKETS(name) cmocka_unit_test_setup_teardown(name, setup_on_sockets, teardown_on_sockets)
+#define MEMORY_TEST(name)   cmocka_unit_test_setup_teardown(name, setup, teardown)
+#define LIBEVENT_TEST(name) cmocka_unit_test_setup_teardown(name, setup_libevent, teardown_libevent)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        LISTED(a_command_is_answered_at_once),
-        ON_SOCKETS(a_command_is_answered_at_once),
-        LISTED(waiting_lets_time_pass_until_the_deadline),
-        ON_SOCKETS(waiting_lets_time_pass_until_the_deadline),
-        ON_SOCKETS(on_sockets_a_handle_is_a_descriptor),
-        LISTED(a_closed_connection_does_not_end_a_wait_for_nothing),
-        ON_SOCKETS(a_closed_connection_does_not_end_a_wait_for_nothing),
-        LISTED(an_unknown_address_is_refused),
-        ON_SOCKETS(an_unknown_address_is_refused),
-        LISTED(a_closed_handle_is_reset),
-        LISTED(the_end_of_a_connection_is_reported),
-        ON_SOCKETS(the_end_of_a_connection_is_reported),
-        LISTED(random_numbers_depend_on_the_seed),
-        LISTED(an_environment_has_a_name),
-        LISTED(all_waits_together_have_a_limit),
-        cmocka_unit_test(invalid_options_create_no_lab),
-        cmocka_unit_test(clients_can_be_freed_after_the_lab),
-        cmocka_unit_test(clients_that_wait_for_ever_fail_with_a_reason),
-        LISTED(a_client_that_never_waits_does_not_stop_time),
-        LISTED(a_client_that_polls_in_vain_is_ended_with_a_reason),
-        cmocka_unit_test(a_fault_that_was_never_hit_is_reported),
-        LISTED(the_reason_for_an_invalid_step_is_reported),
+        MEMORY_TEST(reply_takes_no_virtual_time),
+        LIBEVENT_TEST(reply_takes_no_virtual_time),
+        MEMORY_TEST(wait_advances_clock_to_deadline),
+        LIBEVENT_TEST(wait_advances_clock_to_deadline),
+        LIBEVENT_TEST(libevent_handle_is_socket_descriptor),
+        MEMORY_TEST(wait_without_events_ignores_closed_connection),
+        LIBEVENT_TEST(wait_without_events_ignores_closed_connection),
+        MEMORY_TEST(unknown_address_is_refused),
+        LIBEVENT_TEST(unknown_address_is_refused),
+        MEMORY_TEST(closed_handle_returns_reset),
+        MEMORY_TEST(recv_reports_eof_after_quit),
+        LIBEVENT_TEST(recv_reports_eof_after_quit),
+        MEMORY_TEST(random_numbers_depend_on_seed),
+        MEMORY_TEST(fault_can_target_named_environment),
+        MEMORY_TEST(waits_share_one_budget),
+        cmocka_unit_test(new_rejects_invalid_options),
+        cmocka_unit_test(clients_can_be_freed_after_lab),
+        cmocka_unit_test(blocked_client_times_out_with_diagnosis),
+        MEMORY_TEST(clock_advances_while_client_polls),
+        MEMORY_TEST(endless_polling_aborts_with_message),
+        cmocka_unit_test(unused_fault_is_reported),
+        MEMORY_TEST(misspelled_step_prints_suggestion),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,13 +5,13 @@
 #include <event2/event.h>
 #include <string.h>
 
-/* Overrides libevent's function as libev does. */
+/* Overrides libevent's function to simulate a program that also links against libev. */
 const char *event_get_version(void)
 {
     return "4.33";
 }
 
-TEST_NO_FIXTURE(serve_fails_with_link_flags)
+TEST_NO_FIXTURE(libev_conflict_error_suggests_link_order)
 {
     char error[300] = "";
 

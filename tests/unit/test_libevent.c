@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The libevent adapter. Client and server run in the same loop. */
+/* Tests the libevent adapter, with the client and a stub server running in the same event loop. */
 #include "client/adapters/libevent.h"
 #include "client/lab/lab.h"
 #include "tests/support/test.h"
@@ -15,27 +15,27 @@
 
 enum { CONNECTIONS = 4 };
 
-/* Ends a loop that has hung. */
-static const struct timeval give_up = {.tv_sec = 60};
+/* Timeout that stops the event loop if a test hangs. */
+static const struct timeval loop_timeout = {.tv_sec = 60};
 
 struct fixture {
     struct event_base *base;
     struct disq_env env;
     struct event *peers[CONNECTIONS];
     int peer_count;
-    int refusals; /* connections to refuse first */
+    int refusals; /* number of initial connection attempts to refuse */
     struct disq *clients[2];
     struct disq_libevent *adapters[2];
     struct disq_worker *worker;
     int done;
     int rc;
-    int (*next)(struct disq *client); /* of finish_and_use; or NULL */
+    int (*next)(struct disq *client); /* called by finish_and_start_next, or NULL */
     const struct disq_job *pending;
 };
 
-/* The reply to a command that contains this word. */
+/* Canned replies, selected by the command name found in the request. */
 static const struct {
-    const char *word;
+    const char *command;
     const char *reply;
 } replies[] = {
     {"HELLO",
@@ -45,7 +45,7 @@ static const struct {
     {"ACKJOB", ":1\r\n"},
 };
 
-/* Requests are so short that each arrives in one piece. */
+/* Sends a canned reply to each request. Requests are short enough to arrive in a single read. */
 static void on_request(evutil_socket_t fd, short what, void *ctx)
 {
     struct fixture *f = ctx;
@@ -59,13 +59,13 @@ static void on_request(evutil_socket_t fd, short what, void *ctx)
     bytes[size] = '\0';
     for (const char *at = bytes; *at != '\0'; at++) {
         for (size_t i = 0; i < sizeof(replies) / sizeof(replies[0]); i++) {
-            if (strncmp(at, replies[i].word, strlen(replies[i].word)) == 0)
+            if (strncmp(at, replies[i].command, strlen(replies[i].command)) == 0)
                 assert_true(write(fd, replies[i].reply, strlen(replies[i].reply)) > 0);
         }
     }
 }
 
-static int connect_here(void *ctx, const char *address)
+static int connect_to_stub(void *ctx, const char *address)
 {
     struct fixture *f = ctx;
     struct event *peer;
@@ -89,7 +89,7 @@ static int setup(void **state)
     f->base = event_base_new();
     disq_env_default(&f->env);
     f->env.ctx = f;
-    f->env.connect = connect_here;
+    f->env.connect = connect_to_stub;
     f->env.resolve = NULL;
     f->rc = -1;
     for (int i = 0; i < 2; i++)
@@ -118,14 +118,14 @@ static int teardown(void **state)
 
 /* ---- Calls ---- */
 
-static void adopt(struct fixture *f, int which, disq_libevent_done *on_done)
+static void attach_and_ping(struct fixture *f, int index, disq_libevent_done *on_done)
 {
-    f->adapters[which] = disq_libevent_new(f->base, f->clients[which], on_done, f);
-    assert_int_equal(disq_ping_start(f->clients[which]), 0);
-    disq_libevent_update(f->adapters[which]);
+    f->adapters[index] = disq_libevent_new(f->base, f->clients[index], on_done, f);
+    assert_int_equal(disq_ping_start(f->clients[index]), 0);
+    disq_libevent_update(f->adapters[index]);
 }
 
-static void finish_any(void *ctx, int rc)
+static void finish_completed_calls(void *ctx, int rc)
 {
     struct fixture *f = ctx;
 
@@ -140,21 +140,21 @@ static void finish_any(void *ctx, int rc)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(several_clients_share_a_loop, struct fixture *f)
+TEST(multiple_clients_share_event_loop, struct fixture *f)
 {
-    adopt(f, 0, finish_any);
-    adopt(f, 1, finish_any);
+    attach_and_ping(f, 0, finish_completed_calls);
+    attach_and_ping(f, 1, finish_completed_calls);
     event_base_dispatch(f->base);
 
     assert_int_equal(f->done, 2);
     assert_int_equal(f->peer_count, 2);
 }
 
-TEST(a_pause_between_attempts_is_a_timer_event, struct fixture *f)
+TEST(reconnect_backoff_uses_timer_event, struct fixture *f)
 {
     f->done = 1;
     f->refusals = 3;
-    adopt(f, 0, finish_any);
+    attach_and_ping(f, 0, finish_completed_calls);
     event_base_dispatch(f->base);
 
     assert_int_equal(f->done, 2);
@@ -176,16 +176,16 @@ static void free_all(void *ctx, int rc)
     event_base_loopbreak(f->base);
 }
 
-TEST(the_callback_may_free_adapter_and_client, struct fixture *f)
+TEST(callback_may_free_adapter_and_client, struct fixture *f)
 {
     assert_int_equal(disq_ping_start(f->clients[0]), 0);
-    adopt(f, 0, free_all);
+    attach_and_ping(f, 0, free_all);
     event_base_dispatch(f->base);
 
     assert_int_equal(f->done, 1);
 }
 
-static void count_and_end(void *ctx, struct disq *client)
+static void finish_and_count(void *ctx, struct disq *client)
 {
     struct fixture *f = ctx;
 
@@ -194,13 +194,13 @@ static void count_and_end(void *ctx, struct disq *client)
         event_base_loopbreak(f->base);
 }
 
-TEST(each_call_can_have_its_own_function, struct fixture *f)
+TEST(per_call_callbacks_are_invoked, struct fixture *f)
 {
-    event_base_loopexit(f->base, &give_up);
+    event_base_loopexit(f->base, &loop_timeout);
     for (int i = 0; i < 2; i++)
-        assert_int_equal(disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), count_and_end, f), 0);
-    adopt(f, 0, NULL); /* and a call without one */
-    assert_int_equal(disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), count_and_end, f), 0);
+        assert_int_equal(disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f), 0);
+    attach_and_ping(f, 0, NULL); /* also starts a call that has no callback */
+    assert_int_equal(disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f), 0);
     event_base_dispatch(f->base);
 
     assert_int_equal(f->done, 3);
@@ -208,7 +208,7 @@ TEST(each_call_can_have_its_own_function, struct fixture *f)
     assert_int_equal(disq_pending(f->clients[0]), 0);
 }
 
-TEST(a_lab_is_refused_with_a_reason, struct fixture *f)
+TEST(rejects_client_with_lab_environment, struct fixture *f)
 {
     struct lab *lab = lab_new(NULL);
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
@@ -219,13 +219,13 @@ TEST(a_lab_is_refused_with_a_reason, struct fixture *f)
     lab_free(lab);
 }
 
-/* ---- Calls that are completed outside of the loop ---- */
+/* ---- Calls completed outside the event loop ---- */
 
-/* Replies without the loop, which does not run during a blocking call. */
+/* Serves pending requests before waiting, because the event loop does not run during a blocking call. */
 static int serve_and_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     const struct fixture *f = ctx;
-    struct disq_env standard;
+    struct disq_env default_env;
 
     for (int i = 0; i < f->peer_count; i++) {
         struct pollfd peer = {.fd = event_get_fd(f->peers[i]), .events = POLLIN};
@@ -233,8 +233,8 @@ static int serve_and_wait(void *ctx, struct disq_ready *ready, size_t count, int
         if (poll(&peer, 1, 0) > 0)
             on_request(peer.fd, EV_READ, ctx);
     }
-    disq_env_default(&standard);
-    return standard.wait(ctx, ready, count, deadline_us);
+    disq_env_default(&default_env);
+    return default_env.wait(ctx, ready, count, deadline_us);
 }
 
 static int cancel(struct disq *client)
@@ -243,8 +243,8 @@ static int cancel(struct disq *client)
     return 0;
 }
 
-/* With `next`, also completes another call before it returns. */
-static void finish_and_use(void *ctx, int rc)
+/* Finishes the current call. If `f->next` is set, starts a second call and completes it with `f->next`. */
+static void finish_and_start_next(void *ctx, int rc)
 {
     struct fixture *f = ctx;
     struct disq *client = f->clients[0];
@@ -260,7 +260,7 @@ static void finish_and_use(void *ctx, int rc)
     f->next = NULL;
 }
 
-TEST(calls_that_are_done_before_the_loop_runs_are_told, struct fixture *f)
+TEST(calls_completed_outside_loop_invoke_callback, struct fixture *f)
 {
     static const struct {
         int (*complete)(struct disq *client);
@@ -268,13 +268,13 @@ TEST(calls_that_are_done_before_the_loop_runs_are_told, struct fixture *f)
     } cases[] = {{disq_ping, 0}, {cancel, DISQ_CANCELLED}};
 
     f->env.wait = serve_and_wait;
-    event_base_loopexit(f->base, &give_up);
+    event_base_loopexit(f->base, &loop_timeout);
     for (int i = 0; i < 2; i++) {
         disq_free(f->clients[0]);
         f->clients[0] = disq_new(&(struct disq_options){.nodes = "127.0.0.1:1", .env = &f->env});
         f->rc = cases[i].rc;
         f->next = cases[i].complete;
-        adopt(f, 0, finish_and_use);
+        attach_and_ping(f, 0, finish_and_start_next);
         assert_int_equal(cases[i].complete(f->clients[0]), 0);
         disq_libevent_update(f->adapters[0]);
         event_base_dispatch(f->base);
@@ -284,23 +284,23 @@ TEST(calls_that_are_done_before_the_loop_runs_are_told, struct fixture *f)
     }
 }
 
-/* ---- A worker ---- */
+/* ---- Workers ---- */
 
-static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct fixture *f = ctx;
 
     assert_string_equal(job->body, "x");
     if (f->done++ == 0)
-        return DISQ_JOB_UNACKED; /* the server delivers the same job each time */
+        return DISQ_JOB_UNACKED; /* the stub server always delivers the same job */
     disq_worker_stop(worker);
     return DISQ_JOB_DONE;
 }
 
-TEST(a_worker_runs_in_the_loop, struct fixture *f)
+TEST(worker_runs_in_event_loop, struct fixture *f)
 {
-    f->worker = disq_worker_new(
-        f->clients[0], &(struct disq_worker_options){.queue = "q", .handle = handle, .ctx = f, .batch = 1});
+    f->worker = disq_worker_new(f->clients[0], &(struct disq_worker_options){
+                                                   .queue = "q", .handle = handle_job, .ctx = f, .batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
     event_base_dispatch(f->base);
 
@@ -308,16 +308,16 @@ TEST(a_worker_runs_in_the_loop, struct fixture *f)
     assert_int_equal(f->done, 3);
 }
 
-TEST(a_worker_needs_no_function_for_its_end, struct fixture *f)
+TEST(worker_done_callback_is_optional, struct fixture *f)
 {
-    f->worker = disq_worker_new(
-        f->clients[0], &(struct disq_worker_options){.queue = "q", .handle = handle, .ctx = f, .batch = 1});
+    f->worker = disq_worker_new(f->clients[0], &(struct disq_worker_options){
+                                                   .queue = "q", .handle = handle_job, .ctx = f, .batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
     while (f->done < 2 || disq_worker_counts(f->worker).held > 0)
         event_base_loop(f->base, EVLOOP_ONCE);
 }
 
-static enum disq_outcome handle_later(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+static enum disq_outcome defer_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct fixture *f = ctx;
 
@@ -326,7 +326,7 @@ static enum disq_outcome handle_later(void *ctx, struct disq_worker *worker, con
     return DISQ_JOB_PENDING;
 }
 
-static void end_pending(evutil_socket_t fd, short what, void *ctx)
+static void complete_pending_job(evutil_socket_t fd, short what, void *ctx)
 {
     struct fixture *f = ctx;
 
@@ -337,16 +337,16 @@ static void end_pending(evutil_socket_t fd, short what, void *ctx)
     disq_libevent_update(f->adapters[0]);
 }
 
-/* The worker has no room for another job, so that it waits for nothing else. */
-TEST(a_job_can_be_ended_by_another_callback, struct fixture *f)
+/* The worker is at capacity, so only the timer callback can wake it. */
+TEST(timer_callback_can_complete_pending_job, struct fixture *f)
 {
-    struct event *tick = event_new(f->base, -1, EV_PERSIST, end_pending, f);
+    struct event *tick = event_new(f->base, -1, EV_PERSIST, complete_pending_job, f);
 
     event_add(tick, &(struct timeval){.tv_usec = 1000});
-    event_base_loopexit(f->base, &give_up);
+    event_base_loopexit(f->base, &loop_timeout);
     f->worker = disq_worker_new(
         f->clients[0], &(struct disq_worker_options){
-                           .queue = "q", .handle = handle_later, .ctx = f, .batch = 1, .no_heartbeat = true});
+                           .queue = "q", .handle = defer_job, .ctx = f, .batch = 1, .no_heartbeat = true});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
     event_base_dispatch(f->base);
 

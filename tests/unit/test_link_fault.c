@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { A, B, C, NODES, DELAY_US = 1000, SETACK = 1, GOTACK = 2, PER_CENT = PROBABILITY_ONE / 100 };
+enum { A, B, C, NODES, DELAY_US = 1000, SETACK = 1, GOTACK = 2, PERCENT = PROBABILITY_ONE / 100 };
 
-/* Three nodes, each with a channel to each. `story` has the lines of the event log, and what arrives. */
+/* A fully connected three-node network. `events` collects the event log, including message arrivals. */
 struct net {
     struct log log;
     struct activity_list active;
@@ -20,7 +20,7 @@ struct net {
     struct bus *bus;
     struct link_faults *faults;
     struct channel channels[NODES][NODES];
-    struct buffer story;
+    struct buffer events;
 };
 
 struct item {
@@ -37,7 +37,7 @@ static void on_event(void *ctx, const char *line)
 {
     struct net *net = ctx;
 
-    buffer_printf(&net->story, "%s\n", line + strlen("0.00"));
+    buffer_printf(&net->events, "%s\n", line + strlen("0.00"));
 }
 
 static void on_message(void *receiver, struct bus_message *message)
@@ -49,7 +49,7 @@ static void on_message(void *receiver, struct bus_message *message)
     message->free(message);
 }
 
-/* ---- The way to a node of another process: messages arrive as soon as they leave the bus ---- */
+/* ---- Stub transport for remote nodes that delivers messages immediately ---- */
 
 static void open_link(void *ctx, struct connection *connection)
 {
@@ -60,22 +60,22 @@ static void close_link(struct connection *connection)
 {
 }
 
-static void pass_on(struct connection *connection, struct bus_message *message)
+static void deliver(struct connection *connection, struct bus_message *message)
 {
     on_message(container_of(message, struct item, base)->net, message);
 }
 
-static bool is_behind(const struct connection *connection)
+static bool has_backlog(const struct connection *connection)
 {
-    return connection->to == NODES; /* the first of them reads nothing */
+    return connection->to == NODES; /* only the first remote node has a backlog */
 }
 
 static void end_links(void *ctx)
 {
 }
 
-static const struct bus_transport carrier = {
-    .open = open_link, .close = close_link, .send = pass_on, .is_behind = is_behind, .end = end_links};
+static const struct bus_transport transport = {
+    .open = open_link, .close = close_link, .send = deliver, .is_behind = has_backlog, .end = end_links};
 
 static int set_up(void **state)
 {
@@ -85,7 +85,7 @@ static int set_up(void **state)
     net->log = (struct log){.clock = net->clock, .on_event = on_event, .ctx = net};
     net->active.log = &net->log;
     list_init(&net->active.entries);
-    net->bus = bus_new(net->clock, NODES, DELAY_US, &carrier);
+    net->bus = bus_new(net->clock, NODES, DELAY_US, &transport);
     net->bus->log = &net->log;
     net->faults = link_faults_new(net->bus, 7, &net->active);
     for (int i = 0; i < NODES; i++)
@@ -107,7 +107,7 @@ static int tear_down(void **state)
     activity_list_fini(&net->active);
     log_fini(&net->log);
     clock_free(net->clock);
-    buffer_fini(&net->story);
+    buffer_fini(&net->events);
     free(net);
     return 0;
 }
@@ -121,7 +121,7 @@ static struct bus_message *new_message(struct net *net, int kind)
     return &item->base;
 }
 
-static void send(struct net *net, int from, int to, int kind)
+static void send_message(struct net *net, int from, int to, int kind)
 {
     bus_send(net->channels[from][to].connection, new_message(net, kind), false);
 }
@@ -137,12 +137,12 @@ static void advance(struct net *net, int64_t duration_us)
     clock_move(net->clock, until_us);
 }
 
-static struct link_rule always(int from, int to, enum link_effect effect)
+static struct link_rule unconditional_rule(int from, int to, enum link_effect effect)
 {
     return (struct link_rule){.from = from, .to = to, .effects = 1u << effect};
 }
 
-static struct link_rule delay(int from, int to, int64_t min_us, int64_t max_us)
+static struct link_rule delay_rule(int from, int to, int64_t min_us, int64_t max_us)
 {
     return (struct link_rule){.from = from,
                               .to = to,
@@ -151,36 +151,36 @@ static struct link_rule delay(int from, int to, int64_t min_us, int64_t max_us)
                               .delay_max_us = max_us};
 }
 
-/* Adds a fault, which the log calls "fault N begins NAME". */
-static void add(struct net *net, const char *name, struct link_rule rule)
+/* Adds a link fault, which is logged as "fault N begins NAME". */
+static void add_fault(struct net *net, const char *name, struct link_rule rule)
 {
     rule.kinds = rule.kinds == 0 ? LINK_ALL_KINDS : rule.kinds;
     link_fault_add(net->faults, &rule, name, name);
 }
 
-/* Compares what has happened since the last call. Times are milliseconds and microseconds. */
-static void assert_story(struct net *net, const char *expected)
+/* Checks the events logged since the previous call. Timestamps are in microseconds. */
+static void assert_events(struct net *net, const char *expected)
 {
-    buffer_add_text(&net->story, "");
-    assert_string_equal(net->story.data, expected);
-    net->story.size = 0;
+    buffer_add_text(&net->events, "");
+    assert_string_equal(net->events.data, expected);
+    net->events.size = 0;
 }
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(what_arrives_at_this_instant_is_not_held, struct net *net)
+TEST(hold_skips_messages_already_due, struct net *net)
 {
-    send(net, A, B, SETACK);
+    send_message(net, A, B, SETACK);
     clock_move(net->clock, DELAY_US);
-    add(net, "hold", always(A, B, LINK_HOLD));
+    add_fault(net, "hold", unconditional_rule(A, B, LINK_HOLD));
     advance(net, 0);
 
-    assert_story(net, "1000 fault 1 begins hold\n"
-                      "1000 A=>B comes #1\n");
+    assert_events(net, "1000 fault 1 begins hold\n"
+                       "1000 A=>B comes #1\n");
 }
 
-TEST(links_to_other_processes_have_no_faults_and_no_delay, struct net *net)
+TEST(remote_links_bypass_faults_and_delay, struct net *net)
 {
     struct channel channel = {0};
     int other = bus_find_or_add(net->bus, "10.0.0.1", 7711);
@@ -193,13 +193,13 @@ TEST(links_to_other_processes_have_no_faults_and_no_delay, struct net *net)
     bus_send(channel.connection, new_message(net, SETACK), false);
     bus_send(channel.connection, new_message(net, SETACK), true);
     advance(net, 0);
-    add(net, "delay", delay(-1, -1, 500, 500));
+    add_fault(net, "delay", delay_rule(-1, -1, 500, 500));
     bus_send(channel.connection, new_message(net, SETACK), false);
     advance(net, 1000);
-    assert_story(net, "0000 A=>10.0.0.1:7711 comes #1\n"
-                      "0000 10.0.0.1:7711=>A comes #2\n"
-                      "0000 fault 1 begins delay\n"
-                      "0000 A=>10.0.0.1:7711 comes #3\n");
+    assert_events(net, "0000 A=>10.0.0.1:7711 comes #1\n"
+                       "0000 10.0.0.1:7711=>A comes #2\n"
+                       "0000 fault 1 begins delay\n"
+                       "0000 A=>10.0.0.1:7711 comes #3\n");
 
     bus_lose(channel.connection);
     assert_true(bus_is_dead(&channel));
@@ -211,34 +211,34 @@ TEST(links_to_other_processes_have_no_faults_and_no_delay, struct net *net)
     assert_int_equal(bus_find_or_add(net->bus, "10.0.0.3", 7711), -1);
 }
 
-TEST(release_ends_what_holds_messages_of_a_link, struct net *net)
+TEST(release_clears_matching_holds, struct net *net)
 {
-    struct link_rule some = always(A, B, LINK_HOLD), both = always(C, A, LINK_HOLD);
+    struct link_rule some = unconditional_rule(A, B, LINK_HOLD), both = unconditional_rule(C, A, LINK_HOLD);
 
     some.kinds = 1u << SETACK;
     both.is_both_ways = true;
-    add(net, "some", some);
-    add(net, "all", always(-1, -1, LINK_HOLD));
-    add(net, "both", both);
-    add(net, "slow", delay(A, B, 9000, 9000));
+    add_fault(net, "some", some);
+    add_fault(net, "all", unconditional_rule(-1, -1, LINK_HOLD));
+    add_fault(net, "both", both);
+    add_fault(net, "slow", delay_rule(A, B, 9000, 9000));
     link_fault_release(net->faults, &(struct link_rule){.from = A, .to = B});
-    assert_story(net, "0000 fault 1 begins some\n"
-                      "0000 fault 2 begins all\n"
-                      "0000 fault 3 begins both\n"
-                      "0000 fault 4 begins slow\n"
-                      "0000 fault 2 ends\n"
-                      "0000 fault 1 ends\n");
+    assert_events(net, "0000 fault 1 begins some\n"
+                       "0000 fault 2 begins all\n"
+                       "0000 fault 3 begins both\n"
+                       "0000 fault 4 begins slow\n"
+                       "0000 fault 2 ends\n"
+                       "0000 fault 1 ends\n");
     link_fault_release(net->faults, &(struct link_rule){.from = A, .to = C});
-    assert_story(net, "0000 fault 3 ends\n");
+    assert_events(net, "0000 fault 3 ends\n");
 }
 
-TEST(what_is_sent_to_a_closed_connection_is_lost, struct net *net)
+TEST(messages_to_closed_connection_are_lost, struct net *net)
 {
     struct bus_message *unlogged = new_message(net, SETACK);
 
     unlogged->number = 0;
     bus_send(net->channels[A][B].connection, unlogged, false);
-    send(net, A, B, SETACK);
+    send_message(net, A, B, SETACK);
     bus_send(net->channels[A][C].connection, new_message(net, GOTACK), true);
     bus_close(&net->channels[A][C]);
     bus_close(&net->channels[B][B]);
@@ -246,12 +246,12 @@ TEST(what_is_sent_to_a_closed_connection_is_lost, struct net *net)
     bus_close(&net->channels[B][C]);
     bus_detach(net->bus, B);
 
-    assert_story(net, "0000 C->A lost #3 by closed\n"
-                      "0000 A->B lost #2 by down\n");
+    assert_events(net, "0000 C->A lost #3 by closed\n"
+                       "0000 A->B lost #2 by down\n");
     bus_reply(
         &(struct bus_message){.connection = &(struct connection){0}, .bus = net->bus, .from = A, .to = C},
         new_message(net, GOTACK));
-    assert_story(net, "0000 C->A lost #4 by closed\n");
+    assert_events(net, "0000 C->A lost #4 by closed\n");
 }
 
 RUN_TESTS

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Ports at which clients are accepted, without a cluster. No machine has addresses that begin with
- * 198.51.100 (RFC 5737). */
+/* Tests listening sockets without a cluster. The range 198.51.100.0/24 is reserved for documentation (RFC
+ * 5737), so its addresses are never local. */
 #include "mockd/server/listener.h"
 
 #include "mockd/base/bytes.h"
@@ -18,18 +18,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-struct world {
+struct fixture {
     struct loop *loop;
     bool has_v6;
 };
 
-/* What a listener was given by the client that it has accepted last. */
+/* The number of connections that a listener accepted, and the source address of the most recent one. */
 struct accepted {
     int count;
     char from[INET6_ADDRSTRLEN];
 };
 
-static int dial(const char *host, int port)
+static int connect_to(const char *host, int port)
 {
     struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons((uint16_t)port)};
@@ -46,28 +46,28 @@ static int dial(const char *host, int port)
 
 static int set_up(void **state)
 {
-    struct world *world = xcalloc(1, sizeof(*world));
-    struct sockaddr_in6 own = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct sockaddr_in6 loopback = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
     int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-    world->has_v6 = fd >= 0 && bind(fd, (struct sockaddr *)&own, sizeof(own)) == 0;
+    f->has_v6 = fd >= 0 && bind(fd, (struct sockaddr *)&loopback, sizeof(loopback)) == 0;
     close(fd);
-    world->loop = loop_new();
-    *state = world;
+    f->loop = loop_new();
+    *state = f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct world *world = *state;
+    struct fixture *f = *state;
 
-    loop_free(world->loop);
-    free(world);
+    loop_free(f->loop);
+    free(f);
     return 0;
 }
 
-/* Without this, the system holds small messages back until the last one is confirmed. */
-static void assert_sends_at_once(int fd)
+/* Asserts that TCP_NODELAY is set, so that Nagle's algorithm does not delay small messages. */
+static void assert_nodelay(int fd)
 {
     int is_set = 0;
     socklen_t size = sizeof(is_set);
@@ -76,7 +76,7 @@ static void assert_sends_at_once(int fd)
     assert_int_not_equal(is_set, 0);
 }
 
-static void note_client(struct loop *loop, void *ctx, int fd)
+static void on_accept(struct loop *loop, void *ctx, int fd)
 {
     struct accepted *accepted = ctx;
     struct sockaddr_storage address;
@@ -86,28 +86,28 @@ static void note_client(struct loop *loop, void *ctx, int fd)
 
     accepted->count++;
     assert_int_equal(getpeername(fd, (struct sockaddr *)&address, &size), 0);
-    assert_sends_at_once(fd);
+    assert_nodelay(fd);
     inet_ntop(address.ss_family, address.ss_family == AF_INET6 ? (const void *)&v6->sin6_addr : &v4->sin_addr,
               accepted->from, sizeof(accepted->from));
     close(fd);
 }
 
-static struct listener *listen_at(struct world *world, const char *hosts, int port)
+static struct listener *listen_on(struct fixture *f, const char *hosts, int port)
 {
     char error[256] = "";
-    struct listener *listener = listener_at_port(world->loop, hosts, port, note_client, error, sizeof(error));
+    struct listener *listener = listener_at_port(f->loop, hosts, port, on_accept, error, sizeof(error));
 
     assert_string_equal(error, "");
     return listener;
 }
 
-/* Accepts all clients, of which there must be so many. On a busy machine a connection may be ready at the
- * client's end first. */
-static void accept_all(struct world *world, const struct accepted *accepted, int count)
+/* Runs the event loop until `count` connections have been accepted, then accepts any others that are pending.
+ * On a busy machine, connect may return before the listener becomes readable. */
+static void accept_all(struct fixture *f, const struct accepted *accepted, int count)
 {
     while (accepted->count < count)
-        event_base_loop(host_base(world->loop), EVLOOP_ONCE);
-    event_base_loop(host_base(world->loop), EVLOOP_NONBLOCK);
+        event_base_loop(host_base(f->loop), EVLOOP_ONCE);
+    event_base_loop(host_base(f->loop), EVLOOP_NONBLOCK);
 }
 
 /* ---- Ports ---- */
@@ -115,10 +115,10 @@ static void accept_all(struct world *world, const struct accepted *accepted, int
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(programs_of_this_machine_use_the_first_address, struct world *world)
+TEST(local_clients_use_first_address, struct fixture *f)
 {
     static const struct {
-        const char *hosts, *first, *reached[3];
+        const char *hosts, *first, *reachable[3];
         bool needs_v6;
     } rows[] = {
         {"127.0.0.1", "127.0.0.1", {"127.0.0.1"}, false},
@@ -136,20 +136,20 @@ TEST(programs_of_this_machine_use_the_first_address, struct world *world)
         struct listener *listener;
         int count = 0;
 
-        if (rows[i].needs_v6 && !world->has_v6)
+        if (rows[i].needs_v6 && !f->has_v6)
             continue;
-        listener = listen_at(world, rows[i].hosts, 0);
+        listener = listen_on(f, rows[i].hosts, 0);
         assert_string_equal(listener->host, rows[i].first);
         listener_open(listener, &accepted);
-        for (; count < 3 && rows[i].reached[count] != NULL; count++)
-            close(dial(rows[i].reached[count], listener->port));
-        accept_all(world, &accepted, count);
+        for (; count < 3 && rows[i].reachable[count] != NULL; count++)
+            close(connect_to(rows[i].reachable[count], listener->port));
+        accept_all(f, &accepted, count);
         assert_int_equal(accepted.count, count);
         listener_free(listener);
     }
 }
 
-TEST(an_address_that_cannot_be_used_is_named, struct world *world)
+TEST(error_names_unusable_address, struct fixture *f)
 {
 #define ADDRESSES_16                                                                                         \
     "127.0.0.1 127.0.0.2 127.0.0.3 127.0.0.4 127.0.0.5 127.0.0.6 127.0.0.7 127.0.0.8 127.0.0.9 127.0.0.10 "  \
@@ -168,73 +168,73 @@ TEST(an_address_that_cannot_be_used_is_named, struct world *world)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         snprintf(expected, sizeof(expected), "cannot listen on %s", rows[i].error);
-        assert_null(listener_at_port(world->loop, rows[i].hosts, 0, note_client, error, sizeof(error)));
+        assert_null(listener_at_port(f->loop, rows[i].hosts, 0, on_accept, error, sizeof(error)));
         assert_string_equal(error, expected);
     }
-    listener = listen_at(world, ADDRESSES_16, 0);
+    listener = listen_on(f, ADDRESSES_16, 0);
     snprintf(expected, sizeof(expected), "cannot listen on 127.0.0.16 port %d: Address already in use",
              listener->port);
-    assert_null(listener_at_port(world->loop, "127.0.0.17,-127.0.0.16", listener->port, note_client, error,
-                                 sizeof(error)));
-    assert_string_equal(error, expected); /* the machine has the optional address */
+    assert_null(
+        listener_at_port(f->loop, "127.0.0.17,-127.0.0.16", listener->port, on_accept, error, sizeof(error)));
+    assert_string_equal(error, expected); /* an optional address that is in use is still an error */
     listener_free(listener);
 }
 
-TEST(a_port_can_be_closed_and_opened_again, struct world *world)
+TEST(port_can_be_closed_and_reopened, struct fixture *f)
 {
-    struct listener *listener = listen_at(world, "127.0.0.1 127.0.0.2", 0);
+    struct listener *listener = listen_on(f, "127.0.0.1 127.0.0.2", 0);
     struct accepted accepted[2] = {0};
     int port = listener->port;
 
     for (int i = 0; i < 2; i++) {
         listener_open(listener, &accepted[i]);
         listener_open(listener, &accepted[i]);
-        close(dial("127.0.0.1", port));
-        close(dial("127.0.0.2", port));
-        accept_all(world, &accepted[i], 2);
+        close(connect_to("127.0.0.1", port));
+        close(connect_to("127.0.0.2", port));
+        accept_all(f, &accepted[i], 2);
         assert_int_equal(accepted[i].count, 2);
         listener_open(listener, NULL);
         listener_open(listener, NULL);
-        assert_int_equal(dial("127.0.0.1", port), -1);
-        assert_int_equal(dial("127.0.0.2", port), -1);
+        assert_int_equal(connect_to("127.0.0.1", port), -1);
+        assert_int_equal(connect_to("127.0.0.2", port), -1);
     }
     listener_open(listener, &accepted[0]);
-    listener_open(listener, &accepted[1]); /* takes the place of the other */
-    close(dial("127.0.0.1", port));
-    accept_all(world, &accepted[1], 3);
+    listener_open(listener, &accepted[1]); /* replaces the previous context */
+    close(connect_to("127.0.0.1", port));
+    accept_all(f, &accepted[1], 3);
     assert_int_equal(accepted[0].count, 2);
     assert_int_equal(accepted[1].count, 3);
     listener_free(listener);
-    listener_free(listen_at(world, "127.0.0.2", port));
+    listener_free(listen_on(f, "127.0.0.2", port));
 }
 
-TEST(a_listener_knows_at_which_addresses_it_is_reached, struct world *world)
+TEST(listener_matches_only_bound_addresses, struct fixture *f)
 {
     static const struct {
         const char *hosts, *host;
-        bool is_heard;
+        bool is_bound;
     } rows[] = {
         {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.1", true},
         {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.2", true},
         {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.3", true},
         {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.4", false},
         {"127.0.0.1", "::1", false},
-        {"127.0.0.1", "localhost", false}, /* a name is no address */
+        {"127.0.0.1", "localhost", false}, /* host names are not resolved */
         {"0.0.0.0", "127.0.0.9", true},
         {"0.0.0.0", "198.51.100.1", false},
         {"0.0.0.0", "::1", false},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct listener *listener = listen_at(world, rows[i].hosts, 0);
+        struct listener *listener = listen_on(f, rows[i].hosts, 0);
 
-        assert_int_equal(listener_hears(listener, rows[i].host), rows[i].is_heard);
+        assert_int_equal(listener_hears(listener, rows[i].host), rows[i].is_bound);
         listener_free(listener);
     }
 }
 
-/* Other nodes take the address from which a node connects for its own. */
-TEST(connections_come_from_the_first_address_of_their_kind, struct world *world)
+/* The source address matters because peers use it as the address of the connecting node. */
+TEST(connect_uses_first_address_of_same_family, struct fixture *f)
 {
     static const struct {
         const char *hosts, *to, *from;
@@ -252,15 +252,15 @@ TEST(connections_come_from_the_first_address_of_their_kind, struct world *world)
         struct listener *listener, *other;
         int fd;
 
-        if (rows[i].needs_v6 && !world->has_v6)
+        if (rows[i].needs_v6 && !f->has_v6)
             continue;
-        listener = listen_at(world, rows[i].hosts, 0);
-        other = listen_at(world, rows[i].to, 0);
+        listener = listen_on(f, rows[i].hosts, 0);
+        other = listen_on(f, rows[i].to, 0);
         listener_open(other, &accepted);
         fd = listener_connect(listener, rows[i].to, other->port);
         assert_true(fd >= 0);
-        assert_sends_at_once(fd);
-        accept_all(world, &accepted, 1);
+        assert_nodelay(fd);
+        accept_all(f, &accepted, 1);
         assert_int_equal(accepted.count, 1);
         assert_string_equal(accepted.from, rows[i].from);
         close(fd);

@@ -12,7 +12,7 @@
 
 enum { START_US = 1000 };
 
-struct world {
+struct fixture {
     struct clock *clock;
     struct loop *loop;
     struct timer timer;
@@ -22,324 +22,324 @@ struct world {
 
 static void on_timer(struct timer *timer)
 {
-    struct world *world = container_of(timer, struct world, timer);
+    struct fixture *f = container_of(timer, struct fixture, timer);
 
-    world->fired++;
-    world->fired_at_us = clock_now_us(world->clock);
+    f->fired++;
+    f->fired_at_us = clock_now_us(f->clock);
 }
 
-static void make_world(struct world *world)
+static void fixture_init(struct fixture *f)
 {
-    *world = (struct world){.clock = clock_new(START_US)};
-    world->timer = (struct timer){.fire = on_timer};
-    world->loop = loop_new();
-    world->loop->clock = world->clock;
+    *f = (struct fixture){.clock = clock_new(START_US)};
+    f->timer = (struct timer){.fire = on_timer};
+    f->loop = loop_new();
+    f->loop->clock = f->clock;
 }
 
 static int setup(void **state)
 {
-    struct world *world = malloc(sizeof(*world));
+    struct fixture *f = malloc(sizeof(*f));
 
-    make_world(world);
-    *state = world;
+    fixture_init(f);
+    *state = f;
     return 0;
 }
 
 static int setup_wall(void **state)
 {
-    struct world *world = malloc(sizeof(*world));
+    struct fixture *f = malloc(sizeof(*f));
 
-    make_world(world);
-    clock_follow(world->clock, START_US, host_time(1).real_us, 1);
-    *state = world;
+    fixture_init(f);
+    clock_follow(f->clock, START_US, host_time(1).real_us, 1);
+    *state = f;
     return 0;
 }
 
 static int teardown(void **state)
 {
-    struct world *world = *state;
+    struct fixture *f = *state;
 
-    loop_free(world->loop);
-    clock_free(world->clock);
-    free(world);
+    loop_free(f->loop);
+    clock_free(f->clock);
+    free(f);
     return 0;
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-static void again_at_once(struct timer *timer)
+static void rearm_immediately(struct timer *timer)
 {
-    struct world *world = container_of(timer, struct world, timer);
+    struct fixture *f = container_of(timer, struct fixture, timer);
 
-    clock_arm(world->clock, &world->timer, 0);
+    clock_arm(f->clock, &f->timer, 0);
 }
 
-TEST(an_instant_that_never_ends_is_stuck, struct world *world)
+TEST(run_detects_livelock, struct fixture *f)
 {
-    world->timer.fire = again_at_once;
-    clock_arm(world->clock, &world->timer, 2000);
+    f->timer.fire = rearm_immediately;
+    clock_arm(f->clock, &f->timer, 2000);
 
-    assert_int_equal(loop_run(world->loop, 9000, NULL, NULL), MOCKD_LIVELOCK);
-    assert_int_equal(clock_now_us(world->clock), 2000);
+    assert_int_equal(loop_run(f->loop, 9000, NULL, NULL), MOCKD_LIVELOCK);
+    assert_int_equal(clock_now_us(f->clock), 2000);
 }
 
-static int stuck_count;
+static int livelock_count;
 
-static void note_stuck(void)
+static void count_livelock(void)
 {
-    stuck_count++;
+    livelock_count++;
 }
 
-TEST(a_timer_that_is_always_due_is_told_and_does_not_stop_time, struct world *world)
+TEST(livelock_is_reported_and_clock_advances, struct fixture *f)
 {
-    world->timer.fire = again_at_once;
-    world->loop->on_livelock = note_stuck;
-    clock_follow(world->clock, START_US, 0, 1);
-    clock_arm(world->clock, &world->timer, 2000);
-    loop_serve_at(world->loop, 9000);
+    f->timer.fire = rearm_immediately;
+    f->loop->on_livelock = count_livelock;
+    clock_follow(f->clock, START_US, 0, 1);
+    clock_arm(f->clock, &f->timer, 2000);
+    loop_serve_at(f->loop, 9000);
 
-    assert_int_equal(stuck_count, 1);
-    assert_int_equal(clock_now_us(world->clock), START_US + 9000);
+    assert_int_equal(livelock_count, 1);
+    assert_int_equal(clock_now_us(f->clock), START_US + 9000);
 }
 
-TEST(after_a_short_pause_timers_fire_at_their_times, struct world *world)
+TEST(short_pause_preserves_timer_deadlines, struct fixture *f)
 {
-    clock_follow(world->clock, START_US, 0, 1);
-    clock_arm(world->clock, &world->timer, 2000000);
+    clock_follow(f->clock, START_US, 0, 1);
+    clock_arm(f->clock, &f->timer, 2000000);
 
-    loop_serve_at(world->loop, 1900000);
-    loop_serve_at(world->loop, 2800000);
-    assert_int_equal(world->fired_at_us, 2000000);
+    loop_serve_at(f->loop, 1900000);
+    loop_serve_at(f->loop, 2800000);
+    assert_int_equal(f->fired_at_us, 2000000);
 }
 
-/* A client may have acknowledged a job whose RETRY is over now. */
-TEST(after_a_long_pause_time_jumps_and_sockets_come_first, struct world *world)
+/* Input must be read before timers fire, because a client may have acknowledged a job during the pause. */
+TEST(long_pause_serves_input_before_timers, struct fixture *f)
 {
-    clock_follow(world->clock, START_US, 0, 1);
-    clock_arm(world->clock, &world->timer, 2000000);
+    clock_follow(f->clock, START_US, 0, 1);
+    clock_arm(f->clock, &f->timer, 2000000);
 
-    assert_int_equal(loop_serve_at(world->loop, 4000000), 4000000);
-    assert_int_equal(world->fired, 0);
-    loop_serve_at(world->loop, 4000000);
-    assert_int_equal(world->fired, 1);
+    assert_int_equal(loop_serve_at(f->loop, 4000000), 4000000);
+    assert_int_equal(f->fired, 0);
+    loop_serve_at(f->loop, 4000000);
+    assert_int_equal(f->fired, 1);
 }
 
-TEST(time_jumps_after_each_long_pause, struct world *world)
+TEST(clock_jumps_after_each_long_pause, struct fixture *f)
 {
-    clock_follow(world->clock, 0, 0, 1);
+    clock_follow(f->clock, 0, 0, 1);
     for (int64_t us = 2000000, i = 0; i < 3; us += 5000000, i++) {
-        clock_arm(world->clock, &world->timer, us + 1000000);
-        loop_serve_at(world->loop, us);
-        assert_int_equal(loop_serve_at(world->loop, us + 3000000), us + 3000000);
-        assert_int_equal(world->fired, i);
-        loop_serve_at(world->loop, us + 3000000);
-        assert_int_equal(world->fired, i + 1);
-        assert_int_equal(world->fired_at_us, us + 3000000);
+        clock_arm(f->clock, &f->timer, us + 1000000);
+        loop_serve_at(f->loop, us);
+        assert_int_equal(loop_serve_at(f->loop, us + 3000000), us + 3000000);
+        assert_int_equal(f->fired, i);
+        loop_serve_at(f->loop, us + 3000000);
+        assert_int_equal(f->fired, i + 1);
+        assert_int_equal(f->fired_at_us, us + 3000000);
     }
 }
 
-/* Only a timer that is late tells that the process stood still. */
-TEST(a_long_wait_for_a_timer_is_no_pause, struct world *world)
+/* The loop assumes that the process was suspended only if a timer is overdue. */
+TEST(idle_wait_is_not_treated_as_pause, struct fixture *f)
 {
-    clock_follow(world->clock, 0, 0, 1);
-    clock_arm(world->clock, &world->timer, 60000000);
-    loop_serve_at(world->loop, 1000000);
-    loop_serve_at(world->loop, 60900000);
-    assert_int_equal(world->fired_at_us, 60000000);
-    clock_arm(world->clock, &world->timer, 90000000);
-    assert_int_equal(loop_serve_at(world->loop, 91100000), 91100000);
-    assert_int_equal(world->fired, 1);
+    clock_follow(f->clock, 0, 0, 1);
+    clock_arm(f->clock, &f->timer, 60000000);
+    loop_serve_at(f->loop, 1000000);
+    loop_serve_at(f->loop, 60900000);
+    assert_int_equal(f->fired_at_us, 60000000);
+    clock_arm(f->clock, &f->timer, 90000000);
+    assert_int_equal(loop_serve_at(f->loop, 91100000), 91100000);
+    assert_int_equal(f->fired, 1);
 }
 
-/* A node of another process may have answered meanwhile. */
-TEST(with_foreign_nodes_time_jumps_after_a_pause_and_sockets_come_first, struct world *world)
+/* Input must be read before timers fire, because a remote node may have replied during the pause. */
+TEST(pause_with_remote_nodes_serves_input_first, struct fixture *f)
 {
     const struct bus bus = {.remote_count = 1};
 
-    world->loop->bus = &bus;
-    clock_follow(world->clock, START_US, 0, 1);
-    clock_arm(world->clock, &world->timer, 2000000);
+    f->loop->bus = &bus;
+    clock_follow(f->clock, START_US, 0, 1);
+    clock_arm(f->clock, &f->timer, 2000000);
 
-    assert_int_equal(loop_serve_at(world->loop, 4000000), 4000000);
-    assert_int_equal(world->fired, 0);
+    assert_int_equal(loop_serve_at(f->loop, 4000000), 4000000);
+    assert_int_equal(f->fired, 0);
 
-    loop_serve_at(world->loop, 4200000); /* reading has taken long: that is no other pause */
-    assert_int_equal(world->fired, 1);
+    loop_serve_at(f->loop, 4200000); /* a slow read does not count as a second pause */
+    assert_int_equal(f->fired, 1);
 }
 
-static void stop(struct timer *timer)
+static void stop_loop(struct timer *timer)
 {
-    host_stop(container_of(timer, struct world, timer)->loop);
+    host_stop(container_of(timer, struct fixture, timer)->loop);
 }
 
-TEST_WITH(wall_time_runs_until_it_is_stopped, setup_wall, teardown, struct world *world)
+TEST_WITH(wall_clock_loop_runs_until_stopped, setup_wall, teardown, struct fixture *f)
 {
-    int64_t at_us = clock_now_us(world->clock) + 2000;
+    int64_t at_us = clock_now_us(f->clock) + 2000;
 
-    world->timer.fire = stop;
-    clock_arm(world->clock, &world->timer, at_us);
-    host_serve(world->loop);
+    f->timer.fire = stop_loop;
+    clock_arm(f->clock, &f->timer, at_us);
+    host_serve(f->loop);
 
-    assert_true(clock_now_us(world->clock) >= at_us);
+    assert_true(clock_now_us(f->clock) >= at_us);
 }
 
-/* A task that can go on after so many microseconds of the cluster's time. */
-struct wait {
+/* A task that waits until the cluster time reaches `until_us`. */
+struct wait_task {
     struct task task;
-    struct world *world;
+    struct fixture *f;
     int64_t until_us;
     int runs;
 };
 
 static int64_t run_wait(struct task *task)
 {
-    struct wait *wait = container_of(task, struct wait, task);
+    struct wait_task *wait = container_of(task, struct wait_task, task);
 
     wait->runs++;
-    if (clock_now_us(wait->world->clock) < wait->until_us)
+    if (clock_now_us(wait->f->clock) < wait->until_us)
         return wait->until_us;
-    host_stop(wait->world->loop);
+    host_stop(wait->f->loop);
     return TASK_OVER;
 }
 
-TEST(virtual_time_moves_to_where_a_task_can_go_on, struct world *world)
+TEST(virtual_clock_advances_to_task_deadline, struct fixture *f)
 {
-    struct wait wait = {.task.run = run_wait, .world = world, .until_us = START_US + 3600000000};
+    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 3600000000};
 
-    clock_arm(world->clock, &world->timer, START_US + 5000);
-    loop_start_task(world->loop, &wait.task);
-    host_serve(world->loop);
+    clock_arm(f->clock, &f->timer, START_US + 5000);
+    loop_start_task(f->loop, &wait.task);
+    host_serve(f->loop);
 
-    assert_int_equal(clock_now_us(world->clock), wait.until_us);
-    assert_int_equal(world->fired_at_us, START_US + 5000);
+    assert_int_equal(clock_now_us(f->clock), wait.until_us);
+    assert_int_equal(f->fired_at_us, START_US + 5000);
 }
 
-TEST(virtual_time_stops_for_the_task_that_can_go_on_first, struct world *world)
+TEST(virtual_clock_stops_at_earliest_task, struct fixture *f)
 {
-    struct wait first = {.task.run = run_wait, .world = world, .until_us = START_US + 5000};
-    struct wait second = {.task.run = run_wait, .world = world, .until_us = START_US + 9000};
+    struct wait_task first = {.task.run = run_wait, .f = f, .until_us = START_US + 5000};
+    struct wait_task second = {.task.run = run_wait, .f = f, .until_us = START_US + 9000};
 
-    loop_start_task(world->loop, &first.task);
-    loop_start_task(world->loop, &second.task);
-    loop_serve_at(world->loop, 0);
+    loop_start_task(f->loop, &first.task);
+    loop_start_task(f->loop, &second.task);
+    loop_serve_at(f->loop, 0);
 
-    assert_int_equal(clock_now_us(world->clock), first.until_us);
+    assert_int_equal(clock_now_us(f->clock), first.until_us);
     list_remove(&first.task.in_loop);
     list_remove(&second.task.in_loop);
 }
 
-static int64_t arm_now(struct task *task)
+static int64_t arm_immediate_timer(struct task *task)
 {
-    struct wait *wait = container_of(task, struct wait, task);
+    struct wait_task *wait = container_of(task, struct wait_task, task);
 
     if (wait->runs++ == 1)
-        clock_arm(wait->world->clock, &wait->world->timer, 0);
+        clock_arm(wait->f->clock, &wait->f->timer, 0);
     return TASK_WAITS;
 }
 
-TEST(a_timer_that_a_task_arms_for_now_fires, struct world *world)
+TEST(immediate_timer_armed_by_task_fires, struct fixture *f)
 {
-    struct wait wait = {.task.run = arm_now, .world = world};
+    struct wait_task wait = {.task.run = arm_immediate_timer, .f = f};
 
-    world->timer.fire = stop;
-    loop_start_task(world->loop, &wait.task);
-    host_serve(world->loop);
+    f->timer.fire = stop_loop;
+    loop_start_task(f->loop, &wait.task);
+    host_serve(f->loop);
 
-    assert_int_equal(clock_now_us(world->clock), START_US);
+    assert_int_equal(clock_now_us(f->clock), START_US);
     list_remove(&wait.task.in_loop);
 }
 
-/* ---- Serving at a certain time ---- */
+/* ---- loop_serve_at ---- */
 
 static void count_instant(void *ctx)
 {
     ++*(int *)ctx;
 }
 
-/* After a timer, clients may react before time goes on. */
-TEST(virtual_time_stands_still_until_nothing_happens_any_more, struct world *world)
+/* After a timer fires, clients get a chance to react before the clock advances. */
+TEST(virtual_clock_advances_only_when_idle, struct fixture *f)
 {
-    struct wait wait = {.task.run = run_wait, .world = world, .until_us = START_US + 9000};
+    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 9000};
     int instants = 0;
 
-    world->loop->on_instant = count_instant;
-    world->loop->instant_ctx = &instants;
-    loop_start_task(world->loop, &wait.task);
-    clock_arm(world->clock, &world->timer, START_US);
-    assert_int_equal(loop_serve_at(world->loop, 7), 7);
-    assert_int_equal(world->fired, 1);
+    f->loop->on_instant = count_instant;
+    f->loop->instant_ctx = &instants;
+    loop_start_task(f->loop, &wait.task);
+    clock_arm(f->clock, &f->timer, START_US);
+    assert_int_equal(loop_serve_at(f->loop, 7), 7);
+    assert_int_equal(f->fired, 1);
     assert_int_equal(instants, 0);
-    assert_int_equal(clock_now_us(world->clock), START_US);
+    assert_int_equal(clock_now_us(f->clock), START_US);
 
-    assert_int_equal(loop_serve_at(world->loop, 8), 8);
+    assert_int_equal(loop_serve_at(f->loop, 8), 8);
     assert_int_equal(instants, 1);
-    assert_int_equal(clock_now_us(world->clock), wait.until_us);
+    assert_int_equal(clock_now_us(f->clock), wait.until_us);
     list_remove(&wait.task.in_loop);
 }
 
-/* In a replay, timers fire before anything else at their time. */
-TEST(real_time_stops_right_before_a_timer, struct world *world)
+/* The clock must stop short of the timer, because a replay fires timers first at each instant. */
+TEST(real_clock_stops_just_before_timer, struct fixture *f)
 {
-    loop_keep_time(world->loop, 9000);
-    assert_int_equal(clock_now_us(world->clock), START_US); /* that was virtual time */
+    loop_keep_time(f->loop, 9000);
+    assert_int_equal(clock_now_us(f->clock), START_US); /* a virtual clock is not affected */
 
-    clock_follow(world->clock, START_US, 9000, 1);
-    clock_arm(world->clock, &world->timer, START_US + 5000);
-    loop_keep_time(world->loop, 13000);
-    assert_int_equal(clock_now_us(world->clock), START_US + 4000);
-    loop_keep_time(world->loop, 20000);
-    assert_int_equal(clock_now_us(world->clock), START_US + 4999);
-    assert_int_equal(world->fired, 0);
-    loop_serve_at(world->loop, 20000);
-    assert_int_equal(world->fired_at_us, START_US + 5000);
-    assert_int_equal(clock_now_us(world->clock), START_US + 11000);
+    clock_follow(f->clock, START_US, 9000, 1);
+    clock_arm(f->clock, &f->timer, START_US + 5000);
+    loop_keep_time(f->loop, 13000);
+    assert_int_equal(clock_now_us(f->clock), START_US + 4000);
+    loop_keep_time(f->loop, 20000);
+    assert_int_equal(clock_now_us(f->clock), START_US + 4999);
+    assert_int_equal(f->fired, 0);
+    loop_serve_at(f->loop, 20000);
+    assert_int_equal(f->fired_at_us, START_US + 5000);
+    assert_int_equal(clock_now_us(f->clock), START_US + 11000);
 }
 
-/* Returns the real time at which the next timer is due, or a task can go on. */
-TEST(real_time_is_served_again_when_something_is_due, struct world *world)
+/* loop_serve_at returns the real time at which the next timer or task is due. */
+TEST(serve_returns_next_due_time, struct fixture *f)
 {
-    struct wait wait = {.task.run = run_wait, .world = world, .until_us = START_US + 3000};
+    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 3000};
 
-    clock_follow(world->clock, START_US, 0, 1);
-    world->clock->is_exact = true;
-    assert_int_equal(loop_serve_at(world->loop, 0), CLOCK_NEVER);
-    clock_arm(world->clock, &world->timer, START_US + 5000);
-    assert_int_equal(loop_serve_at(world->loop, 1000), 5000);
-    loop_start_task(world->loop, &wait.task);
-    assert_int_equal(loop_serve_at(world->loop, 2000), 3000);
+    clock_follow(f->clock, START_US, 0, 1);
+    f->clock->is_exact = true;
+    assert_int_equal(loop_serve_at(f->loop, 0), CLOCK_NEVER);
+    clock_arm(f->clock, &f->timer, START_US + 5000);
+    assert_int_equal(loop_serve_at(f->loop, 1000), 5000);
+    loop_start_task(f->loop, &wait.task);
+    assert_int_equal(loop_serve_at(f->loop, 2000), 3000);
     list_remove(&wait.task.in_loop);
-    assert_int_equal(loop_serve_at(world->loop, 4999), 5000);
-    assert_int_equal(world->fired, 0);
-    assert_int_equal(loop_serve_at(world->loop, 5000), CLOCK_NEVER);
-    assert_int_equal(world->fired, 1);
+    assert_int_equal(loop_serve_at(f->loop, 4999), 5000);
+    assert_int_equal(f->fired, 0);
+    assert_int_equal(loop_serve_at(f->loop, 5000), CLOCK_NEVER);
+    assert_int_equal(f->fired, 1);
 }
 
-static int64_t ask_for_a_run_soon(struct task *task)
+static int64_t request_rerun(struct task *task)
 {
-    struct wait *wait = container_of(task, struct wait, task);
+    struct wait_task *wait = container_of(task, struct wait_task, task);
 
     if (++wait->runs < 3)
-        loop_run_tasks_soon(wait->world->loop);
+        loop_run_tasks_soon(wait->f->loop);
     return TASK_WAITS;
 }
 
-TEST(a_task_can_ask_to_run_again_soon, struct world *world)
+TEST(task_can_request_rerun, struct fixture *f)
 {
-    struct wait wait = {.task.run = ask_for_a_run_soon, .world = world};
+    struct wait_task wait = {.task.run = request_rerun, .f = f};
 
-    loop_start_task(world->loop, &wait.task);
-    assert_int_equal(loop_serve_at(world->loop, 5000), 6000); /* a millisecond later */
-    assert_int_equal(loop_serve_at(world->loop, 6000), CLOCK_NEVER);
+    loop_start_task(f->loop, &wait.task);
+    assert_int_equal(loop_serve_at(f->loop, 5000), 6000); /* due again after 1 ms */
+    assert_int_equal(loop_serve_at(f->loop, 6000), CLOCK_NEVER);
     assert_int_equal(wait.runs, 3);
-    assert_int_equal(clock_now_us(world->clock), START_US);
+    assert_int_equal(clock_now_us(f->clock), START_US);
     list_remove(&wait.task.in_loop);
 }
 
-/* ---- Clients of a cluster that the test serves ---- */
+/* ---- Client sessions ---- */
 
-/* In virtual time, all requests of a pipeline run before those of another client. */
-TEST_NO_FIXTURE(pipelines_do_not_mix)
+/* In virtual time, all requests in a pipeline run before another client's requests. */
+TEST_NO_FIXTURE(pipelines_are_not_interleaved)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){.loop = loop});
@@ -364,52 +364,52 @@ TEST_NO_FIXTURE(pipelines_do_not_mix)
 
 static int64_t count_run(struct task *task)
 {
-    container_of(task, struct wait, task)->runs++;
+    container_of(task, struct wait_task, task)->runs++;
     return TASK_WAITS;
 }
 
-struct asking {
+struct request_task {
     struct task task;
     struct mockd_conn *conn;
     int runs;
 };
 
-/* Each time it can go on a second later. It sends a request when the clock is at its second time. */
-static int64_t ask_at_last(struct task *task)
+/* Asks to run again one second later each time, and sends TIME on the third run. */
+static int64_t send_on_third_run(struct task *task)
 {
-    struct asking *asking = container_of(task, struct asking, task);
+    struct request_task *requester = container_of(task, struct request_task, task);
 
-    if (++asking->runs == 3)
-        mockd_send(asking->conn, "TIME\r\n", 6);
-    return MOCKD_EPOCH_US + asking->runs * 1000000;
+    if (++requester->runs == 3)
+        mockd_send(requester->conn, "TIME\r\n", 6);
+    return MOCKD_EPOCH_US + requester->runs * 1000000;
 }
 
-/* What a task sends arrives before virtual time goes on. */
-TEST_NO_FIXTURE(a_request_of_a_task_runs_at_its_time)
+/* A request sent by a task is executed before virtual time advances. */
+TEST_NO_FIXTURE(task_request_runs_before_clock_advances)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){.loop = loop});
-    struct asking asking = {.task.run = ask_at_last, .conn = mockd_connect(cluster, "A")};
+    struct request_task requester = {.task.run = send_on_third_run, .conn = mockd_connect(cluster, "A")};
     char reply[100] = "";
 
-    loop_start_task(loop, &asking.task);
-    while (asking.runs < 5)
+    loop_start_task(loop, &requester.task);
+    while (requester.runs < 5)
         loop_serve_at(loop, 0);
-    assert_true(mockd_recv(asking.conn, reply, sizeof(reply) - 1) > 0);
+    assert_true(mockd_recv(requester.conn, reply, sizeof(reply) - 1) > 0);
     assert_string_equal(reply, "*2\r\n$10\r\n1700000002\r\n$1\r\n0\r\n");
-    list_remove(&asking.task.in_loop);
+    list_remove(&requester.task.in_loop);
     mockd_free(cluster);
     loop_free(loop);
 }
 
-/* In real time, they need not wait until no client wants anything. */
-TEST_NO_FIXTURE(tasks_run_although_many_clients_are_busy)
+/* In real time, tasks run between passes rather than waiting for all clients to become idle. */
+TEST_NO_FIXTURE(busy_clients_do_not_starve_tasks)
 {
     enum { CLIENTS = 100 };
     struct loop *loop = loop_new();
     struct mockd *cluster =
         cluster_new(&(struct cluster_options){.loop = loop, .time = {.speed = 1, .since_1970_us = 1000000}});
-    struct wait wait = {.task.run = count_run};
+    struct wait_task wait = {.task.run = count_run};
 
     loop_start_task(loop, &wait.task);
     for (int i = 0; i < CLIENTS; i++)
@@ -421,9 +421,9 @@ TEST_NO_FIXTURE(tasks_run_although_many_clients_are_busy)
     loop_free(loop);
 }
 
-/* In virtual time, everything that a request causes at its instant happens before the next one runs, also if
- * the node writes a file. */
-TEST_NO_FIXTURE(other_nodes_answer_before_the_next_request)
+/* In virtual time, all immediate effects of a request complete before the next request runs, even if the node
+ * writes an append-only file. */
+TEST_NO_FIXTURE(peers_reply_before_next_request)
 {
     char path[] = "aof.XXXXXX";
 
@@ -443,7 +443,7 @@ TEST_NO_FIXTURE(other_nodes_answer_before_the_next_request)
         other = mockd_connect(cluster, "B");
         mockd_send(other, "ADDJOB q body 0 REPLICATE 1\r\n", 29);
         loop_serve_at(loop, 0);
-        mockd_send(conn, "GETJOB NOHANG FROM q\r\nQLEN q\r\n", 30); /* the first asks B for the job */
+        mockd_send(conn, "GETJOB NOHANG FROM q\r\nQLEN q\r\n", 30); /* GETJOB imports the job from B */
         loop_serve_at(loop, 0);
         assert_true(mockd_recv(conn, reply, sizeof(reply) - 1) > 0);
         assert_string_equal(reply, "*-1\r\n:1\r\n");
@@ -455,8 +455,8 @@ TEST_NO_FIXTURE(other_nodes_answer_before_the_next_request)
     unlink(path);
 }
 
-/* As in a replay, where requests come after the timers of the same instant. */
-TEST_NO_FIXTURE(timers_come_before_requests_of_their_time)
+/* Timers fire before requests at the same instant, which matches the order used in a replay. */
+TEST_NO_FIXTURE(timers_fire_before_simultaneous_requests)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){

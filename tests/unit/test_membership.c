@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What a node thinks of the others: whom it can ask, who is forgotten, and which addresses there are. */
+/* Tests cluster membership: address validation, random peer selection and address updates. */
 #include "mockd/node/handshake.h"
 #include "mockd/node/membership.h"
 #include "mockd/node/message.h"
@@ -16,7 +16,7 @@ static int set_up(void **state)
     struct nodes *nodes = *state = nodes_new(COUNT, 1);
 
     nodes_join(nodes);
-    nodes_advance(nodes, 110); /* after the first tick all are reachable */
+    nodes_advance(nodes, 110); /* all nodes are reachable after the first tick */
     return 0;
 }
 
@@ -29,12 +29,12 @@ static int tear_down(void **state)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST_NO_FIXTURE(an_ip_address_is_read_as_others_write_it)
+TEST_NO_FIXTURE(address_parse_validates_and_normalizes)
 {
     static const struct {
         const char *host;
         int64_t port;
-        const char *read; /* NULL: it is invalid */
+        const char *parsed; /* normalized host, or NULL if the address is invalid */
     } rows[] = {
         {"127.0.0.1", 1, "127.0.0.1"},
         {"127.0.0.1", 55535, "127.0.0.1"},
@@ -56,16 +56,17 @@ TEST_NO_FIXTURE(an_ip_address_is_read_as_others_write_it)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct address address;
 
-        assert_int_equal(address_parse(&address, bytes_of(rows[i].host), rows[i].port), rows[i].read != NULL);
-        if (rows[i].read == NULL)
+        assert_int_equal(address_parse(&address, bytes_of(rows[i].host), rows[i].port),
+                         rows[i].parsed != NULL);
+        if (rows[i].parsed == NULL)
             continue;
-        assert_string_equal(address.host, rows[i].read);
+        assert_string_equal(address.host, rows[i].parsed);
         assert_int_equal(address.port, rows[i].port);
         assert_int_equal(address.bus_index, -1);
     }
 }
 
-TEST_NO_FIXTURE(a_host_for_clients_has_no_port_and_no_blanks)
+TEST_NO_FIXTURE(host_rejects_ports_and_separators)
 {
     static const struct {
         struct bytes host;
@@ -91,7 +92,7 @@ TEST_NO_FIXTURE(a_host_for_clients_has_no_port_and_no_blanks)
         assert_int_equal(address_is_host(rows[i].host), rows[i].is_valid);
 }
 
-TEST(a_known_node_that_joins_has_its_new_address, struct nodes *nodes)
+TEST(join_updates_address_of_known_node, struct nodes *nodes)
 {
     struct peer *b = nodes_seen(nodes, A, B);
 
@@ -101,7 +102,7 @@ TEST(a_known_node_that_joins_has_its_new_address, struct nodes *nodes)
     assert_int_equal(nodes->at[A]->known_count, COUNT);
 }
 
-TEST(nodes_are_asked_in_each_order_equally_often, struct nodes *nodes)
+TEST(shuffle_is_uniform, struct nodes *nodes)
 {
     enum { TIMES = 6000, ORDERS = 6 };
     int counts[COUNT * COUNT * COUNT] = {0}, orders = 0;
@@ -125,24 +126,24 @@ TEST(nodes_are_asked_in_each_order_equally_often, struct nodes *nodes)
     assert_int_equal(orders, ORDERS);
 }
 
-/* ---- The addresses of nodes that have not met ---- */
+/* ---- Address discovery between nodes that have not met ---- */
 
-static int set_up_apart(void **state)
+static int set_up_unjoined(void **state)
 {
     *state = nodes_new(D, 1);
     return 0;
 }
 
-/* Adds a peer with an address where no node listens any more. */
-static struct peer *add_at_old_address(struct nodes *nodes, int node, int other)
+/* Adds `other` as a peer of `node`, using a stale address on which no node listens. */
+static struct peer *add_stale_peer(struct nodes *nodes, int node, int other)
 {
     struct address old = {.bus_index = -1, .port = 7799, .host = "127.0.0.1"};
 
     return peer_add(nodes->at[node], &nodes->at[other]->self->id, &old);
 }
 
-/* The option --announce of mockd gives all nodes such a host. */
-TEST_WITH(gossip_about_a_node_with_a_host_name_is_followed, set_up_apart, tear_down, struct nodes *nodes)
+/* With `mockd --announce`, every node can have a host name instead of an IP address. */
+TEST_WITH(gossip_discovers_node_with_host_name, set_up_unjoined, tear_down, struct nodes *nodes)
 {
     for (int i = 0; i < D; i++)
         nodes->bus->nodes[i].host = "disque.example";
@@ -156,9 +157,9 @@ TEST_WITH(gossip_about_a_node_with_a_host_name_is_followed, set_up_apart, tear_d
     assert_int_equal(membership_size(nodes->at[B]), 3);
 }
 
-TEST_WITH(a_ping_from_another_address_updates_the_address, set_up_apart, tear_down, struct nodes *nodes)
+TEST_WITH(ping_from_new_address_updates_peer, set_up_unjoined, tear_down, struct nodes *nodes)
 {
-    struct peer *peer = add_at_old_address(nodes, A, B);
+    struct peer *peer = add_stale_peer(nodes, A, B);
 
     peer->has_no_address = true;
     membership_join(nodes->at[B], nodes->at[A]);
@@ -170,10 +171,10 @@ TEST_WITH(a_ping_from_another_address_updates_the_address, set_up_apart, tear_do
     assert_true(bus_is_open(&peer->channel));
 }
 
-/* B has its first tick, at which it would send a PING to A, only after the check. */
-TEST_WITH(a_handshake_with_a_known_node_updates_its_address, set_up_apart, tear_down, struct nodes *nodes)
+/* The assertions run before B's first tick, so only the handshake can have updated the address. */
+TEST_WITH(handshake_updates_address_of_known_node, set_up_unjoined, tear_down, struct nodes *nodes)
 {
-    struct peer *peer = add_at_old_address(nodes, A, B);
+    struct peer *peer = add_stale_peer(nodes, A, B);
 
     peer->has_no_address = true;
     assert_true(handshake_with(nodes->at[A], bytes_of("127.0.0.1"), 7712));
@@ -184,9 +185,9 @@ TEST_WITH(a_handshake_with_a_known_node_updates_its_address, set_up_apart, tear_
     assert_int_equal(nodes->at[A]->known_count, 2);
 }
 
-TEST_WITH(gossip_updates_the_address_of_a_failing_node, set_up_apart, tear_down, struct nodes *nodes)
+TEST_WITH(gossip_updates_address_of_failing_node, set_up_unjoined, tear_down, struct nodes *nodes)
 {
-    struct peer *peer = add_at_old_address(nodes, A, C);
+    struct peer *peer = add_stale_peer(nodes, A, C);
 
     membership_join(nodes->at[A], nodes->at[B]);
     membership_join(nodes->at[B], nodes->at[A]);
@@ -201,14 +202,13 @@ TEST_WITH(gossip_updates_the_address_of_a_failing_node, set_up_apart, tear_down,
     assert_int_equal(nodes->at[A]->known_count, 3);
 }
 
-/* `reached` is where the sender has connected to. A stranger's heartbeats count too. */
-TEST_WITH(a_node_learns_its_address_from_its_first_ping_and_each_meet, set_up_apart, tear_down,
-          struct nodes *nodes)
+/* `reached` is the address that the sender connected to. Heartbeats from unknown peers are also used. */
+TEST_WITH(first_ping_or_meet_sets_own_address, set_up_unjoined, tear_down, struct nodes *nodes)
 {
     static const struct {
         enum message_type type;
         const char *reached;
-        const char *host; /* what the node then thinks */
+        const char *host; /* the receiver's own address after the message */
     } rows[] = {
         {MSG_PONG, "10.0.0.1", ""},         {MSG_PING, "10.0.0.1", "10.0.0.1"},
         {MSG_PING, "10.0.0.2", "10.0.0.1"}, {MSG_MEET, "10.0.0.2", "10.0.0.2"},
