@@ -76,7 +76,7 @@ class SweepTest(BrowserTest):
 
         self.assertEqual(self.text(".verdict"), "1 failure, in 1 of 4 runs")
         self.assertEqual(self.text(".one h2"), "jobs added to queue orders: 4 instead of 3")
-        self.assertEqual(self.text(".cause"), "ADDJOB takes effect, but the connection breaks before the reply. "
+        self.assertEqual(self.text(".cause"), "ADDJOB is executed, but the connection is reset before the reply. "
                                               "The program sends it again, so it takes effect twice.")
         self.assertEqual(self.texts(".ran"), ["1", "2"])
         self.assertEqual(self.texts(".talk mark"), ["tea", "tea"])
@@ -97,7 +97,7 @@ class SweepTest(BrowserTest):
         self.browser.click('.cell[href="#closed-at-ADDJOB-1"]')
         self.browser.wait("document.querySelector('.one h2').innerText === 'The test passed'")
         self.assertEqual(self.texts(".ran"), ["1"])
-        self.assertEqual(self.text(".cause"), "The connection closes before ADDJOB takes effect. The program sends it again.")
+        self.assertEqual(self.text(".cause"), "The connection closes before ADDJOB is executed. The program sends it again.")
 
         self.browser.run("history.back()")
         self.browser.wait("document.querySelector('.one h2').innerText.startsWith('jobs added')")

@@ -37,14 +37,14 @@ has() {
 echo "closed at ACKJOB" >"$folder/known"
 expect 0 "^\([1-9][0-9]*\) runs in .* \1 passed, 0 failed" --quick --allow-file "$folder/known" --update -- $shop
 has known "^closed at ACKJOB$"
-expect 1 "^✗ added twice in 6 runs: jobs added to queue orders: 4 instead of 3; the same ADDJOB was sent again$" \
+expect 1 "^✗ added twice in 6 runs: jobs added to queue orders: 4 instead of 3; the same ADDJOB was resent$" \
     --only ADDJOB,reply-lost,reply-truncated -- $shop resend
 expect 1 "^✗ added twice in 6 runs" --only ADDJOB,reply-lost,reply-truncated -- $shop hurry
 has said "^    reply-truncated at ADDJOB 1, 2, 3$"
 expect 1 "^        not handled: tea$" --only ADDJOB,leaving -- $shop ignore
 
 # The page has the same results, and JUnit's message says where.
-expect 1 'message="jobs added to queue orders: .* sent again; see .*/report.html#reply-lost-at-ADDJOB-1"' --quick --only ADDJOB,reply-lost \
+expect 1 'message="jobs added to queue orders: .* resent; see .*/report.html#reply-lost-at-ADDJOB-1"' --quick --only ADDJOB,reply-lost \
     --format junit --html "$folder/report.html" -- sh -c "seq 2000; $shop resend; code=\$?; echo the end; exit \$code"
 has report.html '"address": "#reply-lost-at-ADDJOB-1"'
 has report.html '"printed": "[^"]*u000athe end'
@@ -75,10 +75,10 @@ expect 0 "^passed$" --fault 'fault any on QLEN optional : close' --fault 'fault 
 
 # Without a mockd beside scn, that in the PATH will do.
 cp "$scn" "$folder/scn"
-(PATH=${scn%/*}:$PATH && scn=$folder/scn && expect 2 "true has sent nothing" -- true)
+(PATH=${scn%/*}:$PATH && scn=$folder/scn && expect 2 "true sent no commands" -- true)
 printf '#!/bin/sh\n' >"$folder/mockd"
 chmod +x "$folder/mockd"
-(scn=$folder/scn && expect 2 "mockd does not start" -- true)
+(scn=$folder/scn && expect 2 "mockd failed to start" -- true)
 expect 2 "unknown option: --frob" --frob -- $shop
 expect 2 "expected a command" --quick
 expect 2 "cannot read $folder/none" --allow-file "$folder/none" -- $shop
@@ -86,7 +86,7 @@ expect 2 "cannot read $folder/none" --allow-file "$folder/none" -- $shop
 
 expect 1 "^    reply-lost at ACKJOB 1, 2, 3$" --only ACKJOB,reply-lost -- $shop early
 expect 1 "^✗ lost in 3 runs: jobs added to queue orders: 2 instead of 3$" --only ADDJOB,closed -- $shop forget
-expect 1 '^        a job "tea" was left over: .*queued on A.* A.4 .*(fault any on GETJOB : close). The same for "cups", "spoons"$' --quick --only GETJOB,closed -- $shop leave
+expect 1 '^        job "tea" was left over: .*queued on A.* A.4 .*(fault any on GETJOB : close). Also affected: "cups", "spoons"$' --quick --only GETJOB,closed -- $shop leave
 
 # Clients of Redis may send commands that Disque does not know. No fault can name these.
 expect 0 " passed, 0 failed" --only refused,closed,hang --timeout 2s -- "$2" -c "if True:
@@ -151,10 +151,10 @@ expect 0 " 0 failed" --only ACKJOB,reply-lost -- \
     sh -c "case \$SCN_FAULT in 'reply-lost at ACKJOB '[123]) exec $shop; esac; $shop early" sh
 
 # What is allowed or known does not fail. Another fault or another result does, wherever it was.
-expect 0 "6 of these are known" --only ADDJOB,reply-lost,reply-truncated --allow added-twice -- $shop resend
+expect 0 "6 known failure" --only ADDJOB,reply-lost,reply-truncated --allow added-twice -- $shop resend
 expect 1 "twice" --only ADDJOB,reply-lost --allow 'failed,added-twice at ACKJOB' -- $shop resend
 expect 1 "lost" --only ADDJOB,closed --allow 'closed at ADDJOB' -- $shop forget
-expect 0 "3 of these are known" --only ADDJOB,closed --allow 'lost closed' -- $shop forget
+expect 0 "3 known failure" --only ADDJOB,closed --allow 'lost closed' -- $shop forget
 echo "# why" >"$folder/known"
 # A line that is added during the sweep stays.
 expect 0 "3 known" --only ACKJOB,reply-lost --allow-file "$folder/known" --update -- \
@@ -165,8 +165,8 @@ expect 1 '"reply-truncated at ACKJOB".*<failure' --only ACKJOB,reply-lost,reply-
     --summary "$folder/summary" --format junit -- $shop early
 has summary "^### scn sweep: 3 failures$"
 echo "failed at all places" >>"$folder/known"
-expect 2 "known:5: expected a result, .* got 'failed at all places'" --allow-file "$folder/known" -- $shop
-expect 2 "--allow:2: expected a result, .* got 'thrice'" --allow added-twice,thrice -- $shop
+expect 2 "known:5: expected .*RESULT.* got 'failed at all places'" --allow-file "$folder/known" -- $shop
+expect 2 "--allow:2: expected .*RESULT.* got 'thrice'" --allow added-twice,thrice -- $shop
 
 # A client that chooses nodes at random meets a refused connection too. This one does not expect it.
 expect 1 "^all-refused  *1 failed" --only all-refused -- \
@@ -177,7 +177,7 @@ expect 1 "^all-refused  *1 failed" --only all-refused -- \
         stream.recv(99)"
 
 # The third run does not send the command at which the fault is.
-expect 0 "^missed: the test did not get to the fault" --only PING,closed -- \
+expect 0 "^missed: .*never triggered" --only PING,closed -- \
     bash -c "echo >>$folder/runs; [ \$(wc -l <$folder/runs) -gt 2 ] || { $ping; }"
 
 # No reply can be lost before there is one.
@@ -212,14 +212,14 @@ expect 1 "^✗ hung in 1 run" --only PING,closed --timeout 1500ms -- \
 
 # What cannot be swept.
 expect 2 "cannot run ./nothing: No such file" -- ./nothing
-expect 2 "true has sent nothing to the Disque cluster" -- true
-expect 2 "sh fails without any fault: exit status 3" -- sh -c "echo oh; exit 3"
-expect 2 "bash fails without any fault: exit status 3$" -- bash -c ". fixtures/shell/mockd.sh
+expect 2 "true sent no commands to the Disque cluster" -- true
+expect 2 "sh failed with no fault injected: exit status 3" -- sh -c "echo oh; exit 3"
+expect 2 "bash failed with no fault injected: exit status 3$" -- bash -c ". fixtures/shell/mockd.sh
     disque fault any on PING : execute-then close; disque command A PING; disque command A PING; exit 3"
-expect 2 "sh has sent nothing to the Disque cluster: .* DISQUE_NODES, now 127.0.0.1:" -- sh -c "echo oh; exit 3"
-expect 2 "sleep fails without any fault: still running after .*must end by itself" --timeout 100ms -- sleep 1000
-expect 2 "--only: 'FROB' is not a fault (.* reply-lost .*) nor a command that the test sends: ADDJOB GETJOB ACKJOB$" --only ADDJOB,FROB -- $shop
-expect 2 "no fault fits --only ACKJOB,leaving" --only ACKJOB,leaving -- $shop
+expect 2 "sh sent no commands to the Disque cluster; .* DISQUE_NODES, set to 127.0.0.1:" -- sh -c "echo oh; exit 3"
+expect 2 "sleep failed with no fault injected: still running after .*must exit on its own" --timeout 100ms -- sleep 1000
+expect 2 "--only: .*'FROB'.* reply-lost .*: ADDJOB GETJOB ACKJOB$" --only ADDJOB,FROB -- $shop
+expect 2 "no faults match --only ACKJOB,leaving" --only ACKJOB,leaving -- $shop
 
 # Nothing stays behind: a process that the command has left, or anything at all if scn is killed. `cat` ends
 # when nobody has the pipe open any more.

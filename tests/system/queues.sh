@@ -35,7 +35,7 @@ case $queue in
 bullmq)
     needs "BullMQ, which npm cannot fetch," npm install --prefix "$folder" --prefer-offline --no-audit --no-fund bullmq@6 ioredis@6 jest@30 ./fixtures/node
     export NODE_PATH=$folder/node_modules
-    expect 1 "handled more than once: .*; the same adds-a-job-to-the-queue was sent again$" --only adds-a-job-to-the-queue,reply-lost \
+    expect 1 "handled more than once: .*; the same adds-a-job-to-the-queue was resent$" --only adds-a-job-to-the-queue,reply-lost \
         node docs/queues/orders.js
     expect 0 " 0 failed$" --only adds-a-job-to-the-queue node docs/queues/orders.js safe
     SCN=$scn "$folder/node_modules/.bin/jest" --config '{}' --rootDir docs/queues

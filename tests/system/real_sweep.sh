@@ -34,7 +34,7 @@ finish() {
 }
 
 # A mistake is found, and a client without it passes. A script is called by its first line, whichever command runs it.
-expect 1 "^✗ failed in 1 run: there are 4 orders; the same RPUSH was sent again$" --quick --only RPUSH,reply-lost -- $shop resend
+expect 1 "^✗ failed in 1 run: there are 4 orders; the same RPUSH was resent$" --quick --only RPUSH,reply-lost -- $shop resend
 
 # The failure ends with a test that fails as well.
 sed -n "/^    import os/,/assert fault/s/^    //p" "$folder/said" >"$folder/test_kept.py"
@@ -66,7 +66,7 @@ worker="$2 tests/system/redis_worker.py {port}"
 expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,worker-killed -- $worker
 expect 0 "^worker-killed  *ok$" --quick --only BLMOVE,worker-killed -- $worker safe
 expect 0 "^worker-killed  *1 not restarted$" --quick --only BLPOP,worker-killed -- $worker alone
-! grep "Not hit" "$folder/said" || exit 1 # the test itself cannot be
+! grep "Not covered" "$folder/said" || exit 1 # the test itself cannot be
 expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,worker-killed -- $worker beside
 # On a busy machine the next worker may come too late, so the run is repeated.
 expect 1 "^worker-killed  *1 failed$" --quick --only BLPOP,worker-killed -- \
@@ -142,7 +142,7 @@ wait $! || code=$?
 [ "${3-}" != --quick ] || finish
 
 # Two commands of a kind are hit, unless another one is asked for. The report says what else there is.
-expect 1 "^1 of 2 different places were hit. Not hit: RPUSH 2 behind RPUSH; try --quick --occurrence 2$" --quick --only RPUSH,reply-lost -- \
+expect 1 "^Covered 1 of 2 injection points. Not covered: RPUSH 2 after RPUSH; try --quick --occurrence 2$" --quick --only RPUSH,reply-lost -- \
     $shop resend
 expect 1 "^    reply-lost at RPUSH 3$" --quick --occurrence 3 --only RPUSH,reply-lost -- $shop resend
 
@@ -278,11 +278,11 @@ stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
 sys.exit(ask(b'INCR a', 1) != [b':1\r\n' if os.environ['SCN_FAULT'] else b':2\r\n'])"
 ask "1 missed" SREM,write-lost "ask(b'SREM a b', 1)"
-expect 2 "no fault fits --only GET,write-lost$" --quick --only GET,write-lost -- \
+expect 2 "no faults match --only GET,write-lost$" --quick --only GET,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3"
 own=$spawn
 spawn="redis-server --port {port} --bind 127.0.0.1 --appendonly yes"
-expect 0 "^Not tried: write-lost, as with .--appendonly yes." --quick --only INCR,closed,write-lost -- \
+expect 0 "^Skipped write-lost because with .--appendonly yes." --quick --only INCR,closed,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3; true"
 spawn=$own
 
@@ -312,10 +312,10 @@ fault=\${SCN_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $folder/\$fault ] || { touch
 
 # Once it is known, it stays so, also if the test fails each time.
 rm "$folder/runs"
-expect 0 "1 of these are known" --quick --only INCR,closed --allow-file "$folder/known" --update -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
+expect 0 "1 known failure" --quick --only INCR,closed --allow-file "$folder/known" --update -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
 echo INCR a >&3; read -r _ <&3; [ -n \"\$SCN_FAULT\" ] || exit 0
 echo >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
-expect 0 "1 of these are known" --quick --only INCR,closed --allow-file "$folder/known" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
+expect 0 "1 known failure" --quick --only INCR,closed --allow-file "$folder/known" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
 echo INCR a >&3; read -r _ <&3; [ -z \"\$SCN_FAULT\" ]"
 
 # That is said too if the signal comes while failures are repeated, here in the second run with a fault.
@@ -325,7 +325,7 @@ code=0
     >"$folder/said" 2>&1 &
 echo $! >"$folder/pid"
 wait $! || code=$?
-[ $code = 143 ] && grep -q "^The sweep was stopped before all failures were repeated" "$folder/said" || { cat "$folder/said"; exit 1; }
+[ $code = 143 ] && grep -q "^The sweep was stopped before all failures were rerun" "$folder/said" || { cat "$folder/said"; exit 1; }
 
 # Who is told another address goes past the proxy.
 spawn="redis-server --port {port} --bind 127.0.0.1 --cluster-enabled yes"
@@ -438,7 +438,7 @@ ask ok PING,reply-lost "sys.exit(b'b' not in ask(b'SUBSCRIBE a b;PING', 12)[10])
 
 # A single run has the same result as in the sweep: the port opens again, and a command is sent again.
 expect 0 "^passed$" --fault "refuse A for 1300ms" -- $shop
-expect 1 "^failed: exit status 1; the same RPUSH was sent again$" --fault "fault any on RPUSH : execute-then reset" -- $shop resend
+expect 1 "^failed: exit status 1; the same RPUSH was resent$" --fault "fault any on RPUSH : execute-then reset" -- $shop resend
 
 # The server does not run a command that the fault refuses.
 expect 0 "^b'-MISCONF no disk.* b':0" --fault 'fault any on SET : error "-MISCONF no disk"' -- "$python" -c "import socket
@@ -461,14 +461,14 @@ kill $!
 spawn=$own
 
 # What cannot be swept.
-expect 2 "must connect to {port} or REDIS_URL, now redis://127.0.0.1:" -- true
+expect 2 "must connect to {port} or REDIS_URL, set to redis://127.0.0.1:" -- true
 expect 2 "not supported.*: crash A" --fault "crash A" -- $shop
 expect 2 "got 'conn=3'$" --fault "fault any conn=3 : close" -- $shop
 spawn="${scn%/*}/disque-server --port {port}"
-expect 2 "no fault fits --only ADDJOB,read-only$" --only ADDJOB,read-only -- \
+expect 2 "no faults match --only ADDJOB,read-only$" --only ADDJOB,read-only -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'ADDJOB orders tea 0\r\n' >&3; read -r _ <&3"
 spawn="redis-server"
-expect 2 "^scn: the command of --spawn needs {port}" -- true
+expect 2 "^scn: --spawn .*{port}" -- true
 spawn="echo oh; exit 3 # {port}"
 expect 2 "^scn: .*exited.*: oh$" -- true
 finish

@@ -377,9 +377,9 @@ static void new_cluster_reports_first_error(void **state)
          "new 3 then crash A: ERR two"},
         {"then '-ERR four;' 'new 3' '-ERR two;'", NULL, "", "new 3: ERR two"},
         {"nodes '-ERR three;'", NULL, "", "nodes: ERR three"},
-        {"nodes ''", NULL, "", "mockd does not reply to nodes"},
+        {"nodes ''", NULL, "", "mockd did not reply to nodes"},
         {"nodes '-the server has ended;'", "redis-server", "", "the server has ended"},
-        {"nodes ''", "redis-server", "", "the proxy of --spawn does not reply to nodes"},
+        {"nodes ''", "redis-server", "", "the --spawn proxy did not reply to nodes"},
     };
     struct fixture *f = *state;
 
@@ -429,9 +429,9 @@ static void mockd_startup_reports_address_or_error(void **state)
         const char *script, *error;
     } rows[] = {
         {"echo '{\"nodes\": [], \"control\": 7711}'", ""},
-        {"echo 'no port is free'", "mockd does not start: no port is free\n"},
-        {"exit 1", "mockd does not start: "},
-        {NULL, "cannot run mockd, which must be beside scn or in the PATH: No such file or directory"},
+        {"echo 'no port is free'", "mockd failed to start: no port is free\n"},
+        {"exit 1", "mockd failed to start: "},
+        {NULL, "cannot run mockd, which must be in scn's directory or in PATH: No such file or directory"},
     };
     struct fixture *f = *state;
     char dir[] = "/tmp/mockd-XXXXXX", path[64], *saved_path = strdup(getenv("PATH"));

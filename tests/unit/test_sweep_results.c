@@ -140,7 +140,7 @@ TEST(only_the_first_failures_have_an_example, struct fixture *f)
     assert_non_null(last);
     assert_null(strstr(last, "--fault"));
     assert_said(f, "--fault 'fault any on J : close'");
-    assert_said(f, "Only the first 10 failures have an example here");
+    assert_said(f, "Only the first 10 failures are shown in detail");
 }
 
 /* Seven commands with long names would not fit beside each other. */
@@ -188,11 +188,11 @@ TEST(failures_that_look_alike_are_one, struct fixture *f)
     add(f, "closed", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs");
     add(f, "closed", "ADDJOB", 4, TRIAL_FAILED, "exit status 1");
     report(f);
-    assert_said(f, "\n✗ added twice in 4 runs: 4 jobs; the same ADDJOB was sent again\n"
+    assert_said(f, "\n✗ added twice in 4 runs: 4 jobs; the same ADDJOB was resent\n"
                    "    closed at ADDJOB 2\n"
                    "    reply-lost at ADDJOB 1, 3, LPUSH 2\n");
     assert_said(f, "\n✗ failed in 1 run: exit status 1\n    closed at ADDJOB 4\n\n"
-                   "    What was said at closed at ADDJOB 4: nothing\n");
+                   "    Transcript of closed at ADDJOB 4: (empty)\n");
 
     /* The same fault at the same command, with another error. */
     add(f, "reply-lost", "ADDJOB", 5, TRIAL_ADDED_TWICE, "5 jobs");
@@ -208,16 +208,16 @@ TEST(a_failure_is_shown_by_an_example, struct fixture *f)
     buffer_add_text(&trial->job_diagnoses, "a job is lost\n");
     buffer_add_text(&trial->transcript, "A.1> PING\n  closed\n");
     report(f);
-    assert_said(f, "\n\n    After closed at ADDJOB 2 the test printed:\n        1\n        2\n");
-    assert_said(f, "\n        8\n\n    After closed at ADDJOB 2:\n        a job is lost\n\n"
-                   "    What was said at closed at ADDJOB 2:\n        A.1> PING\n          closed\n\n"
+    assert_said(f, "\n\n    Test output after closed at ADDJOB 2:\n        1\n        2\n");
+    assert_said(f, "\n        8\n\n    Jobs after closed at ADDJOB 2:\n        a job is lost\n\n"
+                   "    Transcript of closed at ADDJOB 2:\n        A.1> PING\n          closed\n\n"
                    "    scn sweep --fault 'fault any on ADDJOB after 1 : close' -- ./test '{nodes}'\n");
 
     /* Only the last eight lines. */
     buffer_add_text(&trial->output, "9\n");
     f->sweep.options.cluster = "5 loss=1%";
     report(f);
-    assert_said(f, "printed:\n        ... (1 line omitted)\n        2\n");
+    assert_said(f, "ADDJOB 2:\n        ... (1 line omitted)\n        2\n");
     assert_said(f, "scn sweep --cluster '5 loss=1%' --fault");
     buffer_add_text(&trial->output, "10\n");
     f->sweep.options.cluster = DEFAULT_CLUSTER;
@@ -260,7 +260,7 @@ TEST(the_totals_count_runs_and_what_is_known, struct fixture *f)
     add(f, "hang", "C", 2, TRIAL_CANCELLED, "");
     report(f);
     assert_said(f, "\n4 runs in ");
-    assert_said(f, ": 2 passed, 1 lost, 0 failed, 1 race, 1 cancelled; 1 of these are known\n");
+    assert_said(f, ": 2 passed, 1 lost, 0 failed, 1 race, 1 cancelled; 1 known failure\n");
     assert_int_equal(results_count_new(&f->sweep.plan), 1);
 }
 
@@ -277,10 +277,10 @@ TEST(a_sweep_says_what_it_has_left_out, struct fixture *f)
     f->sweep.plan.requests = &request;
     f->sweep.plan.request_count = 1;
     report(f);
-    assert_said(f, "\nThe sweep was stopped before all failures were repeated");
-    assert_said(f,
-                "\nNot tried: write-lost, as nothing is saved\n"
-                "0 of 1 different places were hit. Not hit: SET 4 behind GET; try --quick --occurrence 1\n");
+    assert_said(f, "\nThe sweep was stopped before all failures were rerun");
+    assert_said(
+        f, "\nSkipped write-lost because nothing is saved\n"
+           "Covered 0 of 1 injection points. Not covered: SET 4 after GET; try --quick --occurrence 1\n");
 }
 
 /* ---- JUnit ---- */
@@ -366,11 +366,10 @@ TEST(the_page_gets_all_runs, struct fixture *f)
     assert_said(f, ", \"test\": \"./test '{nodes}'\", \"omissions\": \"The sweep was stopped");
     assert_said(f, ", \"greetings\": \"HELLO,AUTH,");
     assert_said(
-        f, "{\"name\": \"reply-truncated\", \"what\": \"the command takes effect, but only three bytes of "
+        f, "{\"name\": \"reply-truncated\", \"what\": \"the command is executed, but only three bytes of "
            "the reply arrive\"");
     assert_said(f,
-                "\"results\": [{\"name\": \"skipped\", \"meaning\": \"another run has shown that the test "
-                "waits for ever for a "
+                "\"results\": [{\"name\": \"skipped\", \"meaning\": \"another run already hung waiting for a "
                 "reply to this command\"},\n{\"name\": \"cancelled\", \"meaning\": \"the sweep was stopped "
                 "before\"},\n{\"name\": \"passed\"},\n{\"name\": \"flaky\", \"meaning\": ");
     assert_said(f, "{\"name\": \"hung\"},\n{\"name\": \"race\"},\n{\"name\": \"failed\"},\n{\"name\": "

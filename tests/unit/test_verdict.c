@@ -67,7 +67,7 @@ TEST(as_many_jobs_must_be_added_and_taken, struct fixture *f)
     assert_jobs(f, "aab", "abc", TRIAL_LOST, "jobs added to queue a: 1 instead of 2");
     assert_jobs(f, "aab", "aaabb", TRIAL_ADDED_TWICE,
                 "jobs added to queue a: 3 instead of 2; jobs added to queue b: 2 instead of 1");
-    assert_jobs(f, "aab", "aaB", TRIAL_LOST, "jobs that nobody took from queue b: 1");
+    assert_jobs(f, "aab", "aaB", TRIAL_LOST, "undelivered jobs in queue b: 1");
     assert_jobs(f, "aab", "aaa", TRIAL_LOST,
                 "jobs added to queue a: 3 instead of 2; jobs added to queue b: 0 instead of 1");
     assert_jobs(f, "Aab", "Aab", TRIAL_PASSED, ""); /* the test leaves one */
@@ -79,7 +79,7 @@ TEST(a_job_that_came_twice_may_be_left, struct fixture *f)
 {
     assert_jobs(f, "aa", "aaA", TRIAL_ADDED_TWICE, "jobs added to queue a: 3 instead of 2");
     assert_jobs(f, "aa", "aAA", TRIAL_LOST,
-                "jobs added to queue a: 3 instead of 2; jobs that nobody took from queue a: 1");
+                "jobs added to queue a: 3 instead of 2; undelivered jobs in queue a: 1");
 }
 
 /* ---- What happened to jobs ---- */
@@ -111,10 +111,10 @@ TEST(what_happened_to_several_jobs_is_said_once, struct fixture *f)
         "duplicate D-2: A has queued it\nleftover D-3: A has queued it\nleftover D-5: B has queued it\nnote "
         "A.1: it was slow");
     verdict_add_reasons(&f->text, &why, &known);
-    assert_string_equal(f->text.data, "a job \"tea\" was left over: A has queued it. The same for D-2, D-3\n"
-                                      "a job D-4 was lost: A crashed\n"
-                                      "a job D-2 was delivered again: A has queued it\n"
-                                      "a job D-5 was left over: B has queued it\n"
+    assert_string_equal(f->text.data, "job \"tea\" was left over: A has queued it. Also affected: D-2, D-3\n"
+                                      "job D-4 was lost: A crashed\n"
+                                      "job D-2 was redelivered: A has queued it\n"
+                                      "job D-5 was left over: B has queued it\n"
                                       "A.1: it was slow\n");
 }
 

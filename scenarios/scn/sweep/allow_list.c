@@ -6,24 +6,24 @@
 #define EXAMPLE "added-twice reply-lost at ADDJOB"
 
 struct entry {
-    enum trial_result result;       /* TRIAL_SKIPPED: any but TRIAL_LOST, which must be named */
-    const struct fault_kind *fault; /* NULL: any */
-    struct bytes command;           /* empty: any */
+    enum trial_result result;       /* TRIAL_SKIPPED matches any failure except TRIAL_LOST */
+    const struct fault_kind *fault; /* NULL matches any fault */
+    struct bytes command;           /* empty matches any command */
 };
 
-/* The name of a result, as in --allow. */
-static const char *word_of(int result)
+/* Returns the name of a result as it is spelled in --allow. */
+static const char *result_keyword(int result)
 {
     return result == TRIAL_ADDED_TWICE ? "added-twice" : trial_result_name(result);
 }
 
-static bool is_blank_line(struct bytes line)
+static bool is_blank_or_comment(struct bytes line)
 {
     return line.size == 0 || line.data[0] == '#';
 }
 
-/* Removes the word if the line begins with it. */
-static bool take_word(struct bytes *line, const char *word)
+/* If `line` starts with `word`, consumes the word and returns true. */
+static bool consume_word(struct bytes *line, const char *word)
 {
     struct bytes rest = *line;
 
@@ -33,22 +33,22 @@ static bool take_word(struct bytes *line, const char *word)
     return true;
 }
 
-static bool read_entry(struct bytes line, struct entry *entry)
+static bool parse_entry(struct bytes line, struct entry *entry)
 {
     *entry = (struct entry){0};
     for (int result = TRIAL_HUNG; result < TRIAL_RESULT_COUNT && entry->result == TRIAL_SKIPPED; result++)
-        if (take_word(&line, word_of(result)))
+        if (consume_word(&line, result_keyword(result)))
             entry->result = (enum trial_result)result;
     for (size_t i = 0; fault_kind(i) != NULL && entry->fault == NULL; i++)
-        if (take_word(&line, fault_kind(i)->name))
+        if (consume_word(&line, fault_kind(i)->name))
             entry->fault = fault_kind(i);
-    if (!take_word(&line, "at"))
+    if (!consume_word(&line, "at"))
         return line.size == 0;
     entry->command = line;
     return line.size > 0 && memchr(line.data, ' ', line.size) == NULL;
 }
 
-static bool names(const struct entry *entry, const struct trial *trial)
+static bool entry_matches(const struct entry *entry, const struct trial *trial)
 {
     return trial_has_failed(trial) &&
            (entry->result == trial->result ||
@@ -58,42 +58,41 @@ static bool names(const struct entry *entry, const struct trial *trial)
            (entry->command.size == 0 || command_is(trial->command, entry->command));
 }
 
-/* Marks the trials that the entry names, and returns how many there are. */
-static size_t accept(const struct plan *plan, const struct entry *entry)
+/* Marks the trials that match the entry as allowed and returns their number. */
+static size_t mark_allowed(const struct plan *plan, const struct entry *entry)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < plan->count; i++) {
-        bool is_named = names(entry, &plan->trials[i]);
+        bool is_match = entry_matches(entry, &plan->trials[i]);
 
-        plan->trials[i].is_accepted |= is_named;
-        count += is_named;
+        plan->trials[i].is_accepted |= is_match;
+        count += is_match;
     }
     return count;
 }
 
-bool allow_list_apply(const struct plan *plan, struct bytes entries, char separator, const char *where,
+bool allow_list_apply(const struct plan *plan, struct bytes entries, char separator, const char *source,
                       struct buffer *error)
 {
     for (int number = 1; entries.size > 0; number++) {
         struct bytes line = bytes_cut(&entries, separator);
         struct entry entry;
 
-        if (is_blank_line(line))
+        if (is_blank_or_comment(line))
             continue;
-        if (!read_entry(line, &entry)) {
+        if (!parse_entry(line, &entry)) {
             buffer_printf(error,
-                          "%s:%d: expected a result, a fault and a command, such as " EXAMPLE
-                          ", or a part of that, got '%.*s'",
-                          where, number, BYTES_ARG(line));
+                          "%s:%d: expected [RESULT] [FAULT] [at COMMAND], such as " EXAMPLE ", got '%.*s'",
+                          source, number, BYTES_ARG(line));
             return false;
         }
-        accept(plan, &entry);
+        mark_allowed(plan, &entry);
     }
     return true;
 }
 
-void allow_list_update(const struct plan *plan, struct buffer *entries, bool keeps_all)
+void allow_list_update(const struct plan *plan, struct buffer *entries, bool keep_unused)
 {
     struct buffer kept = {0};
     struct bytes rest = buffer_bytes(entries);
@@ -102,21 +101,22 @@ void allow_list_update(const struct plan *plan, struct buffer *entries, bool kee
         struct bytes line = bytes_cut(&rest, '\n');
         struct entry entry;
 
-        if (is_blank_line(line) || !read_entry(line, &entry) || accept(plan, &entry) > 0 || keeps_all)
+        if (is_blank_or_comment(line) || !parse_entry(line, &entry) || mark_allowed(plan, &entry) > 0 ||
+            keep_unused)
             buffer_printf(&kept, "%.*s\n", BYTES_ARG(line));
     }
     for (size_t i = 0; i < plan->count; i++) {
         const struct trial *trial = &plan->trials[i];
-        bool is_race = trial->result == TRIAL_RACE; /* next time it may fail in another way */
+        bool is_race = trial->result == TRIAL_RACE; /* a race may fail differently next time */
         const struct entry entry = {is_race ? TRIAL_SKIPPED : trial->result, trial->fault.kind,
                                     trial->command};
 
         if (!trial_has_failed(trial) || trial->is_accepted)
             continue;
         if (!is_race)
-            buffer_printf(&kept, "%s ", word_of((int)trial->result));
+            buffer_printf(&kept, "%s ", result_keyword((int)trial->result));
         buffer_printf(&kept, "%s at %.*s\n", trial->fault.kind->name, BYTES_ARG(trial->command));
-        accept(plan, &entry);
+        mark_allowed(plan, &entry);
     }
     buffer_fini(entries);
     *entries = kept;

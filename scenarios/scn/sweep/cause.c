@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-/* Lines that follow the message: stacks, what test runners add, and what a log says besides. */
+/* Matches lines that can follow the error message, such as stack traces, test runner summaries and logs. */
 #define TRAILER                                                                                              \
     "^(#|=|-|\\+ |\\.{3}|\xe2\x8e\xaf|\\{|\\}|\\[|\\]|\\)|at |from |thrown |Stack trace|"                    \
     "Node\\.js v|Emitted |exit status|goroutine |If this is a long-running test|"                            \
@@ -11,20 +11,19 @@
     "Traceback|main\\.|created by |[0-9]+ (passed|failed)|The above exception|[0-9]+\\.\\.[0-9]+$"           \
     "|.*(INFO|DEBUG)[: ])"
 
-/* The only indented lines that have the message: go test, Mocha, Jest and `node --test` indent it. */
+/* Matches the indented error messages of go test, Mocha, Jest and `node --test`. */
 #define INDENTED                                                                                             \
     "^[ \t]+([A-Za-z0-9_]+_test\\.go:[0-9]+: |([A-Za-z0-9_.:]*(Error|Exception)( \\[[A-Z_]+\\])?(: |$))|"    \
     "(Expected|Received): |error: ['\"])"
 
-/* A line that only one of two lists has, as Node, Jest and Vitest show it. It says which job is missing, or
- * came twice. */
+/* Matches a line of a Node, Jest or Vitest list diff, which identifies the missing or duplicate job. */
 #define DIFFERENCE "^[ \t]*[-+] {3}"
 
-/* The message is in the next line that is not empty: Jest's heading of a test, and what `node --test` writes
- * for others to read. */
+/* Matches a Jest test heading or the `error:` key in the TAP output of `node --test`. In both cases, the
+ * error message is on the next non-empty line. */
 #define HEADING "^[ \t]*(\xe2\x97\x8f .|error: \\|-?$)"
 
-/* What a server says is an exception too, in whatever language. */
+/* Matches an exception name or a server error code, which client libraries report as an exception. */
 #define EXCEPTION                                                                                            \
     "(Error|Exception|panic: "                                                                               \
     "|(^|[^A-Z])(READONLY|OOM|MISCONF|LOADING|NOSCRIPT|UNBLOCKED|BUSY|NOREPL|LEAVING) )"
@@ -34,17 +33,17 @@ static bool matches(struct bytes line, const char *pattern)
     char error[REGEX_ERROR_SIZE];
     bool is_match = bytes_match(line, pattern, error);
 
-    assert(error[0] == '\0'); /* the patterns are ours */
+    assert(error[0] == '\0'); /* the patterns are constants, so they must compile */
     return is_match;
 }
 
-/* pytest's summary has the message behind the name of the test. */
-static struct bytes message_of(struct bytes line)
+/* Extracts the error message from a line. In a pytest summary, the message follows the test name. */
+static struct bytes extract_message(struct bytes line)
 {
     const char *dash = memmem(line.data, line.size, " - ", 3);
 
     line = bytes_trim(line);
-    if (line.size > 0 && line.data[line.size - 1] == ',') /* between the elements of a list */
+    if (line.size > 0 && line.data[line.size - 1] == ',') /* strip the separator after a list element */
         line.size--;
     if (bytes_has_prefix(line, "FAILED ") && dash != NULL)
         return bytes_after(line, (size_t)(dash + 3 - line.data));
@@ -67,8 +66,8 @@ static struct bytes first_line(struct bytes text)
     return bytes_cut(&rest, '\n');
 }
 
-/* Returns the last message in a line that is new; or that has another number, if `is_strict`. */
-static struct bytes find_message(struct bytes output, const struct baseline_output *usual, bool is_strict)
+/* Returns the last error message that is not in the baseline. Numbers are compared only if `is_strict`. */
+static struct bytes find_message(struct bytes output, const struct baseline_output *baseline, bool is_strict)
 {
     struct bytes after = {output.data + output.size, 0};
 
@@ -80,24 +79,24 @@ static struct bytes find_message(struct bytes output, const struct baseline_outp
 
         output.size = end != NULL ? start - 1 : 0;
         if ((is_heading || has_message(line)) &&
-            (is_strict ? !verdict_is_in_baseline(line, usual) : verdict_is_new(line, usual)))
-            return is_heading && bytes_trim(after).size > 0 ? first_line(after) : message_of(line);
+            (is_strict ? !verdict_is_in_baseline(line, baseline) : verdict_is_new(line, baseline)))
+            return is_heading && bytes_trim(after).size > 0 ? first_line(after) : extract_message(line);
         after = (struct bytes){line.data, after.size + (size_t)(after.data - line.data)};
     }
     return bytes_of("");
 }
 
-struct bytes cause_find_error(struct bytes output, const struct baseline_output *usual)
+struct bytes cause_find_error(struct bytes output, const struct baseline_output *baseline)
 {
-    struct bytes error = find_message(output, usual, false);
+    struct bytes error = find_message(output, baseline, false);
 
-    return error.size > 0 ? error : find_message(output, usual, true);
+    return error.size > 0 ? error : find_message(output, baseline, true);
 }
 
-/* ---- Which failures are the same ---- */
+/* ---- Failure signatures ---- */
 
-/* True if an error tells of a broken connection, in the words of whatever language. How it broke makes no
- * difference to what the client has to mend. "NOREPL Timeout reached" is a reply. */
+/* Returns true if the error reports a broken connection. Resets, timeouts and closes all need the same fix
+ * in the client. "NOREPL Timeout reached" is excluded because it is a server reply. */
 static bool is_broken_connection(struct bytes error)
 {
     return !matches(error, "NOREPL") &&
@@ -105,24 +104,24 @@ static bool is_broken_connection(struct bytes error)
                           "[Bb]roken pipe");
 }
 
-/* Exceptions tell what is wrong wherever the fault was. What a test has missed in the end does not: there the
- * command that was hit tells failures apart, unless the client has waited for ever, which it does at any. */
+/* An exception identifies a failure regardless of where the fault was injected. A failed assertion does not,
+ * so its signature also includes the target command, unless the fault withheld the reply. */
 void cause_write(struct trial *trial, struct bytes error)
 {
     bool is_assertion = !matches(error, EXCEPTION) || matches(error, "[Aa]ssert");
-    bool is_silent = trial_is_open_ended(trial) && (trial->fault.kind->leaves & REPLY) == 0;
+    bool withholds_reply = trial_is_open_ended(trial) && (trial->fault.kind->leaves & REPLY) == 0;
 
     if (trial->result == TRIAL_HUNG) {
-        buffer_add_text(&trial->cause, is_silent ? "no reply" : "a reply");
+        buffer_add_text(&trial->cause, withholds_reply ? "no reply" : "a reply");
         return;
     }
-    if (trial->result > TRIAL_FAILED) /* the jobs tell, not the test */
+    if (trial->result > TRIAL_FAILED) /* detected by the job counts, not by the test */
         verdict_add_pattern(&trial->cause, buffer_bytes(&trial->failure_summary));
     if (error.size > 0 && is_broken_connection(error))
         buffer_add_text(&trial->cause, "connection");
     else
         verdict_add_pattern(&trial->cause, error);
     if (is_assertion && !is_broken_connection(error))
-        buffer_add_bytes(&trial->cause, is_silent ? bytes_of("no reply") : trial->victim);
-    buffer_add_text(&trial->cause, trial->was_resent ? " sent again" : "");
+        buffer_add_bytes(&trial->cause, withholds_reply ? bytes_of("no reply") : trial->victim);
+    buffer_add_text(&trial->cause, trial->was_resent ? " resent" : "");
 }

@@ -2,18 +2,17 @@
 #ifndef SCN_SWEEP_CAUSE_H
 #define SCN_SWEEP_CAUSE_H
 
-/* What went wrong in a run that failed: the headline of a failure, and which failures are the same one. */
+/* Extracts the error message of a failed run and computes the signature used to group failures. */
 
 #include "scenarios/scn/sweep/plan.h"
 #include "scenarios/scn/sweep/verdict.h"
 
-/* Returns the line in which a test says why it has failed, in the manner of many languages and test runners:
- * the message of an exception rather than its stack. If all lines are like those without a fault, it is one
- * with another number, such as "handled 2 of 3". It is empty if the test has printed nothing else than usual.
- */
-struct bytes cause_find_error(struct bytes output, const struct baseline_output *usual);
+/* Returns the error message in a test's output, skipping stack traces and test runner boilerplate. If no line
+ * is new, falls back to a line that differs from the baseline only in a number, such as "handled 2 of 3".
+ * Returns an empty string if the output matches the baseline. */
+struct bytes cause_find_error(struct bytes output, const struct baseline_output *baseline);
 
-/* Sets trial->cause. `error` is the result of cause_find_error. */
+/* Computes the trial's failure signature. `error` is the message returned by cause_find_error. */
 void cause_write(struct trial *trial, struct bytes error);
 
 #endif

@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
-#define ANYWHERE (CLUSTER | REAL_SERVER)
-#define REFUSED  "1300ms"
+#define ANYWHERE         (CLUSTER | REAL_SERVER)
+#define REFUSAL_DURATION "1300ms"
 
 /* clang-format off */
 static const struct fault_kind kinds[] = {
@@ -12,31 +12,31 @@ static const struct fault_kind kinds[] = {
      BEFORE_CONNECTION, "refuse", ANYWHERE, .leaves = 0},
     {"all-refused", "all nodes refuse connections for at least 1.3 seconds",
      BEFORE_ANY, "refuse", CLUSTER, .leaves = 0},
-    {"hang", "the connection stays open, but nothing more is answered, from " TARGET " on",
+    {"hang", "the connection stays open, but all replies stop, starting with " TARGET,
      AT_REQUEST, "hang", ANYWHERE, .is_open_ended = true},
-    {"closed", "the connection closes before " TARGET " takes effect",
+    {"closed", "the connection closes before " TARGET " is executed",
      AT_REQUEST, "close", ANYWHERE, .leaves = 0},
-    {"reply-lost", TARGET " takes effect, but the connection breaks before the reply",
+    {"reply-lost", TARGET " is executed, but the connection is reset before the reply",
      AT_REQUEST, "execute-then reset", ANYWHERE, .leaves = EFFECT},
-    {"reply-truncated", TARGET " takes effect, but only three bytes of the reply arrive",
+    {"reply-truncated", TARGET " is executed, but only three bytes of the reply arrive",
      AT_REQUEST, "truncate 3", ANYWHERE, .leaves = EFFECT},
-    {"reply-late", TARGET " takes effect, but the reply is late",
+    {"reply-late", TARGET " is executed, but the reply is late",
      AT_REQUEST, "late", ANYWHERE, .is_open_ended = true, .leaves = EFFECT | REPLY},
-    {"leaving", "the node replies -LEAVING to " TARGET ": use another one",
+    {"leaving", "the node rejects " TARGET " with -LEAVING, so the client must switch nodes",
      AT_REQUEST, "error \"-LEAVING this node leaves the cluster\"", CLUSTER, .commands = "ADDJOB,GETJOB", .leaves = REPLY},
-    {"crash-restart", "the node crashes during " TARGET ", and is back after 1.3 seconds, without its jobs",
+    {"crash-restart", "the node crashes during " TARGET " and restarts without its jobs after 1.3 seconds",
      AT_REQUEST, "crash here for 1300ms", CLUSTER, .leaves = EFFECT},
-    {"partition", "the node is cut off from the others for 13 seconds, from " TARGET " on",
+    {"partition", "the node is partitioned from the cluster for 13 seconds, starting at " TARGET,
      AT_REQUEST, "hold here<->* for 13s", CLUSTER, .leaves = EFFECT | REPLY},
-    {"restart", TARGET " takes effect, but the server restarts before the reply",
+    {"restart", TARGET " is executed, but the server restarts before replying",
      AT_REQUEST, "restart", REAL_SERVER, .leaves = EFFECT},
-    {"read-only", "from " TARGET " on, open connections can only read, as after a failover",
+    {"read-only", "starting at " TARGET ", open connections become read-only, as after a failover",
      AT_REQUEST, "read-only", REAL_SERVER | REDIS, .leaves = EFFECT | REPLY},
-    {"oom", "from " TARGET " on, the server has no memory left for 1.3 seconds",
+    {"oom", "starting at " TARGET ", the server is out of memory for 1.3 seconds",
      AT_REQUEST, "oom", REAL_SERVER | REDIS, .leaves = EFFECT | REPLY},
-    {"write-lost", TARGET " is answered, but the server forgets what it has changed, as after a failover",
+    {"write-lost", TARGET " is acknowledged, but its write is rolled back, as after a failover",
      AT_REQUEST, "lose-write", REAL_SERVER | REDIS | WRITES, .leaves = REPLY},
-    {"worker-killed", "the worker that has sent " TARGET " is killed when the reply comes",
+    {"worker-killed", "the worker that sent " TARGET " is killed when the reply arrives",
      AT_REQUEST, "execute-then kill", REAL_SERVER | WORKERS, .leaves = EFFECT},
 };
 /* clang-format on */
@@ -58,7 +58,7 @@ void fault_print(const struct fault *fault, struct buffer *out)
         buffer_add_text(out, " : ");
     buffer_add_text(out, fault->kind->action);
     if (fault->kind->site >= BEFORE_CONNECTION)
-        buffer_printf(out, " %.*s for " REFUSED, BYTES_ARG(fault->nodes));
+        buffer_printf(out, " %.*s for " REFUSAL_DURATION, BYTES_ARG(fault->nodes));
 }
 
 const struct fault_kind *fault_find(const char *action)

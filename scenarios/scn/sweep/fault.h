@@ -2,65 +2,63 @@
 #ifndef SCN_SWEEP_FAULT_H
 #define SCN_SWEEP_FAULT_H
 
-/* The faults that a sweep tries: their names, what each does, and the step that causes it. mockd takes
- * the steps of faults for clusters, and the proxy those for real servers: see
- * scenarios/scn/proxy/proxy_step.h. */
+/* The faults that a sweep can inject, with their names, descriptions and steps. mockd executes the steps for
+ * a simulated cluster, and the proxy executes them for a real server (see proxy/proxy_step.h). */
 
 #include "mockd/base/bytes.h"
 
 enum fault_site {
     AT_REQUEST,
-    AT_CONNECTION,     /* it strikes at all requests on a connection */
-    BEFORE_CONNECTION, /* at the last request before it was opened; on the node to which it goes */
-    BEFORE_ANY,        /* likewise, on all nodes: some clients choose one at random */
+    AT_CONNECTION,     /* affects every request on one connection */
+    BEFORE_CONNECTION, /* affects a connection's node, starting at the last request before it opens */
+    BEFORE_ANY,        /* like BEFORE_CONNECTION, but on all nodes, as a client may pick any of them */
 };
 
-/* Where a fault can be tried: CLUSTER, REAL_SERVER or both. Each other flag narrows that. */
+/* Flags that define where a fault applies. CLUSTER, REAL_SERVER or both must be set. */
 enum {
-    CLUSTER = 1,     /* it can strike in a simulated cluster */
-    REAL_SERVER = 2, /* it can strike in the proxy of a real server */
-    REDIS = 4,       /* only if that is not Disque */
-    WRITES = 8,      /* only at commands that change data */
-    WORKERS = 16,    /* it strikes only commands of a worker: a process that another client has started */
+    CLUSTER = 1,     /* applies to simulated clusters */
+    REAL_SERVER = 2, /* applies to real servers, through the proxy */
+    REDIS = 4,       /* requires Redis; not supported with Disque */
+    WRITES = 8,      /* targets write commands only */
+    WORKERS = 16,    /* targets only commands from workers (processes started by another client) */
 };
 
-/* What a fault leaves of the command that it hits. */
+/* Flags that describe which parts of the target command still happen despite the fault. */
 enum {
-    EFFECT = 1, /* the server runs it, unless it refuses it */
-    REPLY = 2,  /* the client gets a whole reply */
+    EFFECT = 1, /* the server executes the command, unless it replies with an error */
+    REPLY = 2,  /* the client receives a complete reply */
 };
 
 /* Refers to the faulted command in a fault's description. The HTML report substitutes the command's name. */
 #define TARGET "the command"
 
 struct fault_kind {
-    const char *name; /* "reply-lost"; never that of a command, as --only takes both */
-    const char *what; /* what happens, as docs and reports say it. See TARGET */
+    const char *name; /* e.g. "reply-lost"; must not be a command name, because --only accepts both */
+    const char *what; /* description used in the help, docs and reports; see TARGET */
     enum fault_site site;
-    const char *action; /* what stands behind the colon in `fault any on LPUSH : truncate 3`; with BEFORE_...
-                         * the first word of the step: "refuse" */
-    unsigned where;     /* CLUSTER | REAL_SERVER | ... */
-    const char *commands; /* the only ones that can meet it, with commas between them; or NULL */
-    unsigned leaves;      /* EFFECT | REPLY */
-    bool is_open_ended;   /* it lasts as long as the client waits for the reply */
+    const char *action;   /* action part of the step, e.g. "truncate 3"; "refuse" for BEFORE_* sites */
+    unsigned where;       /* bitmask of CLUSTER, REAL_SERVER, REDIS, WRITES and WORKERS */
+    const char *commands; /* comma-separated commands that the fault applies to, or NULL for all */
+    unsigned leaves;      /* bitmask of EFFECT and REPLY */
+    bool is_open_ended;   /* the fault persists for as long as the client waits for the reply */
 };
 
-/* A fault and the place where it strikes, once. */
+/* A fault and the point at which it is injected. */
 struct fault {
-    const struct fault_kind *kind; /* NULL: none */
-    struct bytes command; /* at which it strikes; empty: it strikes at a connection, or at the begin */
-    uint64_t after; /* so many of these commands come before; with WORKERS, only those of workers count */
-    uint64_t connection; /* AT_CONNECTION: the number of the connection, from 1 */
-    struct bytes nodes;  /* the nodes that refuse connections, such as "A B C" */
+    const struct fault_kind *kind; /* NULL if there is no fault */
+    struct bytes command; /* triggering command; empty if the fault targets a connection or startup */
+    uint64_t after; /* occurrences of the command to skip; with WORKERS, counts only those from workers */
+    uint64_t connection; /* 1-based connection number (AT_CONNECTION only) */
+    struct bytes nodes;  /* nodes that refuse connections, e.g. "A B C" */
 };
 
-/* Returns the kind by its index, from 0 on; NULL after the last. */
+/* Returns the fault kind at a 0-based index, or NULL if the index is out of range. */
 const struct fault_kind *fault_kind(size_t index);
 
-/* Appends the fault as a step: "fault any on ADDJOB after 1 : execute-then reset". */
+/* Appends the step that injects the fault, e.g. "fault any on ADDJOB after 1 : execute-then reset". */
 void fault_print(const struct fault *fault, struct buffer *out);
 
-/* Returns the kind with this action, such as "refuse A for 1300ms"; or NULL. */
+/* Returns the fault kind that matches an action such as "refuse A for 1300ms", or NULL if none does. */
 const struct fault_kind *fault_find(const char *action);
 
 #endif

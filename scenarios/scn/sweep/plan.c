@@ -10,23 +10,21 @@
 
 #define CONNECT "connect"
 
-/* Runs with a real server take real time, so faults strike only so many commands of each kind. */
-enum { COMMANDS_MAX = 2 };
+/* Maximum number of requests targeted per command with a real server, where runs take real time. */
+enum { TARGETS_PER_COMMAND = 2 };
 
 static const struct {
     const char *name;
     const char *meaning;
 } results[TRIAL_RESULT_COUNT] = {
-    [TRIAL_SKIPPED] = {"skipped",
-                       "another run has shown that the test waits for ever for a reply to this command"},
-    [TRIAL_CANCELLED] = {"cancelled", "the sweep was stopped before"},
+    [TRIAL_SKIPPED] = {"skipped", "another run already hung waiting for a reply to this command"},
+    [TRIAL_CANCELLED] = {"cancelled", "the sweep was stopped before this run finished"},
     [TRIAL_PASSED] = {"passed", NULL},
-    [TRIAL_FLAKY] = {"flaky", "the test failed once, then passed four times with no other run beside it"},
-    [TRIAL_MISSED] =
-        {"missed",
-         "the test did not get to the fault, or did not wait for the reply, or the fault made no difference"},
-    [TRIAL_UNSUPERVISED] = {"not restarted", "the worker was killed, and no other one came, so "
-                                             "nobody could take the jobs that were left"},
+    [TRIAL_FLAKY] = {"flaky", "the test failed once, then passed four times in isolation"},
+    [TRIAL_MISSED] = {"missed", "the fault was never triggered, had no effect, or affected a reply that the "
+                                "test did not wait for"},
+    [TRIAL_UNSUPERVISED] = {"not restarted", "the killed worker was not replaced, so the remaining jobs "
+                                             "were never processed"},
     [TRIAL_HUNG] = {"hung", NULL},
     [TRIAL_RACE] = {"race", NULL},
     [TRIAL_FAILED] = {"failed", NULL},
@@ -99,9 +97,9 @@ __attribute__((format(printf, 2, 3))) static struct tally *tallies_get(struct ta
     return tally;
 }
 
-/* ---- What the test sends ---- */
+/* ---- Baseline requests ---- */
 
-static bool has_text(const struct value *list, struct bytes text)
+static bool list_has_text(const struct value *list, struct bytes text)
 {
     for (size_t i = 0; i < list->count; i++)
         if (bytes_equal(list->items[i].text, text))
@@ -129,34 +127,34 @@ static void compare_with_earlier(struct tallies *seen, struct request *request)
         tallies_get(seen, "first %d %s", request->depth, request->command.data)->count++ == 0;
 }
 
-enum { DEPTHS = 16, USEFULNESS_MAX = 3 + DEPTHS };
+enum { DEPTHS = 16, SCORE_MAX = 3 + DEPTHS };
 
-/* How useful it is to hit a request: first what the test sends, then what the deepest of its workers does, as
- * a program behaves differently there. Then what comes behind another command, then the rest. */
-static int usefulness(struct tallies *seen, const struct request *request)
+/* Scores a request as a fault target. A command's first use by the test process scores highest, followed by
+ * its first use at each worker depth (deepest first), other new injection points, and finally repeats. */
+static int target_score(struct tallies *seen, const struct request *request)
 {
     if (tallies_get(seen, "sender %d %s", request->depth, request->command.data)->count++ > 0)
         return request->is_new_point;
-    return request->depth == 0 ? USEFULNESS_MAX : 2 + (request->depth < DEPTHS ? request->depth : DEPTHS);
+    return request->depth == 0 ? SCORE_MAX : 2 + (request->depth < DEPTHS ? request->depth : DEPTHS);
 }
 
 static void rank_requests(struct plan *plan, struct tallies *seen)
 {
-    int *useful = xcalloc(plan->request_count, sizeof(*useful));
+    int *scores = xcalloc(plan->request_count, sizeof(*scores));
 
     for (size_t i = 0; i < plan->request_count; i++)
-        useful[i] = usefulness(seen, &plan->requests[i]);
-    for (int level = USEFULNESS_MAX; level >= 0; level--)
+        scores[i] = target_score(seen, &plan->requests[i]);
+    for (int level = SCORE_MAX; level >= 0; level--)
         for (size_t i = 0; i < plan->request_count; i++)
-            if (useful[i] == level)
+            if (scores[i] == level)
                 plan->requests[i].rank =
                     tallies_get(seen, "rank %s", plan->requests[i].command.data)->count++;
-    free(useful);
+    free(scores);
 }
 
 void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *write_commands)
 {
-    struct bytes *names = xcalloc(reply->count, sizeof(*names)); /* without duplicates */
+    struct bytes *names = xcalloc(reply->count, sizeof(*names)); /* distinct command names */
     size_t name_count = 0;
     struct tallies seen;
 
@@ -182,7 +180,7 @@ void plan_read_requests(struct plan *plan, const struct value *reply, const stru
             request->command = command_shorten(&plan->arena, name, names, name_count);
             request->depth = (int)value_field(fields, "depth")->integer;
             request->can_write =
-                has_text(write_commands, name) && value_field(fields, "is-queued")->integer == 0;
+                list_has_text(write_commands, name) && value_field(fields, "is-queued")->integer == 0;
         } else {
             request->command = capitals(&plan->arena, name);
         }
@@ -195,7 +193,7 @@ void plan_read_requests(struct plan *plan, const struct value *reply, const stru
     free(names);
 }
 
-/* ---- What --only selects ---- */
+/* ---- The --only filter ---- */
 
 static bool is_fault_name(struct bytes word)
 {
@@ -205,16 +203,16 @@ static bool is_fault_name(struct bytes word)
     return false;
 }
 
-/* True if the word, in small or capital letters, is the name, or that without what follows a colon. */
-static bool is_called(struct bytes name, struct bytes word)
+/* Returns true if `word` equals `name` or the part of `name` before a colon, ignoring case. */
+static bool name_matches(struct bytes name, struct bytes word)
 {
     return word.size <= name.size && strncasecmp(name.data, word.data, word.size) == 0 &&
            (word.size == name.size || name.data[word.size] == ':');
 }
 
-/* The list mixes names of faults and of commands, with commas between them. True if it contains this name, or
- * has no name of the same sort. */
-static bool selects(const char *list, struct bytes name, bool is_fault)
+/* Returns true if the comma-separated `list` of faults and commands selects `name`. A list without fault
+ * names selects every fault, and a list without command names selects every command. */
+static bool filter_selects(const char *list, struct bytes name, bool is_fault)
 {
     struct bytes rest = bytes_of(list);
     bool has_any = false;
@@ -224,7 +222,7 @@ static bool selects(const char *list, struct bytes name, bool is_fault)
 
         if (is_fault_name(word) != is_fault)
             continue;
-        if (is_called(name, word))
+        if (name_matches(name, word))
             return true;
         has_any = true;
     }
@@ -240,15 +238,15 @@ bool plan_check_only(const struct plan *plan, struct buffer *error)
         bool is_known = is_fault_name(word) || bytes_is_word(word, CONNECT);
 
         for (size_t i = 0; i < plan->request_count && !is_known; i++)
-            is_known = is_called(plan->requests[i].command, word);
+            is_known = name_matches(plan->requests[i].command, word);
         if (is_known)
             continue;
-        buffer_printf(error, "--only: '%.*s' is not a fault (", BYTES_ARG(word));
+        buffer_printf(error, "--only: unknown name '%.*s'; expected a fault (", BYTES_ARG(word));
         for (size_t i = 0; fault_kind(i) != NULL; i++)
             if (fault_kind(i)->where & (plan->is_real ? REAL_SERVER : CLUSTER))
                 buffer_printf(error, "%s ", fault_kind(i)->name);
         error->size--;
-        buffer_add_text(error, ") nor a command that the test sends:");
+        buffer_add_text(error, ") or one of the test's commands:");
         for (size_t i = 0; i < plan->request_count; i++)
             if (plan->requests[i].earlier == 0 && plan->requests[i].command.size > 0)
                 buffer_printf(error, " %.*s", BYTES_ARG(plan->requests[i].command));
@@ -257,17 +255,16 @@ bool plan_check_only(const struct plan *plan, struct buffer *error)
     return true;
 }
 
-/* ---- Making trials ---- */
+/* ---- Creating trials ---- */
 
-/* Returns the fault of this kind for this request: it strikes there, at its whole connection, or before that
- * is opened. */
-static struct fault place_fault(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
+/* Builds a fault that targets the request, its connection or the connection attempt, depending on `site`. */
+static struct fault build_fault(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
                                 const struct request *request)
 {
     struct fault fault = {.kind = kind};
     size_t count = request->opened_after; /* the fault must be active before this connection opens */
 
-    while (count > 0 && plan->requests[count - 1].command.size == 0) /* Disque does not know it */
+    while (count > 0 && plan->requests[count - 1].command.size == 0) /* skip unknown commands */
         count--;
     if (site == AT_CONNECTION) {
         fault.connection = request->connection;
@@ -284,18 +281,18 @@ static struct fault place_fault(const struct plan *plan, const struct fault_kind
     return fault;
 }
 
-static bool is_greeting(const struct request *request)
+static bool is_setup_command(const struct request *request)
 {
     return bytes_have_word(bytes_of(SETUP_COMMANDS), ',', request->command.data);
 }
 
-static bool is_worth_its_time(const struct plan *plan, enum fault_site site, const struct request *request)
+static bool is_worth_testing(const struct plan *plan, enum fault_site site, const struct request *request)
 {
     if (!plan->is_real)
         return true;
     if (site != AT_REQUEST)
         return request->is_new_connection;
-    return plan->sample > 0 || request->rank < (is_greeting(request) ? 1 : COMMANDS_MAX);
+    return plan->sample > 0 || request->rank < (is_setup_command(request) ? 1 : TARGETS_PER_COMMAND);
 }
 
 static bool was_hit(const struct plan *plan, const struct request *request)
@@ -306,14 +303,14 @@ static bool was_hit(const struct plan *plan, const struct request *request)
     return false;
 }
 
-/* True if this real server cannot have the fault: the report says why. */
-static bool has_obstacle(const struct plan *plan, const struct fault_kind *kind)
+/* Returns true if the real server does not support this fault. */
+static bool is_unsupported(const struct plan *plan, const struct fault_kind *kind)
 {
     return plan->unsupported.count > 0 && value_field(&plan->unsupported, kind->name)->text.size > 0;
 }
 
-static bool makes_sense(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
-                        const struct request *request)
+static bool fault_applies(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
+                          const struct request *request)
 {
     bool is_request = site == AT_REQUEST;
 
@@ -324,16 +321,16 @@ static bool makes_sense(const struct plan *plan, const struct fault_kind *kind, 
             bytes_have_word(bytes_of(kind->commands), ',', request->command.data)) &&
            ((kind->where & WRITES) == 0 || request->can_write) &&
            ((kind->where & WORKERS) == 0 || request->depth > 0) &&
-           selects(plan->only, bytes_of(kind->name), true) &&
-           selects(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
-           ((kind->where & REDIS) == 0 || !plan->uses_disque) && !has_obstacle(plan, kind);
+           filter_selects(plan->only, bytes_of(kind->name), true) &&
+           filter_selects(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
+           ((kind->where & REDIS) == 0 || !plan->uses_disque) && !is_unsupported(plan, kind);
 }
 
-/* True if a fault that --only selects can strike this request. */
-static bool can_be_hit(const struct plan *plan, const struct request *request)
+/* Returns true if any fault selected by --only can be injected at this request. */
+static bool is_targetable(const struct plan *plan, const struct request *request)
 {
     for (size_t i = 0; fault_kind(i) != NULL; i++)
-        if (fault_kind(i)->site == AT_REQUEST && makes_sense(plan, fault_kind(i), AT_REQUEST, request))
+        if (fault_kind(i)->site == AT_REQUEST && fault_applies(plan, fault_kind(i), AT_REQUEST, request))
             return true;
     return false;
 }
@@ -346,7 +343,7 @@ struct coverage plan_measure_coverage(const struct plan *plan)
         const struct request *request = &plan->requests[i];
         bool is_hit;
 
-        if (!request->is_new_point || is_greeting(request) || !can_be_hit(plan, request))
+        if (!request->is_new_point || is_setup_command(request) || !is_targetable(plan, request))
             continue;
         is_hit = was_hit(plan, request);
         coverage.points++;
@@ -357,11 +354,11 @@ struct coverage plan_measure_coverage(const struct plan *plan)
     for (size_t i = 0; i < plan->request_count && coverage.missed != NULL; i++)
         coverage.occurrence += plan->requests[i].rank < coverage.missed->rank &&
                                bytes_equal(plan->requests[i].command, coverage.missed->command) &&
-                               can_be_hit(plan, &plan->requests[i]);
+                               is_targetable(plan, &plan->requests[i]);
     return coverage;
 }
 
-/* A possible trial. It is much smaller than struct trial, and --quick discards most of them. */
+/* A potential trial. This is much smaller than struct trial, which matters because --quick discards most. */
 struct candidate {
     const struct fault_kind *kind;
     const struct request *request;
@@ -381,17 +378,17 @@ static struct bytes candidate_command(const struct candidate *candidate)
     return candidate->site == AT_REQUEST ? candidate->request->command : bytes_of(CONNECT);
 }
 
-/* Skips faults that do not apply, and duplicate steps: multiple connections may be opened after one request.
- */
+/* Adds a candidate unless the fault does not apply or its step is a duplicate. Duplicates occur when multiple
+ * connections are opened after the same request. */
 static void add_candidate(struct planner *planner, const struct fault_kind *kind, enum fault_site site,
                           const struct request *request)
 {
     const struct plan *plan = planner->plan;
 
-    if (!is_worth_its_time(plan, site, request) || !makes_sense(plan, kind, site, request))
+    if (!is_worth_testing(plan, site, request) || !fault_applies(plan, kind, site, request))
         return;
     if (site != AT_REQUEST) {
-        struct fault fault = place_fault(plan, kind, site, request);
+        struct fault fault = build_fault(plan, kind, site, request);
         struct buffer step = {0};
 
         fault_print(&fault, &step);
@@ -413,7 +410,7 @@ static int compare_ranks(const void *a, const void *b)
     return (one > two) - (one < two);
 }
 
-/* Keeps one candidate for each pair of a fault and a command: the Nth by rank, wrapping around. */
+/* Keeps only the Nth candidate by rank for each (fault, command) pair, wrapping around if N is too large. */
 static void keep_sample(struct planner *planner)
 {
     struct candidate **sorted = xcalloc(planner->count + 1, sizeof(*sorted));
@@ -439,10 +436,10 @@ static void keep_sample(struct planner *planner)
     free(sorted);
 }
 
-static struct trial make_trial(struct plan *plan, const struct candidate *candidate)
+static struct trial build_trial(struct plan *plan, const struct candidate *candidate)
 {
     const struct request *request = candidate->request;
-    struct trial trial = {.fault = place_fault(plan, candidate->kind, candidate->site, request),
+    struct trial trial = {.fault = build_fault(plan, candidate->kind, candidate->site, request),
                           .command = candidate_command(candidate),
                           .request = request,
                           .victim = request->command};
@@ -460,7 +457,7 @@ static struct trial make_trial(struct plan *plan, const struct candidate *candid
 /* Sets `first_open_ended` in every trial. */
 static void link_open_ended(struct plan *plan, struct tallies *seen)
 {
-    for (size_t i = plan->count; i-- > 0;) { /* backwards, so that the first trial is stored last */
+    for (size_t i = plan->count; i-- > 0;) { /* iterate backward so that the first trial wins */
         const struct trial *trial = &plan->trials[i];
 
         if (!trial_is_open_ended(trial))
@@ -476,7 +473,6 @@ static void link_open_ended(struct plan *plan, struct tallies *seen)
     }
 }
 
-/* A connection can be silent from its first request on, which Disque may not know. */
 void plan_make(struct plan *plan)
 {
     struct planner planner = {.plan = plan};
@@ -487,6 +483,7 @@ void plan_make(struct plan *plan)
             const struct request *request = &plan->requests[i];
             const struct fault_kind *kind = fault_kind(k);
 
+            /* Also hang the whole connection, whose first command may be unknown to Disque. */
             if (request->is_first && !plan->is_real && strcmp(kind->name, "hang") == 0)
                 add_candidate(&planner, kind, AT_CONNECTION, request);
             if (request->is_first || kind->site == AT_REQUEST)
@@ -497,7 +494,7 @@ void plan_make(struct plan *plan)
     plan->trials = arena_new(&plan->arena, planner.count, sizeof(*plan->trials));
     plan->count = planner.count;
     for (size_t i = 0; i < planner.count; i++)
-        plan->trials[i] = make_trial(plan, &planner.candidates[i]);
+        plan->trials[i] = build_trial(plan, &planner.candidates[i]);
     link_open_ended(plan, &planner.seen);
     tallies_fini(&planner.seen);
 }
@@ -506,7 +503,8 @@ void plan_make(struct plan *plan)
 
 bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial)
 {
-    for (const struct trial *other = trial; other > plan->trials;) /* backwards: a match is usually close */
+    for (const struct trial *other = trial;
+         other > plan->trials;) /* search backward; matches are usually close */
         if (trials_are_same_kind(--other, trial))
             return false;
     return true;

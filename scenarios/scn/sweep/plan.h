@@ -2,83 +2,82 @@
 #ifndef SCN_SWEEP_PLAN_H
 #define SCN_SWEEP_PLAN_H
 
-/* Which faults a sweep tries, and where. */
+/* The sweep plan, which lists the faults to inject and their injection points. */
 
 #include "mockd/base/value.h"
 #include "scenarios/scn/runner/text.h"
 #include "scenarios/scn/sweep/fault.h"
 
-/* Clients send these when they connect. With a real server only the first of each is struck. */
+/* Connection setup commands. With a real server, only one occurrence of each is targeted. */
 #define SETUP_COMMANDS "HELLO,AUTH,CLIENT,INFO,SELECT,COMMAND,PING,SCRIPT,EVALSHA"
 
-/* A request of the test, in a run without a fault. */
+/* A request recorded during the baseline (fault-free) run. */
 struct request {
-    uint64_t connection;   /* its number, from 1 */
-    uint64_t opened_after; /* how many requests came before that connection was opened */
+    uint64_t connection;   /* 1-based connection number */
+    uint64_t opened_after; /* number of requests sent before the connection was opened */
     struct bytes node;
-    struct bytes command; /* its name, see command_shorten; of a simulated cluster in capital letters, and
-                           * empty if Disque has no such command */
-    uint64_t earlier;     /* how many requests with the same command came before it */
+    struct bytes command; /* see command_shorten; in a simulated cluster, uppercase or empty if unknown */
+    uint64_t earlier;     /* number of earlier requests with the same command */
     uint64_t earlier_of_workers;
-    bool is_first; /* it is the first request on its connection */
+    bool is_first; /* true for the first request on a connection */
 
-    /* Only with a real server: */
-    int depth;              /* 0: the test sends it; else a worker, see client_processes_depth */
-    bool can_write;         /* the command can change data, and is not only queued by MULTI */
-    struct bytes previous;  /* the command before it on its connection; empty: it is the first */
-    bool is_new_point;      /* nobody at this depth has sent the same two commands before */
+    /* The remaining fields are used only with a real server. */
+    int depth;              /* 0 for the test process, > 0 for a worker; see client_processes_depth */
+    bool can_write;         /* true for a write command, unless it was only queued by MULTI */
+    struct bytes previous;  /* preceding command on the same connection, or empty */
+    bool is_new_point;      /* true for the first occurrence of (previous, command) at this depth */
     bool is_new_connection; /* no earlier connection at this depth started with this command */
-    uint64_t rank;          /* how many requests with the same command are more useful to hit than this one */
+    uint64_t rank;          /* priority among requests with the same command; 0 is the highest */
 };
 
 enum trial_result {
-    TRIAL_SKIPPED,   /* it was not run, or not to its end yet */
-    TRIAL_CANCELLED, /* the sweep was stopped before its end */
+    TRIAL_SKIPPED,   /* not started, or still running */
+    TRIAL_CANCELLED, /* the sweep was stopped before the trial finished */
     TRIAL_PASSED,
-    TRIAL_FLAKY,        /* it failed beside others, and passed alone, four times */
-    TRIAL_MISSED,       /* it passed, but the fault did not strike */
-    TRIAL_UNSUPERVISED, /* the worker was killed, and no other one came */
-    TRIAL_HUNG,         /* it did nothing for too long */
-    TRIAL_RACE,         /* alone, it failed only sometimes */
-    TRIAL_FAILED,       /* the test says so */
-    TRIAL_ADDED_TWICE,  /* the test is content, but a job was added twice */
-    TRIAL_LOST,         /* the test is content, but a job was not added, or not delivered */
+    TRIAL_FLAKY,        /* failed in parallel, then passed four times in isolation */
+    TRIAL_MISSED,       /* the fault was never triggered */
+    TRIAL_UNSUPERVISED, /* the killed worker was not replaced */
+    TRIAL_HUNG,         /* the test timed out */
+    TRIAL_RACE,         /* failed intermittently even in isolation */
+    TRIAL_FAILED,       /* the test itself reported a failure */
+    TRIAL_ADDED_TWICE,  /* the test passed, but a job was added twice */
+    TRIAL_LOST,         /* the test passed, but a job was not added or not delivered */
     TRIAL_RESULT_COUNT,
 };
 
-/* A run of the test with a fault: where it strikes, what it does, and what came of it. */
+/* One run of the test, including the injected fault, its target and the result. */
 struct trial {
-    struct fault fault;            /* its kind is NULL in a run without a fault, or with another step */
-    struct bytes command;          /* the command at which it strikes, or "connect" */
-    uint64_t number;               /* the number of that command, or of the connection, from 1 */
-    const char *title;             /* "reply-lost at ADDJOB 2"; without a fault "" */
-    const char *step;              /* the fault in words, see fault_print; or "" */
-    const struct request *request; /* which the fault hits, or the first on the connection; or NULL */
-    struct bytes victim;           /* the command of that request */
-    int64_t timeout_us;            /* the run is hung if it does nothing new for so long */
-    /* The first trial with an open-ended fault at `victim`, or NULL. If this trial's fault is open-ended, the
-     * first one with the same fault. */
+    struct fault fault;            /* fault.kind is NULL for a baseline run or a custom step */
+    struct bytes command;          /* name of the target command, or "connect" */
+    uint64_t number;               /* 1-based occurrence of the target command or connection */
+    const char *title;             /* e.g. "reply-lost at ADDJOB 2"; empty for a baseline run */
+    const char *step;              /* step that injects the fault (see fault_print), or empty */
+    const struct request *request; /* target request, or first request on the target connection, or NULL */
+    struct bytes victim;           /* command name of `request` */
+    int64_t timeout_us;            /* hang timeout; see the timing model in slot.c */
+    /* The first trial that injects an open-ended fault at the same command, or NULL. If this trial is itself
+     * open-ended, the fault kind must also match. */
     const struct trial *first_open_ended;
 
-    /* After the run: */
+    /* The remaining fields record the progress and result of the run. */
     enum trial_result result;
-    struct buffer failure_summary; /* it did not pass: "exit status 1" */
-    struct buffer output;          /* what the test has printed, but does not print without a fault */
-    struct buffer cause;           /* what went wrong: failures with the same cause look alike */
-    const struct trial *group;     /* the first failure that looks like this one */
-    struct buffer job_diagnoses;   /* what happened to the jobs */
-    struct buffer transcript;      /* what clients and nodes said when the fault struck, as a scenario */
-    struct buffer excerpt;         /* for the page: the same in more detail, see verdict_add_excerpt */
-    struct buffer printed;         /* for the page: the end of what the test has printed */
-    int64_t took_us;               /* from before the start of its server to the end of the test */
+    struct buffer failure_summary; /* one-line reason for the failure, e.g. "exit status 1" */
+    struct buffer output;          /* lines of test output that the baseline runs did not print */
+    struct buffer cause;           /* key for grouping equivalent failures; see cause_set_signature */
+    const struct trial *group;     /* first trial in the same group; see results_find_groups */
+    struct buffer job_diagnoses;   /* explanations of lost, duplicate and leftover jobs */
+    struct buffer transcript;      /* requests and replies around the fault, for the text report */
+    struct buffer excerpt;         /* longer transcript for the HTML report; see verdict_add_excerpt */
+    struct buffer printed;         /* end of the test's unfiltered output, for the HTML report */
+    int64_t took_us;               /* wall-clock duration, including server startup */
     bool started;
-    bool reproduced;        /* alone, it had this result too */
-    bool is_announced;      /* it was printed when it was found */
-    struct trial *rerun;    /* its repetition, until that is over; or NULL */
-    struct trial *original; /* the trial of which it is the repetition; or NULL */
-    int passed_on_rerun;    /* how many repetitions have passed */
-    bool was_resent;        /* the test has sent the request again that the fault has hit */
-    bool is_accepted;       /* it did not pass, but --allow or the file of --allow-file names it */
+    bool reproduced;        /* the result comes from a rerun in isolation */
+    bool is_announced;      /* the failure was already shown in the progress output */
+    struct trial *rerun;    /* pending rerun of this trial, or NULL */
+    struct trial *original; /* trial that this one reruns, or NULL */
+    int passed_on_rerun;    /* number of reruns that passed */
+    bool was_resent;        /* the test resent the target request */
+    bool is_accepted;       /* the failure matches an entry in --allow or --allow-file */
 };
 
 static inline bool trial_has_failed(const struct trial *trial)
@@ -86,87 +85,86 @@ static inline bool trial_has_failed(const struct trial *trial)
     return trial->result > TRIAL_UNSUPERVISED;
 }
 
-/* True if the fault lasts as long as the client waits for the reply. */
+/* Returns true if the trial's fault persists for as long as the client waits for the reply. */
 static inline bool trial_is_open_ended(const struct trial *trial)
 {
     return trial->fault.kind != NULL && trial->fault.kind->is_open_ended;
 }
 
-/* True if clients cannot connect for some time, perhaps to any node. */
+/* Returns true if the trial's fault makes one or all nodes temporarily refuse connections. */
 static inline bool trial_refuses_clients(const struct trial *trial)
 {
     return trial->fault.kind != NULL && trial->fault.kind->site >= BEFORE_CONNECTION;
 }
 
-/* True if the trial ran and its fault was injected at `request`. */
+/* Returns true if the trial ran and its fault was injected at its target request. */
 static inline bool trial_hit_request(const struct trial *trial)
 {
     return trial->fault.kind->site == AT_REQUEST && trial->result >= TRIAL_PASSED &&
            trial->result != TRIAL_MISSED;
 }
 
-/* True if they have the same fault at the same command, whichever number it has. */
+/* Returns true if both trials have the same fault kind and command, regardless of the occurrence. */
 static inline bool trials_are_same_kind(const struct trial *a, const struct trial *b)
 {
     return a->fault.kind == b->fault.kind && bytes_equal(a->command, b->command);
 }
 
-/* What a sweep has hit. A place is a command, who sends it, and the command before it on the connection. */
+/* Injection point coverage. An injection point is a (sender, previous command, command) triple. */
 struct coverage {
     size_t points;
     size_t hit;
-    const struct request *missed; /* the most useful place that was not hit; or NULL */
-    uint64_t occurrence;          /* --quick hits `missed` with this seed */
+    const struct request *missed; /* highest-priority point that was not covered, or NULL */
+    uint64_t occurrence;          /* value of --occurrence that makes --quick target `missed` */
 };
 
 struct plan {
-    struct arena arena;       /* has what outlives a run */
-    struct request *requests; /* what the test sends in a run without a fault */
+    struct arena arena;       /* owns the data that outlives a single run */
+    struct request *requests; /* requests recorded during the baseline run */
     size_t request_count;
     struct trial *trials;
     size_t count;
-    const char *only;         /* names of faults and commands; "": all */
-    const char *nodes;        /* the names of all nodes: "A B C" */
-    bool is_real;             /* the test runs with a real server */
+    const char *only;         /* comma-separated fault and command names from --only; empty selects all */
+    const char *nodes;        /* space-separated node names, e.g. "A B C" */
+    bool is_real;             /* true if the test runs against a real server */
     bool uses_disque;         /* the test sends ADDJOB, GETJOB or ACKJOB */
-    struct value unsupported; /* the reply to `unsupported` of a real server; else empty */
-    uint64_t sample; /* only the trial with this number for each pair of a fault and a command; 0: all */
+    struct value unsupported; /* faults that the real server does not support, with the reasons */
+    uint64_t sample;          /* if nonzero, keep only the Nth trial of each (fault, command) pair */
 };
 
-/* "failed", "added twice" and so on */
+/* Returns the display name of a result, e.g. "added twice". */
 const char *trial_result_name(int result);
 
-/* What has happened, for results that are neither a success nor a failure; else NULL. */
+/* Returns the explanation of an inconclusive result, or NULL for a pass or a failure. */
 const char *trial_result_meaning(int result);
 
-/* Sets the plan's requests to those in the reply to `requests`. `write-commands` is the reply of a real
- * server to that question. Both are in the plan's arena. */
+/* Loads the baseline requests from the control port's replies to `requests` and, for a real server,
+ * `write-commands`. Both replies must be allocated in the plan's arena. */
 void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *write_commands);
 
-/* Returns false and an error if `plan->only` has a word that is neither a fault nor the command of a request.
- */
+/* Returns false and sets `error` if a name in plan->only is neither a fault nor a recorded command. */
 bool plan_check_only(const struct plan *plan, struct buffer *error);
 
-/* Adds a trial for each fault at each request and connection; with a real server, at the two most useful
- * requests of each command at most. */
+/* Creates a trial for each fault at each request and connection. With a real server, only the two
+ * highest-priority requests of each command are targeted. */
 void plan_make(struct plan *plan);
 
-/* True if no earlier trial in the plan has the same fault and command as `trial`. */
+/* Returns true if no earlier trial in the plan has the same fault and command as `trial`. */
 bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial);
 
-/* With a real server: what the trials have hit. */
+/* Computes the injection point coverage of the trials. The result is empty for a simulated cluster. */
 struct coverage plan_measure_coverage(const struct plan *plan);
 
-/* Returns the trial with this step; or NULL. */
+/* Returns the trial with the given step, or NULL if there is none. */
 const struct trial *plan_find_step(const struct plan *plan, const char *step);
 
-/* True if `trial` can be skipped: an earlier trial hung on the same open-ended fault and command. */
+/* Returns true if `trial` can be skipped because the first open-ended trial of its kind hung. */
 bool plan_skips(const struct plan *plan, const struct trial *trial);
 
-/* Returns the same trial, which was not run yet. */
+/* Returns a copy of the trial without its results. */
 struct trial trial_rerun(const struct trial *trial);
 
-/* Frees the texts that a run has left. */
+/* Frees the trial's result buffers. */
 void trial_reset(struct trial *trial);
 void plan_fini(struct plan *plan);
 

@@ -4,10 +4,10 @@
 
 #include "mockd/base/bytes.h"
 
-/* Appends a test that runs a command of a sweep with one of its faults: for Jest if that is a command of
- * Node, else for pytest. `title` is like "reply-lost at BLPOP 1", and `step` is for proxy_step_read. Appends
- * nothing if that needs no request: a test that only starts while connections are refused is not worth
- * keeping. */
+/* Appends a regression test that runs `argv` with the fault in `step`. Generates a Jest test for Node.js
+ * commands and a pytest test otherwise. `title` is the trial's title, e.g. "reply-lost at BLPOP 1". Appends
+ * nothing unless `step` is a `fault` step, because a test that merely starts while connections are refused is
+ * of little value. */
 void regression_test_write(struct buffer *out, const char *title, const char *step, char *const *argv);
 
 #endif

@@ -9,27 +9,27 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-bool results_accept_known(struct sweep *sweep)
+bool results_mark_allowed(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
 
     return (options->allow == NULL ||
             allow_list_apply(&sweep->plan, bytes_of(options->allow), ',', "--allow", &sweep->error)) &&
-           allow_list_apply(&sweep->plan, buffer_bytes(&sweep->known), '\n', options->allow_file,
+           allow_list_apply(&sweep->plan, buffer_bytes(&sweep->allow_entries), '\n', options->allow_file,
                             &sweep->error);
 }
 
-/* True if the test has waited for ever for a reply, as it did at another command: its client has no time
- * limit, which is one failure, not ten. */
-static bool is_likewise(const struct trial *trial)
+/* Returns true if the trial hung waiting for a reply, as an earlier trial in its group did. All such hangs
+ * count as one failure because they share a cause: the client has no read timeout. */
+static bool is_same_hang(const struct trial *trial)
 {
     return trial->result == TRIAL_HUNG && trial->group != NULL && trial->group != trial &&
            trial_is_open_ended(trial) && (trial->fault.kind->leaves & REPLY) == 0;
 }
 
-static bool is_new(const struct trial *trial)
+static bool is_new_failure(const struct trial *trial)
 {
-    return trial_has_failed(trial) && !trial->is_accepted && !is_likewise(trial);
+    return trial_has_failed(trial) && !trial->is_accepted && !is_same_hang(trial);
 }
 
 size_t results_count_new(const struct plan *plan)
@@ -37,15 +37,15 @@ size_t results_count_new(const struct plan *plan)
     size_t count = 0;
 
     for (size_t i = 0; i < plan->count; i++)
-        count += is_new(&plan->trials[i]);
+        count += is_new_failure(&plan->trials[i]);
     return count;
 }
 
-/* ---- The table ---- */
+/* ---- Results table ---- */
 
 enum { COLUMNS_MAX = 6 };
 
-/* The names of faults, or of commands. */
+/* A list of distinct fault names or command names. */
 struct names {
     struct bytes *list;
     size_t count;
@@ -65,8 +65,8 @@ static bool has_name(const struct trial *trial, struct bytes name)
     return bytes_is(name, trial->fault.kind->name) || bytes_equal(name, trial->command);
 }
 
-/* Adds what came of a fault at a command, whichever is first: "ok", or "2 failed, 1 hung"; nothing if it was
- * not tried. If one of them is empty, adds the name of the other. */
+/* Appends the table cell for a fault and a command, e.g. "ok" or "2 failed, 1 hung". If either name is
+ * empty, appends the other name as a header instead. */
 static void add_cell(struct buffer *out, const struct plan *plan, struct bytes row, struct bytes column)
 {
     size_t counts[TRIAL_RESULT_COUNT] = {0}, accepted = 0, same_hang = 0, tried = 0, start = out->size;
@@ -81,7 +81,7 @@ static void add_cell(struct buffer *out, const struct plan *plan, struct bytes r
         tried++;
         if (trial->is_accepted)
             accepted++;
-        else if (is_likewise(trial))
+        else if (is_same_hang(trial))
             same_hang++;
         else
             counts[trial->result]++;
@@ -98,12 +98,12 @@ static void add_cell(struct buffer *out, const struct plan *plan, struct bytes r
         buffer_add_text(out, "ok");
 }
 
-/* The first name of the rows and of the columns is empty: there the other names stand. */
+/* Appends the table with aligned columns. `rows` and `columns` start with an empty name for the headers. */
 static void print_table(struct buffer *out, const struct plan *plan, const struct names *rows,
                         const struct names *columns)
 {
     struct buffer *lines = xcalloc(rows->count, sizeof(*lines)), cell = {0};
-    size_t at = 0, end = 0; /* where the column begins and ends */
+    size_t at = 0, end = 0; /* start and end offsets of the current column */
 
     for (size_t c = 0; c < columns->count; c++) {
         for (size_t r = 0; r < rows->count; r++) {
@@ -123,11 +123,11 @@ static void print_table(struct buffer *out, const struct plan *plan, const struc
     free(lines);
 }
 
-/* Adds the table, with the commands on top as long as there is room. */
+/* Appends the results table, with commands as columns if they fit and as rows otherwise. */
 static void add_table(struct buffer *out, const struct plan *plan)
 {
     struct names faults = {0}, commands = {0};
-    bool is_long;
+    bool is_transposed;
 
     add_name(&faults, bytes_of(""));
     add_name(&commands, bytes_of(""));
@@ -137,15 +137,15 @@ static void add_table(struct buffer *out, const struct plan *plan)
         for (size_t k = 0; k < plan->count; k++)
             if (plan->trials[k].fault.kind == fault_kind(i))
                 add_name(&faults, bytes_of(fault_kind(i)->name));
-    is_long = commands.count > 1 + COLUMNS_MAX;
-    print_table(out, plan, is_long ? &commands : &faults, is_long ? &faults : &commands);
+    is_transposed = commands.count > 1 + COLUMNS_MAX;
+    print_table(out, plan, is_transposed ? &commands : &faults, is_transposed ? &faults : &commands);
     free(faults.list);
     free(commands.list);
 }
 
 /* ---- Failures ---- */
 
-static bool is_alike(const struct trial *a, const struct trial *b)
+static bool belong_to_same_group(const struct trial *a, const struct trial *b)
 {
     return a->result == b->result && (!trial_has_failed(a) || trials_are_same_kind(a, b) ||
                                       bytes_equal(buffer_bytes(&a->cause), buffer_bytes(&b->cause)));
@@ -156,7 +156,7 @@ void results_find_groups(const struct plan *plan)
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
         const struct trial *first = plan->trials;
 
-        while (first < trial && (first->group != first || !is_alike(first, trial)))
+        while (first < trial && (first->group != first || !belong_to_same_group(first, trial)))
             first++;
         trial->group = trial->is_accepted ? NULL : first;
     }
@@ -185,8 +185,8 @@ const struct trial **results_list_failures(const struct plan *plan, size_t *coun
     return list;
 }
 
-/* Adds the places of a group, a line for each fault: "closed at ADDJOB 1, 2, GETJOB 1". */
-static void add_places(struct buffer *out, const struct plan *plan, const struct trial *group)
+/* Appends a group's injection points, one line per fault, e.g. "closed at ADDJOB 1, 2, GETJOB 1". */
+static void add_injection_points(struct buffer *out, const struct plan *plan, const struct trial *group)
 {
     for (size_t k = 0; fault_kind(k) != NULL; k++) {
         struct bytes last = bytes_of("");
@@ -229,18 +229,18 @@ void results_add_command(struct buffer *out, const struct sweep *sweep, const st
     }
 }
 
-void results_add_address(struct buffer *out, const struct trial *trial)
+void results_add_anchor(struct buffer *out, const struct trial *trial)
 {
     buffer_add_char(out, '#');
     for (const char *at = trial->title; *at != '\0'; at++)
         buffer_add_char(out, *at == ' ' ? '-' : *at);
 }
 
-void results_add_why(struct buffer *out, const struct trial *trial)
+void results_add_failure_message(struct buffer *out, const struct trial *trial)
 {
     buffer_add_bytes(out, buffer_bytes(&trial->failure_summary));
     if (trial->was_resent)
-        buffer_printf(out, "%sthe same %.*s was sent again", trial->failure_summary.size > 0 ? "; " : "",
+        buffer_printf(out, "%sthe same %.*s was resent", trial->failure_summary.size > 0 ? "; " : "",
                       BYTES_ARG(trial->victim));
 }
 
@@ -249,14 +249,14 @@ void results_add_regression_test(struct buffer *out, const struct sweep *sweep, 
     const struct plan *plan = &sweep->plan;
     bool kills_worker = (trial->fault.kind->where & WORKERS) != 0;
 
-    /* To a fixture, every child process is a worker, so it would kill the test command itself. */
+    /* A fixture treats every child process as a worker, so it would kill the test command itself. */
     for (size_t i = 0; i < plan->request_count && kills_worker; i++)
         if (plan->requests[i].depth == 0 && command_is(plan->requests[i].command, trial->command))
             return;
     regression_test_write(out, trial->title, trial->step, sweep->argv);
 }
 
-static void add_kept_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
+static void add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
     struct buffer test = {0};
 
@@ -266,30 +266,31 @@ static void add_kept_test(struct buffer *out, const struct sweep *sweep, const s
     buffer_fini(&test);
 }
 
-/* Explains a failure by an example: what the test printed, what was said, and how to repeat it. */
-static void add_example(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
+/* Appends the details of a failure: test output, job diagnoses, transcript and how to reproduce it. */
+static void add_failure_details(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
     if (trial->output.size > 0)
-        buffer_printf(out, "\n\n    After %s the test printed:", trial->title);
+        buffer_printf(out, "\n\n    Test output after %s:", trial->title);
     text_add_lines(out, buffer_bytes(&trial->output), OUTPUT_LINES, "\n        ");
     if (trial->job_diagnoses.size > 0)
-        buffer_printf(out, "\n\n    After %s:", trial->title);
+        buffer_printf(out, "\n\n    Jobs after %s:", trial->title);
     text_add_lines(out, buffer_bytes(&trial->job_diagnoses), OUTPUT_LINES, "\n        ");
-    buffer_printf(out, "\n\n    What was said at %s:%s", trial->title,
-                  trial->transcript.size == 0 ? " nothing" : "");
+    buffer_printf(out, "\n\n    Transcript of %s:%s", trial->title,
+                  trial->transcript.size == 0 ? " (empty)" : "");
     text_add_lines(out, buffer_bytes(&trial->transcript), SIZE_MAX, "\n        ");
     buffer_add_text(out, "\n\n    ");
     results_add_command(out, sweep, trial);
     buffer_add_char(out, '\n');
     if (sweep->plan.is_real)
-        add_kept_test(out, sweep, trial);
+        add_regression_test(out, sweep, trial);
 }
 
-static void add_group(struct buffer *out, const struct sweep *sweep, const struct trial *group, bool is_long)
+static void add_group(struct buffer *out, const struct sweep *sweep, const struct trial *group,
+                      bool show_details)
 {
     const struct plan *plan = &sweep->plan;
     size_t count = 0;
-    bool is_same = true; /* what is wrong with all of them */
+    bool is_same = true; /* all trials in the group have the same failure summary */
 
     for (size_t i = 0; i < plan->count; i++) {
         const struct trial *trial = &plan->trials[i];
@@ -300,27 +301,27 @@ static void add_group(struct buffer *out, const struct sweep *sweep, const struc
     }
     buffer_printf(out, "\n✗ %s in %zu run%s%s: ", trial_result_name((int)group->result), count,
                   count == 1 ? "" : "s", is_same ? "" : ", for example");
-    results_add_why(out, group);
-    add_places(out, plan, group);
-    if (is_long)
-        add_example(out, sweep, group);
+    results_add_failure_message(out, group);
+    add_injection_points(out, plan, group);
+    if (show_details)
+        add_failure_details(out, sweep, group);
     else
         buffer_add_char(out, '\n');
 }
 
-/* ---- Everything ---- */
+/* ---- Full report ---- */
 
-enum { EXAMPLES_MAX = 10 }; /* each has some 30 lines */
+enum { DETAILED_FAILURES_MAX = 10 }; /* maximum number of failures shown in detail, at about 30 lines each */
 
-/* Says where results that are neither a success nor a failure were, and what they mean. */
-static void add_meanings(struct buffer *out, const struct plan *plan)
+/* Appends an explanation of each inconclusive result and the injection points where it occurred. */
+static void add_inconclusive_results(struct buffer *out, const struct plan *plan)
 {
     for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_SKIPPED; result--)
         for (const struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
             if (trial->group != trial || (int)trial->result != result || trial_result_meaning(result) == NULL)
                 continue;
             buffer_printf(out, "\n%s: %s", trial_result_name(result), trial_result_meaning(result));
-            add_places(out, plan, trial);
+            add_injection_points(out, plan, trial);
             buffer_add_char(out, '\n');
         }
 }
@@ -332,18 +333,17 @@ void results_add_omissions(struct buffer *out, const struct sweep *sweep)
     const struct request *missed = coverage.missed;
 
     if (sweep->is_unconfirmed)
-        buffer_add_text(out,
-                        "The sweep was stopped before all failures were repeated alone: some can be due to a "
-                        "busy machine.\n");
+        buffer_add_text(out, "The sweep was stopped before all failures were rerun in isolation, so some may "
+                             "be caused by machine load.\n");
     for (size_t i = 0; i + 1 < plan->unsupported.count; i += 2)
-        buffer_printf(out, "Not tried: %.*s, as %.*s\n", BYTES_ARG(plan->unsupported.items[i].text),
+        buffer_printf(out, "Skipped %.*s because %.*s\n", BYTES_ARG(plan->unsupported.items[i].text),
                       BYTES_ARG(plan->unsupported.items[i + 1].text));
     if (missed == NULL)
         return;
-    buffer_printf(out, "%zu of %zu different places were hit. Not hit: %.*s %" PRIu64, coverage.hit,
+    buffer_printf(out, "Covered %zu of %zu injection points. Not covered: %.*s %" PRIu64, coverage.hit,
                   coverage.points, BYTES_ARG(missed->command), missed->earlier + 1);
     if (missed->previous.size > 0)
-        buffer_printf(out, " behind %.*s", BYTES_ARG(missed->previous));
+        buffer_printf(out, " after %.*s", BYTES_ARG(missed->previous));
     buffer_printf(out, "; try --quick --occurrence %" PRIu64 "\n", coverage.occurrence);
 }
 
@@ -366,7 +366,7 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
     if (counts[TRIAL_CANCELLED] > 0)
         buffer_printf(out, ", %zu cancelled", counts[TRIAL_CANCELLED]);
     if (known > 0)
-        buffer_printf(out, "; %zu of these are known", known);
+        buffer_printf(out, "; %zu known failure%s", known, known == 1 ? "" : "s");
     buffer_add_char(out, '\n');
     results_add_omissions(out, sweep);
 }
@@ -380,14 +380,14 @@ void results_write(const struct sweep *sweep, struct buffer *out)
     results_find_groups(plan);
     if (plan->count > 0)
         add_table(out, plan);
-    add_meanings(out, plan);
+    add_inconclusive_results(out, plan);
     failures = results_list_failures(plan, &count);
     for (size_t i = 0; i < count; i++)
-        add_group(out, sweep, failures[i], i < EXAMPLES_MAX);
+        add_group(out, sweep, failures[i], i < DETAILED_FAILURES_MAX);
     free(failures);
-    if (count > EXAMPLES_MAX)
-        buffer_printf(out, "\nOnly the first %d failures have an example here. --html shows all.\n",
-                      EXAMPLES_MAX);
+    if (count > DETAILED_FAILURES_MAX)
+        buffer_printf(out, "\nOnly the first %d failures are shown in detail. Use --html to see them all.\n",
+                      DETAILED_FAILURES_MAX);
     add_totals(out, sweep);
 }
 
@@ -397,9 +397,9 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
     struct junit_cases cases = {0};
 
     for (size_t i = 0; i < plan->count; i++) {
-        const struct trial *trial = &plan->trials[i], *worst = NULL; /* the worst of the new failures */
+        const struct trial *trial = &plan->trials[i], *worst = NULL; /* most severe new failure */
         enum outcome outcome = RESULT_SKIPPED;
-        struct buffer title = {0}, why = {0};
+        struct buffer title = {0}, message = {0};
         int64_t took_us = 0;
 
         if (!plan_is_first_of_kind(plan, trial))
@@ -408,27 +408,28 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
             if (!trials_are_same_kind(other, trial))
                 continue;
             took_us += other->took_us;
-            if (is_new(other) && (worst == NULL || other->result > worst->result))
+            if (is_new_failure(other) && (worst == NULL || other->result > worst->result))
                 worst = other;
             if (worst != NULL || other->result == TRIAL_PASSED)
                 outcome = worst != NULL ? RESULT_FAILED : RESULT_PASSED;
         }
         buffer_printf(&title, "%s at %.*s", trial->fault.kind->name, BYTES_ARG(trial->command));
         if (worst != NULL) {
-            results_add_why(&why, worst);
-            if (sweep->options.html != NULL) { /* where the page shows it */
-                buffer_printf(&why, "; see %s", sweep->options.html);
-                results_add_address(&why, worst);
+            results_add_failure_message(&message, worst);
+            if (sweep->options.html != NULL) { /* link to the trial in the HTML report */
+                buffer_printf(&message, "; see %s", sweep->options.html);
+                results_add_anchor(&message, worst);
             }
-            add_example(&why, sweep, worst);
+            add_failure_details(&message, sweep, worst);
         } else if (outcome == RESULT_SKIPPED) {
-            buffer_add_text(&why, trial->is_accepted   ? trial->failure_summary.data
-                                  : is_likewise(trial) ? trial->group->title
-                                                       : trial_result_name((int)trial->result));
+            buffer_add_text(&message, trial->is_accepted    ? trial->failure_summary.data
+                                      : is_same_hang(trial) ? trial->group->title
+                                                            : trial_result_name((int)trial->result));
         }
-        junit_add_case(&cases, buffer_bytes(&title), "scn sweep", took_us, outcome, buffer_bytes(&why).data);
+        junit_add_case(&cases, buffer_bytes(&title), "scn sweep", took_us, outcome,
+                       buffer_bytes(&message).data);
         buffer_fini(&title);
-        buffer_fini(&why);
+        buffer_fini(&message);
     }
     junit_print(&cases, real_now_us() - sweep->start_us, out);
 }

@@ -2,46 +2,45 @@
 #ifndef SCN_SWEEP_RESULTS_H
 #define SCN_SWEEP_RESULTS_H
 
-/* What a sweep prints at its end. */
+/* The report that a sweep prints when it finishes. */
 
 #include "scenarios/scn/sweep/sweep.h"
 
-/* Marks the failures that --allow and the file of --allow-file name. Returns false and sets sweep->error if
- * an entry makes no sense. */
-bool results_accept_known(struct sweep *sweep);
+/* Applies --allow and --allow-file to the trials. Returns false and sets sweep->error on an invalid entry. */
+bool results_mark_allowed(struct sweep *sweep);
 
-/* Returns how many trials failed that are not accepted. */
+/* Returns the number of new failures, excluding allowed failures and repeats of the same hang. */
 size_t results_count_new(const struct plan *plan);
 
-/* Sets trial->group of all trials to the first one that looks alike; to NULL if it is accepted. */
+/* Points each trial's `group` at the first trial with an equivalent result, or at NULL if it is allowed. */
 void results_find_groups(const struct plan *plan);
 
-/* Returns the first trial of each group that has failed, the worst first: silent losses, as nobody else tells
- * of them, then what was sent again. Stores their number. The caller frees the list. */
+/* Returns the first trial of each failure group, most severe first, and stores the length in `count`. Lost
+ * jobs sort first because the test did not detect them. The caller must free the array. */
 const struct trial **results_list_failures(const struct plan *plan, size_t *count);
 
-/* Appends what was wrong in a trial that has failed, in one line. */
-void results_add_why(struct buffer *out, const struct trial *trial);
+/* Appends a one-line description of the trial's failure. */
+void results_add_failure_message(struct buffer *out, const struct trial *trial);
 
-/* Appends the address of a trial in the page: "#reply-lost-at-ADDJOB-2". */
-void results_add_address(struct buffer *out, const struct trial *trial);
+/* Appends the trial's URL fragment in the HTML report, e.g. "#reply-lost-at-ADDJOB-2". */
+void results_add_anchor(struct buffer *out, const struct trial *trial);
 
-/* Appends the command line that repeats a trial. */
+/* Appends the command line that reproduces the trial. */
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
 /* Appends a pytest or Jest test that reproduces a failure on a real server, or nothing if a fixture cannot
  * inject the trial's fault. */
 void results_add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
-/* Appends sentences on what the sweep has left out, one a line. */
+/* Appends notes about anything that the sweep did not cover or confirm, one per line. */
 void results_add_omissions(struct buffer *out, const struct sweep *sweep);
 
-/* Appends a table of faults and commands, the new failures (those that look alike as one), and the totals. */
+/* Appends the text report, which consists of the results table, the new failure groups and the totals. */
 void results_write(const struct sweep *sweep, struct buffer *out);
 
-/* The same as JUnit's XML: a test case for each pair of a fault and a command. */
+/* Prints the results as JUnit XML, with one test case per (fault, command) pair. */
 void results_print_junit(const struct sweep *sweep, FILE *out);
 
-enum { OUTPUT_LINES = 8 }; /* how many lines of what the test has printed are shown */
+enum { OUTPUT_LINES = 8 }; /* maximum number of lines of test output to show */
 
 #endif

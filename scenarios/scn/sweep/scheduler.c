@@ -9,38 +9,38 @@
 #include <poll.h>
 #include <unistd.h>
 
-/* How long a run without a fault may take: it may compile something first. */
-#define CLEAN_TIMEOUT_US 60000000
-#define TIMEOUT_US       10000000 /* how long other runs may do nothing new; their usual duration is added */
-#define REAL_TIMEOUT_US  20000000 /* likewise with a real server, for the whole run */
-#define MARGIN_US        3000000  /* added to twice the duration of a run in which no reply came */
+/* Timeout for a baseline run, which may include a compile step. */
+#define BASELINE_TIMEOUT_US 60000000
+#define TIMEOUT_US          10000000 /* no-progress timeout, added to the baseline duration */
+#define REAL_TIMEOUT_US     20000000 /* total timeout with a real server, added to twice the baseline */
+#define MARGIN_US           3000000  /* added to twice the duration of a run whose reply was withheld */
 
 enum {
-    LOOK_EVERY_MS = 10, /* whether a test has ended */
-    REPEATS_MAX = 3,    /* how often a failure is repeated that did not come again alone */
+    POLL_INTERVAL_MS = 10, /* interval between checks for finished tests */
+    EXTRA_RERUNS_MAX = 3,  /* maximum number of extra reruns if a failure does not reproduce */
 };
 
-/* How long the run may do nothing new. The first run in which a command gets no reply shows how long the
- * client waits for it, and tries again. */
-static int64_t patience_us(const struct sweep *sweep, const struct trial *trial)
+/* Returns the trial's hang timeout. The first trial that withholds a command's reply reveals how long the
+ * client spends waiting and retrying, which can shorten the timeout for later trials. */
+static int64_t choose_timeout_us(const struct sweep *sweep, const struct trial *trial)
 {
-    const struct trial *silent = trial->first_open_ended;
-    int64_t baseline_us = TIMEOUT_US + sweep->baseline_us, learned_us;
+    const struct trial *open_ended = trial->first_open_ended;
+    int64_t default_us = TIMEOUT_US + sweep->baseline_us, learned_us;
 
     if (sweep->options.timeout_us > 0)
         return sweep->options.timeout_us;
     if (sweep->baseline_us == 0)
-        return CLEAN_TIMEOUT_US;
+        return BASELINE_TIMEOUT_US;
     if (sweep->plan.is_real)
         return REAL_TIMEOUT_US + 2 * sweep->baseline_us;
-    if (silent == NULL || silent->result == TRIAL_SKIPPED || silent->result == TRIAL_HUNG)
-        return baseline_us;
-    learned_us = 2 * silent->took_us + MARGIN_US;
-    return learned_us < baseline_us ? learned_us : baseline_us;
+    if (open_ended == NULL || open_ended->result == TRIAL_SKIPPED || open_ended->result == TRIAL_HUNG)
+        return default_us;
+    learned_us = 2 * open_ended->took_us + MARGIN_US;
+    return learned_us < default_us ? learned_us : default_us;
 }
 
-/* True once so much of --budget is over, in percent. */
-static bool has_spent(const struct sweep *sweep, int percent)
+/* Returns true once `percent` percent of --budget has elapsed. */
+static bool has_used_budget(const struct sweep *sweep, int percent)
 {
     int64_t budget_us = sweep->options.budget_us;
 
@@ -49,22 +49,22 @@ static bool has_spent(const struct sweep *sweep, int percent)
 
 bool scheduler_is_stopped(const struct sweep *sweep)
 {
-    return signals_have_come(&sweep->held_signals) || has_spent(sweep, 100);
+    return signals_have_come(&sweep->blocked_signals) || has_used_budget(sweep, 100);
 }
 
 bool scheduler_run_one(struct sweep *sweep, struct trial *trial)
 {
     struct slot *slot = &sweep->slots[0];
 
-    trial->timeout_us = patience_us(sweep, trial);
+    trial->timeout_us = choose_timeout_us(sweep, trial);
     if (!slot_start(sweep, slot, trial))
         return false;
     while (!slot_is_done(sweep, slot) && !scheduler_is_stopped(sweep))
-        poll(NULL, 0, LOOK_EVERY_MS);
+        poll(NULL, 0, POLL_INTERVAL_MS);
     return sweep->error.size == 0 && slot->trial == NULL;
 }
 
-/* ---- What is printed meanwhile ---- */
+/* ---- Progress output ---- */
 
 static void show_progress(const struct sweep *sweep)
 {
@@ -82,24 +82,24 @@ static void show_progress(const struct sweep *sweep)
                 (int64_t)((double)real_us / 1e6 / (double)(plan->count - left) * (double)left) + 1);
 }
 
-/* Prints a line about a trial. */
-static void announce(struct sweep *sweep, const struct trial *trial, const char *sign)
+/* Prints a one-line result for the trial. */
+static void print_result(struct sweep *sweep, const struct trial *trial, const char *sign)
 {
     FILE *out = sweep->options.is_junit ? stderr : stdout;
-    struct buffer why = {0};
+    struct buffer message = {0};
 
-    results_add_why(&why, trial);
+    results_add_failure_message(&message, trial);
     if (isatty(STDERR_FILENO))
         fputs("\r\033[K", stderr);
     fprintf(out, "%s %s: %s%s%s\n", sign, trial->title, trial_result_name((int)trial->result),
-            why.size > 0 ? ": " : "", buffer_bytes(&why).data);
+            message.size > 0 ? ": " : "", buffer_bytes(&message).data);
     fflush(out);
     sweep->has_announced = true;
-    buffer_fini(&why);
+    buffer_fini(&message);
 }
 
-/* Prints the first of the failures that look alike. */
-static void announce_failure(struct sweep *sweep, struct trial *trial)
+/* Prints a new failure, unless another failure in its group has already been printed. */
+static void print_new_failure(struct sweep *sweep, struct trial *trial)
 {
     const struct plan *plan = &sweep->plan;
 
@@ -109,15 +109,16 @@ static void announce_failure(struct sweep *sweep, struct trial *trial)
         if (plan->trials[i].is_announced && plan->trials[i].group == trial->group)
             return;
     trial->is_announced = true;
-    announce(sweep, trial, "✗");
+    print_result(sweep, trial, "✗");
 }
 
-/* ---- What comes next ---- */
+/* ---- Scheduling ---- */
 
-/* With a real server, first what --quick tries too. Of that first what is likely to lose a job: a command
- * that changes data takes effect, and its client does not know, or the server forgets it. Of the rest first
- * the runs that may wait for long, as the last of them ends the sweep, unless --budget does. In a simulated
- * cluster time is short, and the first run without a reply may show that others are not needed. */
+/* Returns a trial's priority. Higher priorities run first.
+ *
+ * With a real server, the --quick subset runs first, led by the faults most likely to lose a job: unconfirmed
+ * and rolled-back writes. Unless --budget is set, slow trials are next, so that they do not delay the end.
+ * With a simulated cluster, the first open-ended trials lead because they may make others unnecessary. */
 static int priority(const struct sweep *sweep, const struct trial *trial)
 {
     const struct plan *plan = &sweep->plan;
@@ -136,17 +137,17 @@ static int priority(const struct sweep *sweep, const struct trial *trial)
     return 4 * is_first + (kind->leaves == EFFECT ? 3 : 2);
 }
 
-/* With a real server, each fault strikes all commands before the next one does: two faults that break the
- * connection at the same command mostly show the same failure. */
-static bool comes_before(const struct sweep *sweep, const struct trial *trial, const struct trial *other)
+/* Returns true if `trial` should run before `other`. With a real server, each fault is tried on all commands
+ * before the next fault, because different faults at the same command usually expose the same bug. */
+static bool runs_before(const struct sweep *sweep, const struct trial *trial, const struct trial *other)
 {
-    int more = priority(sweep, trial) - priority(sweep, other);
+    int difference = priority(sweep, trial) - priority(sweep, other);
 
-    return more > 0 || (more == 0 && sweep->plan.is_real && trial->fault.kind < other->fault.kind);
+    return difference > 0 ||
+           (difference == 0 && sweep->plan.is_real && trial->fault.kind < other->fault.kind);
 }
 
-/* Returns the next trial that was not run, or NULL if there is none yet: one with an open-ended fault may be
- * left out if the first has shown that the test waits for ever. */
+/* Returns the next runnable trial, or NULL. An open-ended trial waits until the first of its kind ends. */
 static struct trial *next_trial(const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
@@ -157,13 +158,13 @@ static struct trial *next_trial(const struct sweep *sweep)
 
         if (!trial->started && !plan_skips(plan, trial) &&
             (first == trial || first->result != TRIAL_SKIPPED) &&
-            (next == NULL || comes_before(sweep, trial, next)))
+            (next == NULL || runs_before(sweep, trial, next)))
             next = trial;
     }
     return next;
 }
 
-/* Returns the trial of this group that is to be repeated; or NULL if one was, or is being repeated. */
+/* Returns the trial to rerun for this group, or NULL if a rerun has finished or is in progress. */
 static struct trial *find_unconfirmed(const struct plan *plan, const struct trial *group)
 {
     struct trial *found = NULL;
@@ -178,16 +179,16 @@ static struct trial *find_unconfirmed(const struct plan *plan, const struct tria
     return found;
 }
 
-static void renew_repetition(struct trial *trial)
+static void reset_rerun(struct trial *trial)
 {
     trial_reset(trial->rerun);
     *trial->rerun = trial_rerun(trial);
     trial->rerun->original = trial;
 }
 
-/* Returns the next repetition, or NULL. Tests that hang are repeated soon, as that takes long, and other runs
- * can be beside them. */
-static struct trial *next_repetition(struct plan *plan, bool is_end)
+/* Returns the next rerun, or NULL. Most reruns wait until the end of the sweep, but hung trials are rerun
+ * early because they are slow and can overlap with other trials. */
+static struct trial *next_rerun(struct plan *plan, bool is_end)
 {
     for (size_t i = 0; i < plan->count && plan->is_real; i++) {
         struct trial *trial =
@@ -197,18 +198,18 @@ static struct trial *next_repetition(struct plan *plan, bool is_end)
             continue;
         if (trial->rerun == NULL) {
             trial->rerun = arena_new(&plan->arena, 1, sizeof(*trial->rerun));
-            renew_repetition(trial);
+            reset_rerun(trial);
         }
         return trial->rerun;
     }
     return NULL;
 }
 
-/* Gives the next run to a slot that has none, and starts a slot if there may be another one. Runs that
- * only wait do not count: most of them hang. */
-static bool begin_next(struct sweep *sweep)
+/* Starts the next trial in a free slot, creating a slot if the limit allows. Idle runs, which are usually
+ * hung, do not count toward --jobs. Returns true if a trial was started. */
+static bool start_next_trial(struct sweep *sweep)
 {
-    struct trial *trial, *repetition;
+    struct trial *trial, *rerun;
     size_t i = 0, busy = 0;
 
     for (size_t k = 0; k < sweep->slot_count; k++) {
@@ -223,64 +224,64 @@ static bool begin_next(struct sweep *sweep)
     if (busy >= sweep->options.jobs || i == SLOTS_PER_JOB * sweep->options.jobs)
         return false;
     trial = next_trial(sweep);
-    repetition = next_repetition(&sweep->plan, trial == NULL || has_spent(sweep, 75));
-    if (repetition != NULL)
-        trial = busy == 0 ? repetition : NULL;
+    rerun = next_rerun(&sweep->plan, trial == NULL || has_used_budget(sweep, 75));
+    if (rerun != NULL)
+        trial = busy == 0 ? rerun : NULL;
     if (trial == NULL || (i == sweep->slot_count &&
                           !server_start(&sweep->slots[i].server, sweep->options.spawn, &sweep->error)))
         return false;
     sweep->slot_count += i == sweep->slot_count;
     trial->started = true;
-    trial->timeout_us = patience_us(sweep, trial);
+    trial->timeout_us = choose_timeout_us(sweep, trial);
     return slot_start(sweep, &sweep->slots[i], trial);
 }
 
-/* ---- What comes of a run ---- */
+/* ---- Handling results ---- */
 
-/* Replaces the failure by its repetition. If that has passed, it is repeated again: what fails only sometimes
- * then is a race in the program, which loses jobs on the quietest machine. */
-static void end_repetition(struct sweep *sweep, struct trial *trial)
+/* Replaces a failed trial with its rerun. A passing rerun is repeated up to EXTRA_RERUNS_MAX times, because
+ * an intermittent failure in isolation indicates a race in the program rather than machine load. */
+static void finish_rerun(struct sweep *sweep, struct trial *trial)
 {
-    struct trial again = *trial->rerun;
-    bool has_passed = trial_has_failed(trial) && !trial_has_failed(&again);
+    struct trial rerun = *trial->rerun;
+    bool has_passed = trial_has_failed(trial) && !trial_has_failed(&rerun);
     int passed = trial->passed_on_rerun + has_passed;
 
-    if (has_passed && passed <= REPEATS_MAX) {
+    if (has_passed && passed <= EXTRA_RERUNS_MAX) {
         trial->passed_on_rerun = passed;
-        renew_repetition(trial);
+        reset_rerun(trial);
         return;
     }
-    again.is_announced = trial->is_announced && again.result == trial->result &&
-                         bytes_equal(buffer_bytes(&again.cause), buffer_bytes(&trial->cause));
-    again.reproduced = true;
-    again.original = NULL;
+    rerun.is_announced = trial->is_announced && rerun.result == trial->result &&
+                         bytes_equal(buffer_bytes(&rerun.cause), buffer_bytes(&trial->cause));
+    rerun.reproduced = true;
+    rerun.original = NULL;
     if (has_passed) {
-        again.result = TRIAL_FLAKY;
+        rerun.result = TRIAL_FLAKY;
         if (trial->is_announced)
-            announce(sweep, &again, "~");
+            print_result(sweep, &rerun, "~");
     } else if (passed > 0) {
-        buffer_printf(&again.failure_summary,
-                      "; a race: alone, it passed %d time%s with this fault, then failed again", passed,
+        buffer_printf(&rerun.failure_summary,
+                      "; in isolation, it passed %d time%s with this fault and then failed again", passed,
                       passed == 1 ? "" : "s");
-        again.result = TRIAL_RACE;
+        rerun.result = TRIAL_RACE;
     }
     trial_reset(trial);
-    *trial = again;
+    *trial = rerun;
 }
 
-static void end_run(struct sweep *sweep, struct trial *trial)
+static void finish_run(struct sweep *sweep, struct trial *trial)
 {
     if (trial->original != NULL) {
         trial = trial->original;
-        end_repetition(sweep, trial);
+        finish_rerun(sweep, trial);
     }
-    results_accept_known(sweep);
+    results_mark_allowed(sweep);
     results_find_groups(&sweep->plan);
-    announce_failure(sweep, trial);
+    print_new_failure(sweep, trial);
     show_progress(sweep);
 }
 
-/* True if there is a failure of which none that looks alike was repeated. */
+/* Returns true if any group of new failures has not been confirmed by a rerun. */
 static bool has_unconfirmed(const struct plan *plan)
 {
     for (size_t i = 0; i < plan->count && plan->is_real; i++) {
@@ -300,16 +301,16 @@ void scheduler_run_all(struct sweep *sweep)
     bool is_running = true;
 
     while (is_running && sweep->error.size == 0 && !scheduler_is_stopped(sweep)) {
-        if (begin_next(sweep))
+        if (start_next_trial(sweep))
             continue;
-        poll(NULL, 0, LOOK_EVERY_MS);
+        poll(NULL, 0, POLL_INTERVAL_MS);
         is_running = false;
         for (struct slot *slot = sweep->slots; slot < sweep->slots + sweep->slot_count; slot++) {
             struct trial *trial = slot->trial;
 
             is_running |= trial != NULL;
             if (trial != NULL && slot_is_done(sweep, slot) && sweep->error.size == 0)
-                end_run(sweep, trial);
+                finish_run(sweep, trial);
         }
     }
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++)

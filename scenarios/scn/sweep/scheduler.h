@@ -2,22 +2,22 @@
 #ifndef SCN_SWEEP_SCHEDULER_H
 #define SCN_SWEEP_SCHEDULER_H
 
-/* Runs the trials of a sweep, several at a time.
+/* Runs the trials of a sweep in parallel.
  *
- * With a real server, what is likely to lose a job comes first. On a busy machine a test may be too late for
- * its own timeouts, so one of the failures that look alike is repeated with no other run beside it that uses
- * a processor. If it passes then, another one is repeated. */
+ * With a real server, the trials most likely to lose a job run first. Because machine load can make a test
+ * exceed its own timeouts, one failure from each group is rerun while no other run is using the CPU. If that
+ * failure turns out to be flaky, another one from the group is rerun. */
 
 #include "scenarios/scn/sweep/sweep.h"
 
-/* True once a signal has come, or the time of --budget is over. */
+/* Returns true if a termination signal is pending or --budget has been used up. */
 bool scheduler_is_stopped(const struct sweep *sweep);
 
-/* Runs a single trial. Returns false if the sweep was stopped meanwhile, or sets sweep->error. */
+/* Runs one trial to completion. Returns false if the sweep was stopped or sweep->error was set. */
 bool scheduler_run_one(struct sweep *sweep, struct trial *trial);
 
-/* Runs the trials of the plan, and prints each new kind of failure when it is found. Those that a stop has
- * prevented are TRIAL_CANCELLED then. May set sweep->error. */
+/* Runs all trials in the plan and prints the first failure of each group as it occurs. If the sweep is
+ * stopped early, unfinished trials are marked TRIAL_CANCELLED. Sets sweep->error on a fatal error. */
 void scheduler_run_all(struct sweep *sweep);
 
 #endif

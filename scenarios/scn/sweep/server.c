@@ -14,11 +14,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define ASK_US 30000000 /* how long a reply from the control port may take */
+#define QUERY_TIMEOUT_US 30000000 /* timeout for a reply from the control port */
 
-/* ---- The process ---- */
+/* ---- Server process ---- */
 
-/* Writes the path of the mockd beside scn; or only its name, which is then searched in the PATH. */
+/* Stores the path of the mockd in scn's directory. If there is none, stores "mockd" for a PATH lookup. */
 static void find_mockd(char *path, size_t size)
 {
     ssize_t length = readlink("/proc/self/exe", path, size);
@@ -36,25 +36,26 @@ static bool start_mockd(struct server *server)
     char path[4096], line[4096] = "";
     char *argv[] = {path,   "--port",         "0",    "--control",          "0", "--clock",
                     "auto", "--idle-timeout", "50ms", "--exit-with-parent", NULL};
-    int ends[2], rc;
+    int pipe_fds[2], rc;
     const char *port;
     FILE *output;
 
     find_mockd(path, sizeof(path));
-    rc = pipe2(ends, O_CLOEXEC) == 0 ? subprocess_spawn(argv, ends[1], STDERR_FILENO, &server->process)
-                                     : errno;
+    rc = pipe2(pipe_fds, O_CLOEXEC) == 0
+             ? subprocess_spawn(argv, pipe_fds[1], STDERR_FILENO, &server->process)
+             : errno;
     if (rc != 0) {
-        buffer_printf(server->error, "cannot run mockd, which must be beside scn or in the PATH: %s",
+        buffer_printf(server->error, "cannot run mockd, which must be in scn's directory or in PATH: %s",
                       strerror(rc));
         return false;
     }
-    close(ends[1]);
-    output = fdopen(ends[0], "r");
-    fgets(line, sizeof(line), output); /* it prints a line once it is ready */
+    close(pipe_fds[1]);
+    output = fdopen(pipe_fds[0], "r");
+    fgets(line, sizeof(line), output); /* mockd prints one line when it is ready */
     fclose(output);
     port = strstr(line, key);
     if (port == NULL) {
-        buffer_printf(server->error, "%s does not start: %s", path, line);
+        buffer_printf(server->error, "%s failed to start: %s", path, line);
         server_stop(server);
         return false;
     }
@@ -72,7 +73,7 @@ bool server_start(struct server *server, const char *spawn, struct buffer *error
         return start_mockd(server);
     rc = proxy_start(spawn, server->control, &server->process);
     if (rc != 0)
-        buffer_printf(error, "cannot start another process: %s", strerror(rc));
+        buffer_printf(error, "cannot start the proxy: %s", strerror(rc));
     return rc == 0;
 }
 
@@ -88,7 +89,7 @@ void server_stop(struct server *server)
     *server = (struct server){0};
 }
 
-/* ---- The control port of mockd, or of the proxy ---- */
+/* ---- Control port ---- */
 
 bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply)
 {
@@ -98,11 +99,12 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
     if (server->error->size > 0)
         return false;
     reply_bulks(&request, &(struct bytes){line, strlen(line)}, 1);
-    has_reply = conn_ask(&server->env, server->control, buffer_bytes(&request), 1, ASK_US, arena, reply);
+    has_reply =
+        conn_ask(&server->env, server->control, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, arena, reply);
     buffer_fini(&request);
     if (!has_reply)
-        buffer_printf(server->error, "%s does not reply to %s",
-                      server->spawn == NULL ? "mockd" : "the proxy of --spawn", line);
+        buffer_printf(server->error, "%s did not reply to %s",
+                      server->spawn == NULL ? "mockd" : "the --spawn proxy", line);
     else if (reply->kind == VALUE_ERROR && server->spawn != NULL)
         buffer_add_bytes(server->error, reply->text);
     else if (reply->kind == VALUE_ERROR)
@@ -110,7 +112,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
     return has_reply && reply->kind != VALUE_ERROR;
 }
 
-static void read_nodes(struct server *server, const struct value *reply)
+static void store_nodes(struct server *server, const struct value *reply)
 {
     vars_fini(&server->placeholders);
     server->nodes.size = server->names.size = 0;
@@ -139,11 +141,11 @@ bool server_new_cluster(struct server *server, const char *options, const char *
     bool ok;
 
     buffer_printf(&line, "new %s%s%s", options, step[0] != '\0' ? " then " : "", step);
-    /* Else clients would still be told the addresses that the last test has set by `announce`. */
+    /* Clear any addresses that the previous run set with `announce`, so that new clients do not see them. */
     ok = server_query(server, "announce none", &arena, &reply) &&
          server_query(server, line.data, &arena, &reply) && server_query(server, "nodes", &arena, &reply);
     if (ok)
-        read_nodes(server, &reply);
+        store_nodes(server, &reply);
     buffer_fini(&line);
     arena_fini(&arena);
     return ok;

@@ -2,32 +2,32 @@
 #ifndef SCN_SWEEP_SERVER_H
 #define SCN_SWEEP_SERVER_H
 
-/* What a test connects to: a process in which one cluster or server follows the other. */
+/* Manages the mockd or proxy process that a test connects to. The process is reused across runs. */
 
 #include "mockd/base/value.h"
 #include "scenarios/scn/runner/conn.h"
 
 struct server {
     struct disq_env env;
-    const char *spawn; /* the command that starts a real server behind a proxy; NULL: the process is mockd */
+    const char *spawn; /* command that starts a real server behind the proxy, or NULL to use mockd */
     pid_t process;
-    struct buffer *error;     /* why one of the functions below has returned false */
-    char control[32];         /* the address of its control port */
-    struct buffer nodes;      /* HOST:PORT,... */
-    struct buffer names;      /* A B C */
-    struct vars placeholders; /* what {port}, {port2}, {nodes} and {control} stand for */
+    struct buffer *error;     /* receives the error message when a server_* function fails */
+    char control[32];         /* address of the control port */
+    struct buffer nodes;      /* comma-separated HOST:PORT addresses of the nodes */
+    struct buffer names;      /* space-separated node names, e.g. "A B C" */
+    struct vars placeholders; /* values of {port}, {port2}, {nodes} and {control} */
 };
 
-/* Starts mockd or the proxy, which end with scn. Borrows `spawn` and `error`. */
+/* Starts mockd or the proxy as a child process that exits with scn. Borrows `spawn` and `error`. */
 bool server_start(struct server *server, const char *spawn, struct buffer *error);
 void server_stop(struct server *server);
 
-/* Sends a line to the control port. An error reply is an error too. After an error nothing more is asked: the
- * sweep ends. */
+/* Sends a command to the control port. Returns false and sets server->error if there is no reply or an error
+ * reply. Once an error is set, all later queries fail immediately. */
 bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply);
 
-/* Makes a new cluster with these options, or a new real server, which ignores them. Then runs the step, which
- * may be "", before a client can connect. */
+/* Creates a new cluster with the given options, or starts a new real server, which ignores them. Then runs
+ * `step`, unless it is empty, before any client can connect. */
 bool server_new_cluster(struct server *server, const char *options, const char *step);
 
 #endif

@@ -9,26 +9,36 @@
 #include <stdlib.h>
 #include <sys/wait.h>
 
-#define CHECK_US    100000  /* how often a run is checked */
-#define SLOW_US     100000  /* a run is slow after twice its usual time plus this */
-#define WAITING_US  1000000 /* a run only waits if it does nothing new for twice its usual time plus this */
-#define IDLE_US     250000  /* likewise with a real server, if it has not used a processor for so long */
-#define BUSY_FACTOR 2       /* how much longer a run with a real server may take on a busy machine */
-#define COMPUTES_US 5000000 /* it may use processors for five times as long as usual, plus this */
-#define JUMP_US     120000000
-#define ENDLESS_US  60000000 /* a run ends after ten times its usual time plus this, whatever it does */
+/* Timing model. A run has two kinds of elapsed time:
+ *
+ * - Wall-clock time governs the test's own sleeps and timeouts, so the cluster's clock is synced to it.
+ * - Effective time is wall-clock time minus the time lost to machine load (stalled_us). Limits are measured
+ *   in effective time so that a busy machine does not make a run look hung.
+ *
+ * With a simulated cluster, syncing starts once the run is slow, or earlier if nodes refuse connections.
+ * After half of trial->timeout_us without progress, the cluster's clock jumps ahead. After the full timeout,
+ * the run is killed as hung. With a real server, the timeout covers the whole run, regardless of progress.
+ * Idle runs continue but do not count toward --jobs. */
+#define CHECK_INTERVAL_US 100000    /* interval between checks of a running test */
+#define SLOW_MARGIN_US    100000    /* a run is slow after twice the baseline time plus this margin */
+#define IDLE_MARGIN_US    1000000   /* a run is idle after no progress for twice the baseline plus this */
+#define CPU_IDLE_US       250000    /* a real-server run is idle after this long without CPU use */
+#define LOAD_FACTOR       2         /* wall-clock limit of a real-server run, as a multiple of its timeout */
+#define CPU_MARGIN_US     5000000   /* a real-server run may use five times the baseline CPU time plus this */
+#define CLOCK_JUMP_US     120000000 /* size of the clock jump, which lets RETRY timers expire */
+#define TOTAL_MARGIN_US   60000000  /* a simulated run is killed after ten times the baseline plus this */
 
-/* Clients may send these again and again while they wait in vain. */
-#define IDLE "GETJOB,HELLO,PING,INFO"
+/* Commands that do not count as progress, because a stuck client may send them repeatedly. */
+#define POLLING_COMMANDS "GETJOB,HELLO,PING,INFO"
 
-/* How much the page of --html has of each run. */
+/* Limits on how much of each run is included in the HTML report. */
 enum {
-    PRINTED_MAX = 4000,      /* bytes at the end of what the test prints */
-    SAID_AFTER_FAILURE = 40, /* requests after the fault */
-    SAID_AFTER = 12,         /* the same, if the run has not failed */
+    OUTPUT_TAIL_MAX = 4000,       /* bytes kept from the end of the test's output */
+    FAILED_EXCERPT_REQUESTS = 40, /* requests shown from the fault onward in a failed run */
+    EXCERPT_REQUESTS = 12,        /* requests shown from the fault onward in any other run */
 };
 
-/* ---- The begin ---- */
+/* ---- Starting a run ---- */
 
 static bool start_test(struct sweep *sweep, struct slot *slot)
 {
@@ -40,16 +50,16 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
     setenv("DISQUE_CONTROL", slot->server.control, true);
     setenv("DISQUE_CLUSTER", sweep->options.cluster, true);
     setenv("SCN_FAULT", slot->trial->title, true);
-    setenv("COLUMNS", "160", false); /* pytest cuts errors at this width; its default is 80 */
-    setenv("NO_COLOR", "1", false);  /* Vitest colours its errors in CI, and in a pipe too */
+    setenv("COLUMNS", "160", false); /* pytest truncates errors to this width (default 80) */
+    setenv("NO_COLOR", "1", false);  /* in CI, Vitest colors its errors even when piped */
     if (sweep->options.spawn != NULL) {
         snprintf(url, sizeof(url), "redis://%s", slot->server.nodes.data);
         setenv("REDIS_URL", url, true);
     }
     rc = subprocess_start(&slot->test, subprocess_expand(&slot->server.placeholders, sweep->argv, &arena),
-                          sweep->shows_all);
+                          sweep->verbose);
     if (rc != 0)
-        buffer_printf(&sweep->error, "cannot start another process: %s", strerror(rc));
+        buffer_printf(&sweep->error, "cannot start the test: %s", strerror(rc));
     arena_fini(&arena);
     return rc == 0;
 }
@@ -63,37 +73,36 @@ bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial)
                           .trial = trial,
                           .start_us = now,
                           .checked_us = now,
-                          .worked_at_us = now};
+                          .active_at_us = now};
     if (!server_new_cluster(&slot->server, sweep->options.cluster, trial->step) || !start_test(sweep, slot))
         slot->trial = NULL;
     return slot->trial != NULL;
 }
 
-/* ---- The result ---- */
+/* ---- Evaluating a run ---- */
 
-/* What the test says. */
-static enum trial_result judge_ending(const struct slot *slot, int status, struct buffer *why)
+/* Returns the result implied by how the test exited. On failure, appends the reason to `message`. */
+static enum trial_result evaluate_exit(const struct slot *slot, int status, struct buffer *message)
 {
-    if (slot->is_late) {
-        buffer_add_text(why, slot->is_endless ? "still busy after " : "still running after ");
-        text_add_duration(why, slot->trial->took_us);
-        buffer_add_text(why,
-                        slot->is_endless ? ", with far more work than usual"
-                        : trial_is_open_ended(slot->trial)
-                            ? ": give its connections a time limit, or the sweep a longer --timeout"
-                            : " of real time: what it waits for will not come, or needs a longer --timeout");
+    if (slot->was_killed) {
+        buffer_add_text(message, slot->is_runaway ? "still busy after " : "still running after ");
+        text_add_duration(message, slot->trial->took_us);
+        buffer_add_text(message, slot->is_runaway ? ", doing far more work than the baseline run"
+                                 : trial_is_open_ended(slot->trial)
+                                     ? "; set a read timeout in the client, or increase --timeout"
+                                     : " of real time; the test is stuck or needs a longer --timeout");
         return TRIAL_HUNG;
     }
     if (status == 0)
         return TRIAL_PASSED;
     if (WIFSIGNALED(status))
-        buffer_printf(why, "ended by signal %d, %s", WTERMSIG(status), strsignal(WTERMSIG(status)));
+        buffer_printf(message, "killed by signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
     else
-        buffer_printf(why, "exit status %d", WEXITSTATUS(status));
+        buffer_printf(message, "exit status %d", WEXITSTATUS(status));
     return TRIAL_FAILED;
 }
 
-/* Returns the index of the first request that a fault has hit, or the number of requests. */
+/* Returns the index of the first request that triggered a fault, or the request count if none did. */
 static size_t find_hit(const struct value *requests)
 {
     size_t i = 0;
@@ -103,16 +112,16 @@ static size_t find_hit(const struct value *requests)
     return i;
 }
 
-/* Only the faults of `fault` mark the request that they hit. Nobody sees whom a node that refuses connections
- * has refused. */
-static bool was_hit(const struct value *requests, const struct trial *trial)
+/* Returns true if the trial's fault was triggered. Only `fault` steps mark the requests that they affect, so
+ * any other step, such as `refuse`, is assumed to have triggered if the test sent a request. */
+static bool fault_was_triggered(const struct value *requests, const struct trial *trial)
 {
     return find_hit(requests) < requests->count ||
            (requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault "));
 }
 
-/* True if another worker has sent anything since one was killed: a new one, or one that was there before. */
-static bool was_replaced(const struct value *requests)
+/* Returns true if any other worker, new or existing, sent a request after the target worker was killed. */
+static bool worker_was_replaced(const struct value *requests)
 {
     size_t hit = find_hit(requests);
 
@@ -124,9 +133,9 @@ static bool was_replaced(const struct value *requests)
     return false;
 }
 
-/* True if the test has sent the command that the fault of a real server strikes. If it has failed before, the
- * reason is another one, such as a busy machine. */
-static bool has_got_there(const struct value *requests)
+/* Returns true if the test sent the target command to the real server. A failure before that point must have
+ * another cause, such as machine load. */
+static bool reached_target(const struct value *requests)
 {
     for (size_t i = 0; i < requests->count; i++)
         if (value_field(&requests->items[i], "is-chosen")->integer != 0)
@@ -134,8 +143,8 @@ static bool has_got_there(const struct value *requests)
     return false;
 }
 
-/* Asks the cluster what has happened. */
-static void judge_cluster(struct sweep *sweep, struct slot *slot, struct arena *arena)
+/* Queries the server to refine the trial's result and to collect the transcript and job diagnoses. */
+static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct arena *arena)
 {
     struct trial *trial = slot->trial;
     struct server *server = &slot->server;
@@ -145,31 +154,30 @@ static void judge_cluster(struct sweep *sweep, struct slot *slot, struct arena *
 
     if (!server_query(server, "jobs", arena, &jobs) || !server_query(server, "requests", arena, &requests))
         return;
-    if (sweep->has_stable_baseline) /* what is wrong with the jobs explains the result, unless the test has
-                                       failed */
+    if (sweep->has_stable_baseline) /* job count mismatches are the summary unless the test failed */
         result = verdict_of_jobs(&sweep->jobs, &jobs,
                                  trial->failure_summary.size == 0 ? &trial->failure_summary
                                                                   : &trial->job_diagnoses);
     if (trial->job_diagnoses.size > 0)
         buffer_add_char(&trial->job_diagnoses, '\n');
-    if (requests.kind != VALUE_NIL_ARRAY && !was_hit(&requests, trial) && result == TRIAL_PASSED)
+    if (requests.kind != VALUE_NIL_ARRAY && !fault_was_triggered(&requests, trial) && result == TRIAL_PASSED)
         result = TRIAL_MISSED;
     if (trial->result == TRIAL_PASSED)
         trial->result = result;
-    if (trial_has_failed(trial) && kills_worker && !was_replaced(&requests))
+    if (trial_has_failed(trial) && kills_worker && !worker_was_replaced(&requests))
         trial->result = TRIAL_UNSUPERVISED;
-    if (sweep->plan.is_real && trial->fault.command.size > 0 && !has_got_there(&requests))
+    if (sweep->plan.is_real && trial->fault.command.size > 0 && !reached_target(&requests))
         trial->result = TRIAL_MISSED;
-    if (!trial_has_failed(trial) && !sweep->shows_all && sweep->options.html == NULL)
+    if (!trial_has_failed(trial) && !sweep->verbose && sweep->options.html == NULL)
         return;
     if (server_query(server, "transcript", arena, &reply)) {
-        verdict_add_transcript(&trial->transcript, &reply, sweep->shows_all ? NULL : trial->step,
+        verdict_add_transcript(&trial->transcript, &reply, sweep->verbose ? NULL : trial->step,
                                !sweep->plan.is_real);
         if (sweep->options.html != NULL)
             verdict_add_excerpt(&trial->excerpt, &reply, trial->step,
-                                trial_has_failed(trial) ? SAID_AFTER_FAILURE : SAID_AFTER);
+                                trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS);
     }
-    /* The next worker is meant to ask for a job too, and each connection begins with the same greetings. */
+    /* A replacement worker is expected to repeat the request, and every connection repeats setup commands. */
     trial->was_resent = trial->step[0] != '\0' && !kills_worker &&
                         !bytes_have_word(bytes_of(SETUP_COMMANDS), ',', trial->victim.data) &&
                         verdict_was_resent(&reply, &sweep->transcript, trial->step);
@@ -177,8 +185,8 @@ static void judge_cluster(struct sweep *sweep, struct slot *slot, struct arena *
         verdict_add_reasons(&trial->job_diagnoses, &reply, &jobs);
 }
 
-/* Says what is wrong in the words of the test, and what was wrong in the conversation. */
-static void explain(struct sweep *sweep, struct trial *trial, struct bytes output)
+/* Uses the test's own error message as the failure summary, if possible, and computes the signature. */
+static void summarize_failure(struct sweep *sweep, struct trial *trial, struct bytes output)
 {
     struct bytes error = cause_find_error(output, &sweep->output);
 
@@ -189,31 +197,32 @@ static void explain(struct sweep *sweep, struct trial *trial, struct bytes outpu
     cause_write(trial, error);
 }
 
-static void end_trial(struct sweep *sweep, struct slot *slot)
+static void finish_trial(struct sweep *sweep, struct slot *slot)
 {
-    const struct exit_info *ending = slot->test.exit_info;
+    const struct exit_info *exit_info = slot->test.exit_info;
     struct trial *trial = slot->trial;
     struct bytes output = buffer_bytes(&slot->test.output);
     struct arena arena = {0};
 
-    if (ending->error != 0)
-        buffer_printf(&sweep->error, "cannot run %s: %s", sweep->argv[0], strerror(ending->error));
+    if (exit_info->error != 0)
+        buffer_printf(&sweep->error, "cannot run %s: %s", sweep->argv[0], strerror(exit_info->error));
     trial->took_us = real_now_us() - slot->start_us;
     verdict_add_new_lines(&trial->output, output, &sweep->output);
     if (sweep->options.html != NULL)
-        buffer_add_bytes(&trial->printed,
-                         bytes_after(output, output.size > PRINTED_MAX ? output.size - PRINTED_MAX : 0));
-    trial->result = judge_ending(slot, ending->status, &trial->failure_summary);
-    judge_cluster(sweep, slot, &arena);
+        buffer_add_bytes(
+            &trial->printed,
+            bytes_after(output, output.size > OUTPUT_TAIL_MAX ? output.size - OUTPUT_TAIL_MAX : 0));
+    trial->result = evaluate_exit(slot, exit_info->status, &trial->failure_summary);
+    evaluate_server_state(sweep, slot, &arena);
     arena_fini(&arena);
     if (trial_has_failed(trial))
-        explain(sweep, trial, output);
+        summarize_failure(sweep, trial, output);
     slot->trial = NULL;
 }
 
-/* ---- The time between ---- */
+/* ---- Monitoring a run ---- */
 
-static void advance(struct slot *slot, int64_t duration_us)
+static void advance_clock(struct slot *slot, int64_t duration_us)
 {
     struct arena arena = {0};
     struct value reply;
@@ -224,13 +233,13 @@ static void advance(struct slot *slot, int64_t duration_us)
     arena_fini(&arena);
 }
 
-/* For how long the test had run when it was last checked, without stalled_us. */
+/* Returns the run's elapsed time as of the last check, excluding time lost to machine load. */
 static int64_t effective_us(const struct slot *slot)
 {
     return slot->checked_us - slot->start_us - slot->stalled_us;
 }
 
-/* Grows when the test does anything new: it prints, or sends a command that is not idle. */
+/* Returns a counter that increases whenever the test prints output or sends a non-polling command. */
 static uint64_t measure_progress(struct slot *slot)
 {
     uint64_t progress = slot->test.output.size;
@@ -241,10 +250,10 @@ static uint64_t measure_progress(struct slot *slot)
     for (size_t i = 0; i < requests.count; i++) {
         struct bytes command = value_field(&requests.items[i], "command")->text;
 
-        progress += command.size > 0 && !bytes_have_word(bytes_of(IDLE), ',', command.data);
+        progress += command.size > 0 && !bytes_have_word(bytes_of(POLLING_COMMANDS), ',', command.data);
     }
-    slot->has_flooded = requests.kind == VALUE_NIL_ARRAY;
-    slot->is_asking = requests.count > slot->request_count;
+    slot->has_overflowed = requests.kind == VALUE_NIL_ARRAY;
+    slot->has_new_requests = requests.count > slot->request_count;
     slot->request_count = requests.count;
     if (slot->connect_us == 0 && requests.count > 0)
         slot->connect_us = effective_us(slot);
@@ -252,47 +261,46 @@ static uint64_t measure_progress(struct slot *slot)
     return progress;
 }
 
-/* Time in which the test or mockd waited for a processor does not count: the run is slow, not hung. Nor
- * does time in which scn itself could not look. But a test that asks for jobs again and again has had its
- * time. */
-static void measure_delay(struct slot *slot)
+/* Updates stalled_us with the time that the test, its server or scn spent waiting for a CPU. An interval in
+ * which the test sent requests never counts as stalled, because the test was evidently able to run. */
+static void measure_stall(struct slot *slot)
 {
-    struct cpu_usage activity = {0};
-    int64_t now = real_now_us(), passed_us = now - slot->checked_us, counts_us;
+    struct cpu_usage usage = {0};
+    int64_t now = real_now_us(), interval_us = now - slot->checked_us, effective_delta_us;
 
-    subprocess_observe(slot->test.supervisor, &activity);
-    subprocess_observe(slot->server.process, &activity);
-    counts_us = activity.is_ready ? activity.ran_us - slot->ran_us : 2 * CHECK_US;
-    counts_us = counts_us > 0 ? counts_us : 0; /* threads that have ended are missing */
-    if (counts_us < passed_us && !slot->is_asking)
-        slot->stalled_us += passed_us - counts_us;
-    if (activity.is_ready || activity.ran_us - slot->ran_us > passed_us / 5)
-        slot->worked_at_us = now;
-    slot->ran_us = activity.ran_us;
+    subprocess_observe(slot->test.supervisor, &usage);
+    subprocess_observe(slot->server.process, &usage);
+    effective_delta_us = usage.is_ready ? usage.ran_us - slot->cpu_time_us : 2 * CHECK_INTERVAL_US;
+    effective_delta_us =
+        effective_delta_us > 0 ? effective_delta_us : 0; /* the total drops when threads exit */
+    if (effective_delta_us < interval_us && !slot->has_new_requests)
+        slot->stalled_us += interval_us - effective_delta_us;
+    if (usage.is_ready || usage.ran_us - slot->cpu_time_us > interval_us / 5)
+        slot->active_at_us = now;
+    slot->cpu_time_us = usage.ran_us;
     slot->checked_us = now;
 }
 
-/* The clock of `mockd --clock auto` stands still while no client waits for a reply. A client that sleeps
- * until a node is back would wait forever, so time passes in the clusters of slow runs, and of those in which
- * nodes refuse connections. If the run still does nothing new, time jumps by JUMP_US, and jobs whose RETRY is
- * then over come again. */
-static void let_time_pass(struct slot *slot)
+/* Advances the cluster's clock to match wall-clock time. The automatic clock pauses while no client is
+ * blocked, so a client that sleeps until a node recovers would otherwise wait forever. If the test still
+ * makes no progress, the clock jumps ahead so that unacknowledged jobs are redelivered. */
+static void sync_cluster_clock(struct slot *slot)
 {
     uint64_t progress = measure_progress(slot);
-    int64_t own = effective_us(slot), half_us = slot->trial->timeout_us / 2;
-    int64_t real_us = slot->checked_us - slot->start_us; /* in which the test sleeps */
+    int64_t elapsed_us = effective_us(slot), half_us = slot->trial->timeout_us / 2;
+    int64_t wall_us = slot->checked_us - slot->start_us; /* the test sleeps in wall-clock time */
 
-    if (trial_refuses_clients(slot->trial) && slot->passed_us == 0)
-        slot->passed_us = real_us; /* that time was for the test to start */
-    advance(slot, real_us - slot->passed_us);
-    slot->passed_us = real_us;
+    if (trial_refuses_clients(slot->trial) && slot->advanced_us == 0)
+        slot->advanced_us = wall_us; /* exclude the test's startup time */
+    advance_clock(slot, wall_us - slot->advanced_us);
+    slot->advanced_us = wall_us;
     if (progress != slot->progress) {
         slot->progress = progress;
-        slot->progress_us = own;
+        slot->progress_us = elapsed_us;
         slot->has_jumped = false;
-    } else if (!slot->has_jumped && own - slot->progress_us > half_us && slot->server.spawn == NULL) {
-        advance(slot, JUMP_US);
-        slot->progress_us = own - half_us;
+    } else if (!slot->has_jumped && elapsed_us - slot->progress_us > half_us && slot->server.spawn == NULL) {
+        advance_clock(slot, CLOCK_JUMP_US);
+        slot->progress_us = elapsed_us - half_us;
         slot->has_jumped = true;
     }
 }
@@ -304,58 +312,59 @@ bool slot_is_busy(const struct sweep *sweep, const struct slot *slot)
     if (slot->trial == NULL || (is_real && sweep->options.jobs == 1))
         return slot->trial != NULL;
     if (is_real && slot->trial->original == NULL && effective_us(slot) > sweep->baseline_us / 2 &&
-        slot->checked_us - slot->worked_at_us > IDLE_US)
+        slot->checked_us - slot->active_at_us > CPU_IDLE_US)
         return false;
-    return effective_us(slot) - slot->progress_us < 2 * sweep->baseline_us + WAITING_US;
+    return effective_us(slot) - slot->progress_us < 2 * sweep->baseline_us + IDLE_MARGIN_US;
 }
 
-/* True if the test has run for so long that it may wait for time to pass. */
+/* Returns true if the run has taken so much longer than the baseline that it may be waiting on a timer. */
 static bool is_slow(const struct slot *slot, int64_t baseline_us)
 {
-    return effective_us(slot) > 2 * baseline_us + SLOW_US;
+    return effective_us(slot) > 2 * baseline_us + SLOW_MARGIN_US;
 }
 
-/* True if time has to pass in the cluster. Nobody sees that a client was refused, so a node refuses
- * connections until each client has tried, and then for the time of the fault. */
-static bool needs_time(const struct sweep *sweep, const struct slot *slot)
+/* Returns true if the cluster's clock should be advanced. Refused connections cannot be observed, so a
+ * refusal only starts to expire once every client has had time to attempt a connection. */
+static bool should_advance_clock(const struct sweep *sweep, const struct slot *slot)
 {
     if (trial_refuses_clients(slot->trial))
         return effective_us(slot) > 2 * sweep->connect_us;
     return slot->server.spawn == NULL && is_slow(slot, sweep->baseline_us);
 }
 
-/* True if the test has done nothing new for too long. That is known only once the run is slow, see
- * let_time_pass; a run without a fault has the time that it was given for everything, and so has one with a
- * real server. On a busy machine that gets some more, but not for ever: its failure is confirmed alone. */
-static bool is_late(const struct slot *slot, int64_t baseline_us)
+/* Returns true if the run has timed out. With a simulated cluster, the timeout restarts whenever the test
+ * makes progress, except in a baseline run. With a real server, it covers the whole run, and machine load can
+ * extend it only by a bounded factor because failures are later confirmed in isolation. */
+static bool has_timed_out(const struct slot *slot, int64_t baseline_us)
 {
-    int64_t ran_us = effective_us(slot), patience_us = slot->trial->timeout_us;
+    int64_t elapsed_us = effective_us(slot), timeout_us = slot->trial->timeout_us;
 
     if (slot->server.spawn != NULL)
-        return ran_us > patience_us || slot->checked_us - slot->start_us > BUSY_FACTOR * patience_us;
-    if (baseline_us > 0 && ran_us > 10 * baseline_us + ENDLESS_US)
+        return elapsed_us > timeout_us || slot->checked_us - slot->start_us > LOAD_FACTOR * timeout_us;
+    if (baseline_us > 0 && elapsed_us > 10 * baseline_us + TOTAL_MARGIN_US)
         return true;
-    return is_slow(slot, baseline_us) && ran_us - slot->progress_us > patience_us;
+    return is_slow(slot, baseline_us) && elapsed_us - slot->progress_us > timeout_us;
 }
 
 bool slot_is_done(struct sweep *sweep, struct slot *slot)
 {
     if (subprocess_has_exited(&slot->test)) {
-        end_trial(sweep, slot);
+        finish_trial(sweep, slot);
         return true;
     }
-    if (slot->is_late || real_now_us() - slot->checked_us < CHECK_US)
+    if (slot->was_killed || real_now_us() - slot->checked_us < CHECK_INTERVAL_US)
         return false;
-    measure_delay(slot);
+    measure_stall(slot);
     if (sweep->baseline_us == 0)
         measure_progress(slot);
-    else if (needs_time(sweep, slot))
-        let_time_pass(slot);
-    slot->is_endless = sweep->baseline_us > 0 &&
-                       (slot->has_flooded || (slot->server.spawn != NULL &&
-                                              slot->ran_us > 5 * sweep->baseline_cpu_us + COMPUTES_US));
-    slot->is_late = slot->is_endless || is_late(slot, sweep->baseline_us);
-    if (slot->is_late)
+    else if (should_advance_clock(sweep, slot))
+        sync_cluster_clock(slot);
+    slot->is_runaway =
+        sweep->baseline_us > 0 &&
+        (slot->has_overflowed ||
+         (slot->server.spawn != NULL && slot->cpu_time_us > 5 * sweep->baseline_cpu_us + CPU_MARGIN_US));
+    slot->was_killed = slot->is_runaway || has_timed_out(slot, sweep->baseline_us);
+    if (slot->was_killed)
         subprocess_kill(&slot->test);
     return false;
 }

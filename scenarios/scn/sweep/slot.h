@@ -2,8 +2,8 @@
 #ifndef SCN_SWEEP_SLOT_H
 #define SCN_SWEEP_SLOT_H
 
-/* A slot runs the test for one trial after the other, each time on a new cluster or server. A sweep has
- * several slots, which run at the same time. */
+/* A slot runs one trial at a time, each against a fresh cluster or server. A sweep uses multiple slots to run
+ * trials in parallel. See slot.c for the timing model. */
 
 #include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/sweep/server.h"
@@ -12,34 +12,33 @@
 struct slot {
     struct server server;
     struct subprocess test;
-    struct trial *trial; /* the trial that it runs; NULL: none */
+    struct trial *trial; /* trial in progress, or NULL if the slot is free */
     int64_t start_us;
-    int64_t passed_us;    /* how far the cluster's time was advanced, see let_time_pass */
-    int64_t checked_us;   /* when stalled_us was last measured */
-    int64_t ran_us;       /* see struct activity */
-    int64_t worked_at_us; /* when the test or its server last used a processor for a while */
-    int64_t stalled_us;   /* for how long the machine was busy with something else */
-    int64_t progress_us;  /* how long it had run when it last did anything new, without stalled_us */
-    uint64_t progress;    /* see measure_progress */
-    size_t request_count; /* how many requests the test had sent */
-    int64_t connect_us;   /* how long the test had run when its first request was seen; 0: it has sent none
-                             yet */
-    bool is_asking;       /* it has sent more since the check before */
-    bool has_jumped;      /* the cluster's time has jumped since progress_us */
-    bool is_late;         /* the test was killed */
-    bool is_endless;      /* because it had done far more than usual */
-    bool has_flooded;     /* it has sent more requests than mockd keeps */
+    int64_t advanced_us;   /* wall-clock time already applied to the cluster's clock */
+    int64_t checked_us;    /* wall-clock time of the last check */
+    int64_t cpu_time_us;   /* CPU time used by the test and its server */
+    int64_t active_at_us;  /* wall-clock time of the last significant CPU activity */
+    int64_t stalled_us;    /* total time lost to machine load */
+    int64_t progress_us;   /* effective time at which the test last made progress */
+    uint64_t progress;     /* last value returned by measure_progress */
+    size_t request_count;  /* number of requests sent as of the last check */
+    int64_t connect_us;    /* effective time of the test's first request, or 0 if none yet */
+    bool has_new_requests; /* the test sent requests between the last two checks */
+    bool has_jumped;       /* the cluster's clock has jumped since the test last made progress */
+    bool was_killed;       /* the test was killed for exceeding a limit */
+    bool is_runaway;       /* the test far exceeded the baseline's CPU time or request count */
+    bool has_overflowed;   /* the test sent more requests than the server can record */
 };
 
-/* Begins to run a trial. Returns false and sets sweep->error if that cannot be done. */
+/* Starts running a trial. Returns false and sets sweep->error on failure. */
 bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial);
 
-/* True if it runs a trial that has done something new lately; with a real server, one that uses a processor.
- * With a real server and `--jobs 1`, any trial: none may disturb another. */
+/* Returns true if the slot counts toward --jobs, which requires recent progress and, with a real server,
+ * recent CPU activity. With `--spawn --jobs 1`, every running trial counts so that runs never overlap. */
 bool slot_is_busy(const struct sweep *sweep, const struct slot *slot);
 
-/* Returns true once the trial has ended, with its result. Call it often. Sets sweep->error if the sweep
- * cannot go on. */
+/* Polls the running trial and returns true once it has finished and its result is set. Must be called
+ * frequently. Sets sweep->error on a fatal error. */
 bool slot_is_done(struct sweep *sweep, struct slot *slot);
 
 #endif

@@ -8,14 +8,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* A flag that is missing is false. */
+/* Writes a boolean JSON member if it is true. The report treats a missing member as false. */
 static void write_flag(FILE *out, const char *name, bool is_set)
 {
     if (is_set)
         fprintf(out, ", \"%s\": true", name);
 }
 
-static void write_head(FILE *out, const struct sweep *sweep)
+static void write_metadata(FILE *out, const struct sweep *sweep)
 {
     struct buffer test = {0}, omissions = {0};
 
@@ -36,7 +36,7 @@ static void write_head(FILE *out, const struct sweep *sweep)
     buffer_fini(&omissions);
 }
 
-/* Those that this server can have. */
+/* Writes the fault kinds that apply to this type of server. */
 static void write_faults(FILE *out, const struct plan *plan)
 {
     const char *comma = "";
@@ -71,7 +71,7 @@ static void write_results(FILE *out)
     fputs("]", out);
 }
 
-/* How often the test sends each command, and how many of these were hit. */
+/* Writes, for each command, how many requests the test sent and how many of them had a fault injected. */
 static void write_commands(FILE *out, const struct plan *plan)
 {
     const char *comma = "";
@@ -104,9 +104,9 @@ static void write_commands(FILE *out, const struct plan *plan)
 
 static void write_trial(FILE *out, const struct sweep *sweep, const struct trial *trial)
 {
-    struct buffer address = {0}, repeat = {0}, test = {0};
+    struct buffer anchor = {0}, repeat = {0}, test = {0};
 
-    results_add_address(&address, trial);
+    results_add_anchor(&anchor, trial);
     results_add_command(&repeat, sweep, trial);
     fprintf(out, "{\"fault\": \"%s\", \"number\": %" PRIu64 ", \"result\": \"%s\", \"took_us\": %" PRId64,
             trial->fault.kind->name, trial->number, trial_result_name((int)trial->result), trial->took_us);
@@ -114,7 +114,7 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     write_flag(out, "isSentAgain", trial->was_resent);
     if (trial->group != NULL)
         fprintf(out, ", \"group\": %td", trial->group - sweep->plan.trials);
-    html_report_member(out, "address", buffer_bytes(&address));
+    html_report_member(out, "address", buffer_bytes(&anchor));
     html_report_member(out, "command", trial->command);
     html_report_member(out, "victim", trial->victim);
     html_report_member(out, "why", buffer_bytes(&trial->failure_summary));
@@ -127,12 +127,12 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
         results_add_regression_test(&test, sweep, trial);
     html_report_member(out, "test", buffer_bytes(&test));
     fputs("}", out);
-    buffer_fini(&address);
+    buffer_fini(&anchor);
     buffer_fini(&repeat);
     buffer_fini(&test);
 }
 
-/* The trials, and the indexes of those that stand for a group of failures. */
+/* Writes the index of the first trial in each failure group, followed by all trials. */
 static void write_trials(FILE *out, const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
@@ -155,18 +155,18 @@ void sweep_page_write(struct sweep *sweep)
 {
     struct output output;
     const char *path = sweep->options.html;
-    const char *problem = html_report_open(&output, path, sweep_page_html, sweep_page_size);
+    const char *error = html_report_open(&output, path, sweep_page_html, sweep_page_size);
 
-    if (problem == NULL) {
+    if (error == NULL) {
         fputs("<script type=\"application/json\" class=\"run-data\">", output.file);
-        write_head(output.file, sweep);
+        write_metadata(output.file, sweep);
         write_faults(output.file, &sweep->plan);
         write_results(output.file);
         write_commands(output.file, &sweep->plan);
         write_trials(output.file, sweep);
         fputs("}</script>\n", output.file);
-        problem = output_close(&output);
+        error = output_close(&output);
     }
-    if (problem != NULL)
-        buffer_printf(&sweep->error, "cannot write %s: %s", path, problem);
+    if (error != NULL)
+        buffer_printf(&sweep->error, "cannot write %s: %s", path, error);
 }

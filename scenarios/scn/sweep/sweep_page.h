@@ -2,12 +2,12 @@
 #ifndef SCN_SWEEP_SWEEP_PAGE_H
 #define SCN_SWEEP_SWEEP_PAGE_H
 
-/* The page of `scn sweep --html`, in a file that needs no other: mockd/html/sweep.html, followed by a
- * JSON object with the results. mockd/html/sweep.js lists its members. */
+/* The self-contained HTML report of `scn sweep --html`. It consists of mockd/html/sweep.html followed by the
+ * results as a JSON object, whose members are documented in mockd/html/sweep.js. */
 
 #include "scenarios/scn/sweep/sweep.h"
 
-/* Writes it to the path of --html, after results_find_groups. Sets sweep->error if that fails. */
+/* Writes the report to the --html path, or sets sweep->error. Call results_find_groups first. */
 void sweep_page_write(struct sweep *sweep);
 
 #endif

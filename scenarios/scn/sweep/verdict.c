@@ -7,61 +7,64 @@
 
 #define SHORT_WAIT_US 500000
 #define WAIT          "wait "
-#define CONNECTS      "\"\"" /* what a client sends that only connects: `A.1>> ""` */
+#define BARE_CONNECT  "\"\"" /* placeholder request for a bare connect, as in `A.1>> ""` */
 
 enum {
-    HEAD_LINES = 3,  /* how a transcript begins: the title, the cluster, and the step that begins the fault */
-    TALK_BEFORE = 2, /* requests or steps before the fault */
-    TALK_LINES = 12, /* how many lines are shown from the fault on */
+    HEAD_LINES = 3,        /* length of the transcript header: title, cluster and fault step */
+    CONTEXT_REQUESTS = 2,  /* requests or steps shown before the fault */
+    TRANSCRIPT_LINES = 12, /* lines shown from the fault onward */
     LINE_MAX_BYTES = 160,
-    BODY_MAX = 40,          /* characters of a job's body */
-    EXCERPT_BEFORE = 10,    /* requests */
-    EXCERPT_LINE_MAX = 800, /* bytes */
+    BODY_MAX = 40,          /* characters shown of a job body */
+    EXCERPT_BEFORE = 10,    /* requests shown before the fault in the HTML report */
+    EXCERPT_LINE_MAX = 800, /* bytes shown per line in the HTML report */
 };
 
 /* ---- Jobs ---- */
 
-/* `is_left`: only those that nobody took. */
-static int64_t count_jobs(const struct value *jobs, struct bytes queue, bool is_left)
+/* Counts the jobs in a queue. If `undelivered_only` is set, counts only jobs that were never delivered. */
+static int64_t count_jobs(const struct value *jobs, struct bytes queue, bool undelivered_only)
 {
     int64_t count = 0;
 
     for (size_t i = 0; i < jobs->count; i++)
         count += bytes_equal(value_field(&jobs->items[i], "queue")->text, queue) &&
-                 (!is_left || value_field(&jobs->items[i], "deliveries")->integer == 0);
+                 (!undelivered_only || value_field(&jobs->items[i], "deliveries")->integer == 0);
     return count;
 }
 
-static enum trial_result judge_queue(const struct value *usual, const struct value *now, struct bytes queue,
-                                     struct buffer *why)
+static enum trial_result compare_queue(const struct value *baseline, const struct value *actual,
+                                       struct bytes queue, struct buffer *message)
 {
-    int64_t expected = count_jobs(usual, queue, false), added = count_jobs(now, queue, false);
-    int64_t left = count_jobs(now, queue, true) - count_jobs(usual, queue, true);
+    int64_t expected = count_jobs(baseline, queue, false), added = count_jobs(actual, queue, false);
+    int64_t undelivered = count_jobs(actual, queue, true) - count_jobs(baseline, queue, true);
 
     if (added != expected)
-        buffer_printf(why, "%sjobs added to queue %.*s: %" PRId64 " instead of %" PRId64,
-                      why->size > 0 ? "; " : "", BYTES_ARG(queue), added, expected);
-    /* If a job was added twice, the test may end before it takes the second one. */
-    left -= added > expected ? added - expected : 0;
-    if (left > 0)
-        buffer_printf(why, "%sjobs that nobody took from queue %.*s: %" PRId64, why->size > 0 ? "; " : "",
-                      BYTES_ARG(queue), left);
-    return added < expected || left > 0 ? TRIAL_LOST : added > expected ? TRIAL_ADDED_TWICE : TRIAL_PASSED;
+        buffer_printf(message, "%sjobs added to queue %.*s: %" PRId64 " instead of %" PRId64,
+                      message->size > 0 ? "; " : "", BYTES_ARG(queue), added, expected);
+    /* If a job was added twice, the test may exit before it fetches the duplicate. */
+    undelivered -= added > expected ? added - expected : 0;
+    if (undelivered > 0)
+        buffer_printf(message, "%sundelivered jobs in queue %.*s: %" PRId64, message->size > 0 ? "; " : "",
+                      BYTES_ARG(queue), undelivered);
+    return added < expected || undelivered > 0 ? TRIAL_LOST
+           : added > expected                  ? TRIAL_ADDED_TWICE
+                                               : TRIAL_PASSED;
 }
 
-enum trial_result verdict_of_jobs(const struct value *usual, const struct value *now, struct buffer *why)
+enum trial_result verdict_of_jobs(const struct value *baseline, const struct value *actual,
+                                  struct buffer *message)
 {
     enum trial_result worst = TRIAL_PASSED;
 
-    for (size_t i = 0; i < usual->count; i++) {
-        struct bytes queue = value_field(&usual->items[i], "queue")->text;
+    for (size_t i = 0; i < baseline->count; i++) {
+        struct bytes queue = value_field(&baseline->items[i], "queue")->text;
         enum trial_result result = TRIAL_PASSED;
         size_t earlier = i;
 
-        while (earlier > 0 && !bytes_equal(value_field(&usual->items[earlier - 1], "queue")->text, queue))
+        while (earlier > 0 && !bytes_equal(value_field(&baseline->items[earlier - 1], "queue")->text, queue))
             earlier--;
-        if (earlier == 0) /* the queue's first job */
-            result = judge_queue(usual, now, queue, why);
+        if (earlier == 0) /* check each queue only once, at its first job */
+            result = compare_queue(baseline, actual, queue, message);
         worst = result > worst ? result : worst;
     }
     return worst;
@@ -88,7 +91,7 @@ void verdict_add_pattern(struct buffer *patterns, struct bytes output)
     }
 }
 
-/* Lists have a newline before and after each line. */
+/* Returns true if `list` contains `line`. Every line in the list must be surrounded by newlines. */
 static bool has_line(const struct buffer *list, struct bytes line)
 {
     struct buffer wanted = {0};
@@ -111,49 +114,49 @@ static bool has_pattern(const struct buffer *patterns, struct bytes line)
     return has;
 }
 
-void baseline_output_add(struct baseline_output *usual, struct bytes output)
+void baseline_output_add(struct baseline_output *baseline, struct bytes output)
 {
     struct buffer constant = {0};
-    bool is_first = usual->patterns.size == 0;
+    bool is_first = baseline->patterns.size == 0;
 
-    verdict_add_pattern(&usual->patterns, output);
+    verdict_add_pattern(&baseline->patterns, output);
     buffer_add_char(&constant, '\n');
     while (output.size > 0) {
         struct bytes line = bytes_cut(&output, '\n');
 
-        if (is_first || has_line(&usual->constant, line))
+        if (is_first || has_line(&baseline->constant, line))
             buffer_printf(&constant, "%.*s\n", BYTES_ARG(line));
         else
-            verdict_add_pattern(&usual->changing, line);
+            verdict_add_pattern(&baseline->changing, line);
     }
-    for (struct bytes rest = buffer_bytes(&usual->constant); rest.size > 0;) {
+    for (struct bytes rest = buffer_bytes(&baseline->constant); rest.size > 0;) {
         struct bytes line = bytes_cut(&rest, '\n');
 
         if (!has_line(&constant, line))
-            verdict_add_pattern(&usual->changing, line);
+            verdict_add_pattern(&baseline->changing, line);
     }
-    buffer_fini(&usual->constant);
-    usual->constant = constant;
+    buffer_fini(&baseline->constant);
+    baseline->constant = constant;
 }
 
-void baseline_output_fini(struct baseline_output *usual)
+void baseline_output_fini(struct baseline_output *baseline)
 {
-    buffer_fini(&usual->patterns);
-    buffer_fini(&usual->constant);
-    buffer_fini(&usual->changing);
+    buffer_fini(&baseline->patterns);
+    buffer_fini(&baseline->constant);
+    buffer_fini(&baseline->changing);
 }
 
-bool verdict_is_new(struct bytes line, const struct baseline_output *usual)
+bool verdict_is_new(struct bytes line, const struct baseline_output *baseline)
 {
-    return !has_pattern(&usual->patterns, line);
+    return !has_pattern(&baseline->patterns, line);
 }
 
-bool verdict_is_in_baseline(struct bytes line, const struct baseline_output *usual)
+bool verdict_is_in_baseline(struct bytes line, const struct baseline_output *baseline)
 {
-    return has_line(&usual->constant, line) || has_pattern(&usual->changing, line);
+    return has_line(&baseline->constant, line) || has_pattern(&baseline->changing, line);
 }
 
-/* Indented lines of a stack, of the code around an error, and of the objects that Node prints with one. */
+/* Matches indented lines from stack traces, source excerpts and the error objects that Node prints. */
 #define TRACE                                                                                                \
     "^[ \t]+(at |File |from |\\.\\.\\.|\\^|[~^]+$|>? *[0-9]* "                                               \
     "*\\||duration_ms|location|failureType|([^-+ \t].*)?[,{[]$|"                                             \
@@ -166,42 +169,42 @@ static bool is_trace(struct bytes line)
     return bytes_match(line, TRACE, error);
 }
 
-void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *usual)
+void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *baseline)
 {
     while (output.size > 0) {
         struct bytes line = bytes_cut(&output, '\n');
 
-        if (bytes_trim(line).size == 0 || is_trace(line) || verdict_is_in_baseline(line, usual))
+        if (bytes_trim(line).size == 0 || is_trace(line) || verdict_is_in_baseline(line, baseline))
             continue;
         text_add_printable(out, line);
         buffer_add_char(out, '\n');
     }
 }
 
-/* ---- What happened to jobs ---- */
+/* ---- Job diagnoses ---- */
 
-/* A sentence of `why`: "left ID: A has queued it". If it is about a client, `id` is that client. */
-struct reason {
+/* A parsed `why` diagnosis of the form "KIND ID: TEXT". The ID identifies a job or a client. */
+struct diagnosis {
     struct bytes kind, id, text;
 };
 
-static struct reason read_reason(const struct value *sentence)
+static struct diagnosis parse_diagnosis(const struct value *line)
 {
-    struct reason reason = {.text = sentence->text};
+    struct diagnosis diagnosis = {.text = line->text};
 
-    reason.kind = bytes_cut(&reason.text, ' ');
-    reason.id = bytes_cut(&reason.text, ':');
-    return reason;
+    diagnosis.kind = bytes_cut(&diagnosis.text, ' ');
+    diagnosis.id = bytes_cut(&diagnosis.text, ':');
+    return diagnosis;
 }
 
-static bool are_alike(const struct value *a, const struct value *b)
+static bool is_same_diagnosis(const struct value *a, const struct value *b)
 {
-    struct reason one = read_reason(a), two = read_reason(b);
+    struct diagnosis one = parse_diagnosis(a), two = parse_diagnosis(b);
 
     return bytes_equal(one.kind, two.kind) && bytes_equal(one.text, two.text);
 }
 
-/* Adds the body of the job, or its ID if the body is not known. */
+/* Appends the job's quoted body, or its ID if the body is unknown. */
 static void add_job(struct buffer *out, const struct value *jobs, struct bytes id)
 {
     struct bytes body = {0};
@@ -215,30 +218,29 @@ static void add_job(struct buffer *out, const struct value *jobs, struct bytes i
         buffer_add_bytes(out, id);
 }
 
-/* Adds the sentence at this index, with the other jobs of which `why` says the same. */
-static void add_line_about_jobs(struct buffer *out, const struct value *why, size_t at,
-                                const struct value *jobs)
+/* Appends the diagnosis at index `at`, followed by the other jobs that have the same diagnosis. */
+static void add_diagnosis(struct buffer *out, const struct value *why, size_t at, const struct value *jobs)
 {
-    struct reason reason = read_reason(&why->items[at]);
-    const char *before = ". The same for ";
+    struct diagnosis diagnosis = parse_diagnosis(&why->items[at]);
+    const char *separator = ". Also affected: ";
 
-    if (bytes_is(reason.kind, "note")) { /* about a client */
-        buffer_printf(out, "%.*s:%.*s\n", BYTES_ARG(reason.id), BYTES_ARG(reason.text));
+    if (bytes_is(diagnosis.kind, "note")) { /* notes describe a client, not a job */
+        buffer_printf(out, "%.*s:%.*s\n", BYTES_ARG(diagnosis.id), BYTES_ARG(diagnosis.text));
         return;
     }
-    buffer_add_text(out, "a job ");
-    add_job(out, jobs, reason.id);
+    buffer_add_text(out, "job ");
+    add_job(out, jobs, diagnosis.id);
     buffer_printf(out, " was %s:%.*s",
-                  bytes_is(reason.kind, "duplicate")  ? "delivered again"
-                  : bytes_is(reason.kind, "leftover") ? "left over"
-                                                      : "lost",
-                  BYTES_ARG(reason.text));
+                  bytes_is(diagnosis.kind, "duplicate")  ? "redelivered"
+                  : bytes_is(diagnosis.kind, "leftover") ? "left over"
+                                                         : "lost",
+                  BYTES_ARG(diagnosis.text));
     for (size_t i = at + 1; i < why->count; i++) {
-        if (!are_alike(&why->items[i], &why->items[at]))
+        if (!is_same_diagnosis(&why->items[i], &why->items[at]))
             continue;
-        buffer_add_text(out, before);
-        add_job(out, jobs, read_reason(&why->items[i]).id);
-        before = ", ";
+        buffer_add_text(out, separator);
+        add_job(out, jobs, parse_diagnosis(&why->items[i]).id);
+        separator = ", ";
     }
     buffer_add_char(out, '\n');
 }
@@ -248,16 +250,16 @@ void verdict_add_reasons(struct buffer *out, const struct value *why, const stru
     for (size_t i = 0; i < why->count; i++) {
         size_t first = 0;
 
-        while (!are_alike(&why->items[first], &why->items[i]))
+        while (!is_same_diagnosis(&why->items[first], &why->items[i]))
             first++;
         if (first == i)
-            add_line_about_jobs(out, why, i, jobs);
+            add_diagnosis(out, why, i, jobs);
     }
 }
 
-/* ---- The conversation ---- */
+/* ---- Transcript ---- */
 
-/* Returns the index of the first request that a fault has hit, or of the step itself. */
+/* Returns the index of the first fault marker in the transcript, falling back to the step's line or 0. */
 static size_t find_fault(const struct value *lines, const char *step)
 {
     for (size_t i = 0; i < lines->count; i++)
@@ -269,8 +271,8 @@ static size_t find_fault(const struct value *lines, const char *step)
     return 0;
 }
 
-/* Returns what a line of a transcript sends: of "A.1> PING" the "PING"; nothing if it is no request. */
-static struct bytes request_in(const struct value *line)
+/* Returns the request in a transcript line, e.g. "PING" for "A.1> PING", or an empty string if none. */
+static struct bytes line_request(const struct value *line)
 {
     const char *sign = memmem(line->text.data, line->text.size, "> ", 2);
 
@@ -279,14 +281,14 @@ static struct bytes request_in(const struct value *line)
     return bytes_after(line->text, (size_t)(sign + 2 - line->text.data));
 }
 
-/* True for time that passed before the fault, or while the machine was busy with something else; and for
- * later marks of a fault that lasts. */
+/* Returns true if line `i` is not worth showing: a bare connect, a repeated fault marker, a wait before the
+ * fault, or a short wait that was probably caused by machine load. */
 static bool is_noise(const struct value *transcript, size_t i, size_t fault)
 {
     struct bytes line = transcript->items[i].text;
     int64_t wait_us;
 
-    if (bytes_is(request_in(&transcript->items[i]), CONNECTS))
+    if (bytes_is(line_request(&transcript->items[i]), BARE_CONNECT))
         return true;
     if (!bytes_has_prefix(line, WAIT))
         return i > fault && bytes_equal(line, transcript->items[fault].text);
@@ -294,7 +296,7 @@ static bool is_noise(const struct value *transcript, size_t i, size_t fault)
     return i < fault || (duration_parse(line, &wait_us) && wait_us < SHORT_WAIT_US);
 }
 
-/* True if the client whose request is before this line gets no reply later. */
+/* Returns true if the client that sent the request before line `i` receives no further replies. */
 static bool is_never_answered(const struct value *transcript, size_t i)
 {
     struct bytes request = transcript->items[i - 1].text, client = bytes_cut(&request, '>');
@@ -308,8 +310,8 @@ static bool is_never_answered(const struct value *transcript, size_t i)
     return true;
 }
 
-/* Adds a line, or its first `max` bytes. */
-static void add_said(struct buffer *out, const struct value *transcript, size_t i, size_t max)
+/* Appends line `i` of the transcript, truncated to `max` bytes. */
+static void add_transcript_line(struct buffer *out, const struct value *transcript, size_t i, size_t max)
 {
     struct bytes line = transcript->items[i].text;
 
@@ -321,116 +323,116 @@ static void add_said(struct buffer *out, const struct value *transcript, size_t 
                                                         : "\n");
 }
 
-/* Returns the index of this request, from `from` on; or the number of lines. */
+/* Returns the index of the first line at or after `from` that contains `request`, or the line count. */
 static size_t find_request(const struct value *transcript, size_t from, struct bytes request)
 {
     while (from < transcript->count &&
-           (request.size == 0 || !bytes_equal(request_in(&transcript->items[from]), request)))
+           (request.size == 0 || !bytes_equal(line_request(&transcript->items[from]), request)))
         from++;
     return from;
 }
 
-/* Returns the index at which the request that a fault has hit comes again; or the number of lines. */
-static size_t find_repetition(const struct value *transcript, size_t fault)
+/* Returns the index of the line where the target request is resent, or the line count if it never is. */
+static size_t find_resend(const struct value *transcript, size_t fault)
 {
     if (fault + 1 >= transcript->count)
         return transcript->count;
-    return find_request(transcript, fault + 2, request_in(&transcript->items[fault + 1]));
+    return find_request(transcript, fault + 2, line_request(&transcript->items[fault + 1]));
 }
 
-bool verdict_was_resent(const struct value *transcript, const struct value *usual, const char *step)
+bool verdict_was_resent(const struct value *transcript, const struct value *baseline, const char *step)
 {
-    size_t again = find_repetition(transcript, find_fault(transcript, step));
-    struct bytes request = again < transcript->count ? request_in(&transcript->items[again]) : bytes_of("");
-    size_t first = find_request(usual, 0, request);
+    size_t resend = find_resend(transcript, find_fault(transcript, step));
+    struct bytes request =
+        resend < transcript->count ? line_request(&transcript->items[resend]) : bytes_of("");
+    size_t first = find_request(baseline, 0, request);
 
     return request.size > 0 &&
-           (first == usual->count || find_request(usual, first + 1, request) == usual->count);
+           (first == baseline->count || find_request(baseline, first + 1, request) == baseline->count);
 }
 
-/* The client of a request, "A.1"; nothing for other lines. */
-static struct bytes client_in(const struct value *line)
+/* Returns the client that sent a request line, e.g. "A.1", or an empty string for any other line. */
+static struct bytes line_client(const struct value *line)
 {
     struct bytes rest = line->text;
 
-    return request_in(line).size > 0 ? bytes_cut(&rest, '>') : bytes_of("");
+    return line_request(line).size > 0 ? bytes_cut(&rest, '>') : bytes_of("");
 }
 
-/* True for a request of a client that had sent something before the fault struck another one; and for the
- * comments before it. */
-static bool is_of_another(const struct value *transcript, size_t i, size_t fault)
+/* Returns true if line `i` belongs to an unaffected client that was already active before the fault. */
+static bool is_from_other_client(const struct value *transcript, size_t i, size_t fault)
 {
     struct bytes client;
 
     while (i + 1 < transcript->count && transcript->items[i].text.data[0] == '#')
         i++;
-    client = client_in(&transcript->items[i]);
-    if (fault + 1 >= transcript->count || bytes_equal(client, client_in(&transcript->items[fault + 1])))
+    client = line_client(&transcript->items[i]);
+    if (fault + 1 >= transcript->count || bytes_equal(client, line_client(&transcript->items[fault + 1])))
         return false;
     for (size_t k = 0; k < fault; k++)
-        if (client.size > 0 && bytes_equal(client, client_in(&transcript->items[k])))
+        if (client.size > 0 && bytes_equal(client, line_client(&transcript->items[k])))
             return true;
     return false;
 }
 
-static void add_left_out(struct buffer *out, size_t *count)
+static void add_omitted_count(struct buffer *out, size_t *count)
 {
     if (*count > 0)
         buffer_printf(out, "... %zu more line%s\n", *count, *count == 1 ? "" : "s");
     *count = 0;
 }
 
-/* Of a long conversation only the begin is shown, and the request that was hit when it comes again. */
+/* A long transcript is truncated after TRANSCRIPT_LINES lines, but a resent request is always shown. */
 void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step,
-                            bool shows_others)
+                            bool show_others)
 {
-    size_t fault = step != NULL ? find_fault(transcript, step) : 0, from = fault, shown = 0, left_out = 0;
-    size_t again = find_repetition(transcript, fault);
+    size_t fault = step != NULL ? find_fault(transcript, step) : 0, from = fault, shown = 0, omitted = 0;
+    size_t resend = find_resend(transcript, fault);
     bool is_other = false, is_shown = true;
 
-    for (int before = 0; from > HEAD_LINES && before < TALK_BEFORE && shows_others;)
+    for (int before = 0; from > HEAD_LINES && before < CONTEXT_REQUESTS && show_others;)
         before += transcript->items[--from].text.data[0] != ' ' &&
                   !bytes_has_prefix(transcript->items[from].text, WAIT) &&
-                  !bytes_is(request_in(&transcript->items[from]), CONNECTS);
+                  !bytes_is(line_request(&transcript->items[from]), BARE_CONNECT);
     if (from > HEAD_LINES)
         buffer_add_text(out, "...\n");
     for (size_t i = from; i < transcript->count; i++) {
         if (transcript->items[i].text.data[0] != ' ') { /* replies follow their request */
-            is_other = !shows_others && is_of_another(transcript, i, fault);
-            is_shown = step == NULL || shown < TALK_LINES || i == again;
+            is_other = !show_others && is_from_other_client(transcript, i, fault);
+            is_shown = step == NULL || shown < TRANSCRIPT_LINES || i == resend;
         }
         if (step != NULL && (is_other || is_noise(transcript, i, fault)))
             continue;
         if (is_shown) {
-            add_left_out(out, &left_out);
-            add_said(out, transcript, i, step != NULL ? LINE_MAX_BYTES : SIZE_MAX);
+            add_omitted_count(out, &omitted);
+            add_transcript_line(out, transcript, i, step != NULL ? LINE_MAX_BYTES : SIZE_MAX);
             shown += i >= fault;
         } else {
-            left_out++;
+            omitted++;
         }
     }
-    add_left_out(out, &left_out);
+    add_omitted_count(out, &omitted);
 }
 
 void verdict_add_excerpt(struct buffer *out, const struct value *transcript, const char *step, size_t after)
 {
     size_t fault = find_fault(transcript, step), from = fault, shown = 0;
     struct bytes hit =
-        fault + 1 < transcript->count ? request_in(&transcript->items[fault + 1]) : bytes_of("");
+        fault + 1 < transcript->count ? line_request(&transcript->items[fault + 1]) : bytes_of("");
 
     for (size_t before = 0; from > 0 && before < EXCERPT_BEFORE;)
-        before += request_in(&transcript->items[--from]).size > 0;
+        before += line_request(&transcript->items[--from]).size > 0;
     for (size_t i = from; i < transcript->count; i++) {
-        struct bytes request = request_in(&transcript->items[i]);
+        struct bytes request = line_request(&transcript->items[i]);
 
-        if (bytes_is(request, CONNECTS))
+        if (bytes_is(request, BARE_CONNECT))
             continue;
         shown += i > fault && request.size > 0;
         if (shown > after)
             continue;
         if (i > fault + 1 && hit.size > 0 && bytes_equal(request, hit))
             buffer_add_text(out, SENT_AGAIN "\n");
-        add_said(out, transcript, i, EXCERPT_LINE_MAX);
+        add_transcript_line(out, transcript, i, EXCERPT_LINE_MAX);
     }
     if (shown > after)
         buffer_printf(out, "# %zu more\n", shown - after);

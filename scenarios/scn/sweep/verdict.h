@@ -2,58 +2,55 @@
 #ifndef SCN_SWEEP_VERDICT_H
 #define SCN_SWEEP_VERDICT_H
 
-/* Compares a run with one without a fault. */
+/* Compares the jobs, output and transcript of a run with those of the baseline. */
 
 #include "mockd/base/value.h"
 #include "scenarios/scn/sweep/plan.h"
 
-/* Compares two replies of the control port to `jobs`, queue by queue: bodies may differ each time, but as
- * many jobs must be added and delivered. Adds what is wrong to `why`. */
-enum trial_result verdict_of_jobs(const struct value *usual, const struct value *now, struct buffer *why);
+/* Compares the number of jobs added to and delivered from each queue in two replies to `jobs`. Job bodies are
+ * ignored because they may vary between runs. Appends any differences to `message`. */
+enum trial_result verdict_of_jobs(const struct value *baseline, const struct value *actual,
+                                  struct buffer *message);
 
-/* What a test prints without a fault, in one or more runs. All zero: nothing. */
+/* The output of one or more baseline runs. A zero-initialized struct is empty. */
 struct baseline_output {
-    struct buffer patterns; /* the patterns of all lines, see verdict_add_pattern */
-    struct buffer constant; /* the lines that were the same in all runs, such as "handled 3 of 3" */
-    struct buffer changing; /* the patterns of the others, such as "took # ms" */
+    struct buffer patterns; /* patterns of all lines; see verdict_add_pattern */
+    struct buffer constant; /* lines that were identical in every run, e.g. "handled 3 of 3" */
+    struct buffer changing; /* patterns of the lines that varied between runs, e.g. "took # ms" */
 };
 
-void baseline_output_add(struct baseline_output *usual, struct bytes output);
-void baseline_output_fini(struct baseline_output *usual);
+void baseline_output_add(struct baseline_output *baseline, struct bytes output);
+void baseline_output_fini(struct baseline_output *baseline);
 
-/* Appends the lines of an output, with `#` in place of each word that has a digit: addresses, IDs and times.
- */
+/* Appends `output`, replacing each word that contains a digit with `#` to mask addresses, IDs and times. */
 void verdict_add_pattern(struct buffer *patterns, struct bytes output);
 
-/* True if the test prints this line without a fault too; or one that differs in numbers that change anyway.
- */
-bool verdict_is_in_baseline(struct bytes line, const struct baseline_output *usual);
+/* Returns true if the baseline contains `line`, ignoring numbers that vary between baseline runs. */
+bool verdict_is_in_baseline(struct bytes line, const struct baseline_output *baseline);
 
-/* True if the test prints nothing like this without a fault, whatever the numbers are. */
-bool verdict_is_new(struct bytes line, const struct baseline_output *usual);
+/* Returns true if no baseline line matches `line`, even when all numbers are ignored. */
+bool verdict_is_new(struct bytes line, const struct baseline_output *baseline);
 
-/* Appends the lines that are not usual. Leaves out where an exception passed, and code: indented lines that
- * begin with `at`, `File` and the like. */
-void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *usual);
+/* Appends the lines of `output` that are not in the baseline. Omits stack traces and source excerpts, such as
+ * indented lines that start with `at` or `File`. */
+void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *baseline);
 
-/* Appends the sentences of a reply to `why`, one a line, each once. `jobs` is the reply that has the bodies.
- */
+/* Appends each distinct diagnosis in a `why` reply on its own line. Job bodies are looked up in `jobs`. */
 void verdict_add_reasons(struct buffer *out, const struct value *why, const struct value *jobs);
 
-/* True if the request that the fault of this step has hit was sent a second time, though a run without a
- * fault never sends such a request twice. Both are transcripts. */
-bool verdict_was_resent(const struct value *transcript, const struct value *usual, const char *step);
+/* Returns true if the test resent the request that `step` targeted. A request that also repeats in the
+ * `baseline` transcript does not count as resent. */
+bool verdict_was_resent(const struct value *transcript, const struct value *baseline, const char *step);
 
-/* Appends what was said when the fault of this step struck; everything if `step` is NULL. `transcript` is the
- * reply of the control port. Without `shows_others` clients that were connected before, and were not hit, are
- * left out. */
+/* Appends the part of the transcript around the fault injected by `step`, or all of it if `step` is NULL.
+ * Unless `show_others` is set, omits unaffected clients that were already active before the fault. */
 void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step,
-                            bool shows_others);
+                            bool show_others);
 
-#define SENT_AGAIN "# Again" /* is the line before a request that the fault has hit when it comes again */
+#define SENT_AGAIN "# Again" /* transcript line that precedes a resend of the target request */
 
-/* Appends the lines of some requests before the fault, and of `after` requests from it on; and how many were
- * left out then: "# 12 more". */
+/* Appends the transcript from a few requests before the fault through `after` requests starting at the fault.
+ * If more requests follow, appends their count, e.g. "# 12 more". */
 void verdict_add_excerpt(struct buffer *out, const struct value *transcript, const char *step, size_t after);
 
 #endif
