@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* The port of the cluster bus, at which a node hears those of other processes (docs/bus.md), in virtual time.
- * The stranger is this test. */
+/* Tests the cluster bus port, which accepts connections from nodes in other processes (docs/bus.md). The
+ * tests run in virtual time and act as the remote peer. */
 #include "mockd/clock.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
@@ -18,152 +18,153 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { MB = 1 << 20, PART = 1 << 15, LONG_MS = 3600000, BUS_PORT_OFFSET = 10000, HEADER_SIZE = 144 };
+enum { MB = 1 << 20, CHUNK_SIZE = 1 << 15, LONG_MS = 3600000, BUS_PORT_OFFSET = 10000, HEADER_SIZE = 144 };
 enum { PING = 0, PONG = 1, MEET = 2, REPLJOB = 4 };
 
-#define STRANGER "0123456789012345678901234567890123456789"
+#define PEER_ID "0123456789012345678901234567890123456789"
 
-struct world {
+struct fixture {
     struct event_base *base;
     struct loop *loop;
-    struct listen_options where;
+    struct listen_options listening;
     struct mockd_options options;
     struct node_ports *listeners;
     struct mockd *cluster;
     struct buffer log;
 };
 
-static void keep_event(void *ctx, const char *line)
+static void record_event(void *ctx, const char *line)
 {
     buffer_printf(ctx, "%s\n", line);
 }
 
 static int set_up_nodes(void **state, int nodes)
 {
-    struct world *world = xcalloc(1, sizeof(*world));
+    struct fixture *f = xcalloc(1, sizeof(*f));
     char error[NODE_PORTS_ERROR_SIZE];
-    struct cluster_options all;
+    struct cluster_options cluster_options;
 
-    world->base = event_base_new();
-    world->loop = loop_new();
-    world->where = (struct listen_options){.hosts = "127.0.0.1 127.0.0.2", .has_bus = true};
-    world->options = (struct mockd_options){.nodes = nodes, .on_event = keep_event, .event_ctx = &world->log};
-    assert_null(host_attach(world->loop, world->base, mockd_set_clock, 1));
-    world->listeners = node_ports_new(&world->where, &world->options, world->loop);
-    assert_true(node_ports_reserve(world->listeners, world->options.nodes, error));
-    all = (struct cluster_options){.options = world->options, .time = host_time(1)};
-    all.time.is_exact = true;
-    node_ports_describe(world->listeners, &all);
-    world->cluster = cluster_new(&all);
-    node_ports_open(world->listeners, world->cluster);
-    *state = world;
+    f->base = event_base_new();
+    f->loop = loop_new();
+    f->listening = (struct listen_options){.hosts = "127.0.0.1 127.0.0.2", .has_bus = true};
+    f->options = (struct mockd_options){.nodes = nodes, .on_event = record_event, .event_ctx = &f->log};
+    assert_null(host_attach(f->loop, f->base, mockd_set_clock, 1));
+    f->listeners = node_ports_new(&f->listening, &f->options, f->loop);
+    assert_true(node_ports_reserve(f->listeners, f->options.nodes, error));
+    cluster_options = (struct cluster_options){.options = f->options, .time = host_time(1)};
+    cluster_options.time.is_exact = true;
+    node_ports_describe(f->listeners, &cluster_options);
+    f->cluster = cluster_new(&cluster_options);
+    node_ports_open(f->listeners, f->cluster);
+    *state = f;
     return 0;
 }
 
-static int set_up_one(void **state)
+static int set_up_one_node(void **state)
 {
     return set_up_nodes(state, 1);
 }
 
-static int set_up_two(void **state)
+static int set_up_two_nodes(void **state)
 {
     return set_up_nodes(state, 2);
 }
 
 static int tear_down(void **state)
 {
-    struct world *world = *state;
+    struct fixture *f = *state;
 
-    mockd_free(world->cluster);
-    node_ports_free(world->listeners);
-    loop_free(world->loop);
-    event_base_free(world->base);
-    buffer_fini(&world->log);
-    free(world);
+    mockd_free(f->cluster);
+    node_ports_free(f->listeners);
+    loop_free(f->loop);
+    event_base_free(f->base);
+    buffer_fini(&f->log);
+    free(f);
     return 0;
 }
 
-/* ---- Time ---- */
+/* ---- Virtual time ---- */
 
 static int64_t now_us(void)
 {
     return host_time(1).since_1970_us;
 }
 
-static void note_event(evutil_socket_t fd, short what, void *happened)
+static void on_ready(evutil_socket_t fd, short what, void *revents)
 {
-    *(short *)happened = what;
+    *(short *)revents = what;
 }
 
-/* Runs the cluster until the descriptor is ready, or for this long. Returns whether it is ready. */
-static bool wait_for(struct world *world, int fd, short events, int ms)
+/* Runs the cluster until `fd` is ready or `ms` milliseconds have elapsed. Returns true if `fd` is ready. */
+static bool wait_for(struct fixture *f, int fd, short events, int ms)
 {
-    short happened = 0;
-    struct event *event = event_new(world->base, fd, events, note_event, &happened);
+    short revents = 0;
+    struct event *event = event_new(f->base, fd, events, on_ready, &revents);
 
     event_add(event, &(struct timeval){ms / 1000, ms % 1000 * 1000});
-    while (happened == 0)
-        event_base_loop(world->base, EVLOOP_ONCE);
+    while (revents == 0)
+        event_base_loop(f->base, EVLOOP_ONCE);
     event_free(event);
-    return happened != EV_TIMEOUT;
+    return revents != EV_TIMEOUT;
 }
 
-static void pass_time(struct world *world, int ms)
+static void advance_ms(struct fixture *f, int ms)
 {
-    assert_false(wait_for(world, -1, 0, ms));
+    assert_false(wait_for(f, -1, 0, ms));
 }
 
-/* ---- Talking ---- */
+/* ---- Socket I/O ---- */
 
-static struct sockaddr_in address_of(int port)
+static struct sockaddr_in loopback_address(int port)
 {
     return (struct sockaddr_in){
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }
 
-static int dial_port(int port)
+static int connect_port(int port)
 {
-    struct sockaddr_in address = address_of(port);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), few_bytes = 65536;
+    struct sockaddr_in address = loopback_address(port);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), rcvbuf_size = 65536;
 
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &few_bytes, sizeof(few_bytes)), 0);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &rcvbuf_size, sizeof(rcvbuf_size)), 0);
     assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
     return fd;
 }
 
-/* Connects to the bus port of a node. */
-static int dial(const struct world *world, int node)
+/* Connects to the node's bus port and returns the socket. */
+static int connect_bus(const struct fixture *f, int node)
 {
-    return dial_port(mockd_node_port(world->cluster, node) + BUS_PORT_OFFSET);
+    return connect_port(mockd_node_port(f->cluster, node) + BUS_PORT_OFFSET);
 }
 
-/* The cluster reads each part at once, so no time passes. Returns false if the connection has ended. */
-static bool try_to_send(struct world *world, int fd, const char *bytes, size_t size)
+/* Sends `bytes` in chunks. The cluster reads each chunk immediately, so the virtual clock does not advance.
+ * Returns false if the connection was closed. */
+static bool try_send(struct fixture *f, int fd, const char *bytes, size_t size)
 {
     while (size > 0) {
-        ssize_t count = send(fd, bytes, size < PART ? size : PART, MSG_DONTWAIT | MSG_NOSIGNAL);
+        ssize_t count = send(fd, bytes, size < CHUNK_SIZE ? size : CHUNK_SIZE, MSG_DONTWAIT | MSG_NOSIGNAL);
 
         if (count < 0 && errno != EAGAIN)
             return false;
-        event_base_loop(world->base, EVLOOP_ONCE);
+        event_base_loop(f->base, EVLOOP_ONCE);
         bytes += count > 0 ? count : 0;
         size -= count > 0 ? (size_t)count : 0;
     }
     return true;
 }
 
-static void say(struct world *world, int fd, const char *bytes, size_t size)
+static void send_all(struct fixture *f, int fd, const char *bytes, size_t size)
 {
-    assert_true(try_to_send(world, fd, bytes, size));
+    assert_true(try_send(f, fd, bytes, size));
 }
 
-static void hear(struct world *world, int fd, char *bytes, size_t size)
+static void recv_all(struct fixture *f, int fd, char *bytes, size_t size)
 {
     while (size > 0) {
         ssize_t count;
 
-        assert_true(wait_for(world, fd, EV_READ, LONG_MS));
+        assert_true(wait_for(f, fd, EV_READ, LONG_MS));
         count = recv(fd, bytes, size, MSG_DONTWAIT);
         assert_true(count > 0);
         bytes += count;
@@ -171,166 +172,166 @@ static void hear(struct world *world, int fd, char *bytes, size_t size)
     }
 }
 
-/* The cluster closes the connection after exactly this time, without a word. */
-static void assert_ends_after(struct world *world, int fd, int ms)
+/* Asserts that the cluster closes the connection after exactly `ms` milliseconds without sending data. */
+static void assert_closed_after(struct fixture *f, int fd, int ms)
 {
-    int64_t began_us = now_us();
+    int64_t start_us = now_us();
     char byte;
 
-    assert_true(wait_for(world, fd, EV_READ, LONG_MS));
+    assert_true(wait_for(f, fd, EV_READ, LONG_MS));
     assert_true(recv(fd, &byte, 1, MSG_DONTWAIT) <= 0);
-    assert_int_equal(now_us() - began_us, (int64_t)ms * 1000);
+    assert_int_equal(now_us() - start_us, (int64_t)ms * 1000);
     close(fd);
 }
 
-static void write_start(char start[8], uint32_t size)
+static void write_prefix(char prefix[8], uint32_t size)
 {
     size = htonl(size);
-    memcpy(start, "DbuZ", 4);
-    memcpy(start + 4, &size, 4);
+    memcpy(prefix, "DbuZ", 4);
+    memcpy(prefix + 4, &size, 4);
 }
 
-/* A message without a body, from a stranger that listens at this port. */
+/* Builds a header-only message from a remote peer whose client port is `port`. */
 static void write_header(char message[HEADER_SIZE], int type, int port)
 {
     memset(message, 0, HEADER_SIZE);
-    write_start(message, HEADER_SIZE);
-    message[9] = 1; /* the version */
+    write_prefix(message, HEADER_SIZE);
+    message[9] = 1; /* protocol version */
     message[13] = (char)type;
-    memcpy(message + 16, STRANGER, 40);
+    memcpy(message + 16, PEER_ID, 40);
     message[136] = (char)(port >> 8);
     message[137] = (char)port;
 }
 
-static void send_header(struct world *world, int fd, int type, int port)
+static void send_header(struct fixture *f, int fd, int type, int port)
 {
     char message[HEADER_SIZE];
 
     write_header(message, type, port);
-    say(world, fd, message, sizeof(message));
+    send_all(f, fd, message, sizeof(message));
 }
 
-/* Gets a message without a body, of this type, from this node. */
-static void assert_hears(struct world *world, int fd, int type, int node)
+/* Asserts that the next message on `fd` is a header-only message of the given type from `node`. */
+static void assert_receives(struct fixture *f, int fd, int type, int node)
 {
     char message[HEADER_SIZE], expected[HEADER_SIZE];
 
-    hear(world, fd, message, sizeof(message));
-    write_header(expected, type, mockd_node_port(world->cluster, node));
-    memcpy(expected + 16, mockd_node_id(world->cluster, node), 40);
-    expected[139] = 4; /* its flags: myself */
+    recv_all(f, fd, message, sizeof(message));
+    write_header(expected, type, mockd_node_port(f->cluster, node));
+    memcpy(expected + 16, mockd_node_id(f->cluster, node), 40);
+    expected[139] = 4; /* sender flags: MYSELF */
     assert_memory_equal(message, expected, sizeof(message));
 }
 
-/* ---- Messages in parts ---- */
+/* ---- Message framing ---- */
 
-#define SET_UP    set_up_two
+#define SET_UP    set_up_two_nodes
 #define TEAR_DOWN tear_down
 
-TEST(a_message_may_come_in_any_pieces, struct world *world)
+TEST(fragmented_message_is_reassembled, struct fixture *f)
 {
     char messages[2 * HEADER_SIZE];
-    int stranger = dial(world, 0);
+    int peer = connect_bus(f, 0);
 
     write_header(messages, PING, 1);
     write_header(messages + HEADER_SIZE, PING, 1);
     for (size_t i = 0; i < HEADER_SIZE; i++) {
-        say(world, stranger, messages + i, 1);
-        pass_time(world, 50);
+        send_all(f, peer, messages + i, 1);
+        advance_ms(f, 50);
     }
-    assert_hears(world, stranger, PONG, 0);
-    pass_time(world, 60000); /* the next message may come at any time */
-    say(world, stranger, messages, sizeof(messages));
-    assert_hears(world, stranger, PONG, 0);
-    assert_hears(world, stranger, PONG, 0);
-    close(stranger);
+    assert_receives(f, peer, PONG, 0);
+    advance_ms(f, 60000); /* no timeout applies between messages */
+    send_all(f, peer, messages, sizeof(messages));
+    assert_receives(f, peer, PONG, 0);
+    assert_receives(f, peer, PONG, 0);
+    close(peer);
 }
 
-/* A process that was stopped may find messages on two connections of the same node. Those on the older one
- * come first. */
-TEST(a_connection_is_read_to_its_end_before_the_next_one, struct world *world)
+/* A process that resumes after a pause may have unread messages on two connections from the same node. The
+ * messages on the older connection must be processed first. */
+TEST(older_connection_is_drained_first, struct fixture *f)
 {
     enum { COUNT = 60 };
     char messages[COUNT * HEADER_SIZE];
-    int first = dial(world, 0), second = dial(world, 0);
+    int first = connect_bus(f, 0), second = connect_bus(f, 0);
 
     for (int i = 0; i < COUNT; i++)
         write_header(messages + i * HEADER_SIZE, PING, 1);
     assert_int_equal(send(first, messages, sizeof(messages), 0), sizeof(messages));
     assert_int_equal(send(second, messages, HEADER_SIZE, 0), HEADER_SIZE);
-    assert_hears(world, second, PONG, 0);
+    assert_receives(f, second, PONG, 0);
     assert_int_equal(recv(first, messages, sizeof(messages), MSG_DONTWAIT), sizeof(messages));
     close(first);
     close(second);
 }
 
-TEST(what_is_no_message_ends_the_connection, struct world *world)
+TEST(invalid_message_size_closes_connection, struct fixture *f)
 {
     static const uint32_t sizes[] = {0, HEADER_SIZE - 1, (513 << 20) + 1, UINT32_MAX};
-    char start[8];
+    char prefix[8];
 
     for (size_t i = 0; i < ARRAY_LEN(sizes); i++) {
-        int stranger = dial(world, 0);
+        int peer = connect_bus(f, 0);
 
-        send_header(world, stranger, PING, 1);
-        assert_hears(world, stranger, PONG, 0);
-        write_start(start, sizes[i]);
-        say(world, stranger, start, sizeof(start));
-        assert_ends_after(world, stranger, 0);
+        send_header(f, peer, PING, 1);
+        assert_receives(f, peer, PONG, 0);
+        write_prefix(prefix, sizes[i]);
+        send_all(f, peer, prefix, sizeof(prefix));
+        assert_closed_after(f, peer, 0);
     }
 }
 
-/* ---- What strangers can do ---- */
+/* ---- Unknown peers ---- */
 
-/* The nodes of other processes are known by their ports. */
-TEST(a_stranger_can_be_10000_nodes_at_most, struct world *world)
+/* Remote nodes are identified by port, so each port counts as a separate node. */
+TEST(remote_nodes_are_limited_to_10000, struct fixture *f)
 {
-    enum { MOST = 10000, AT_ONCE = 100 };
-    char messages[AT_ONCE * HEADER_SIZE];
-    int stranger = dial(world, 0);
+    enum { MAX_NODES = 10000, BATCH_SIZE = 100 };
+    char messages[BATCH_SIZE * HEADER_SIZE];
+    int peer = connect_bus(f, 0);
 
-    for (int port = 1; port <= MOST; port += AT_ONCE) {
-        for (int i = 0; i < AT_ONCE; i++)
+    for (int port = 1; port <= MAX_NODES; port += BATCH_SIZE) {
+        for (int i = 0; i < BATCH_SIZE; i++)
             write_header(messages + i * HEADER_SIZE, PING, port + i);
-        say(world, stranger, messages, sizeof(messages));
-        hear(world, stranger, messages, sizeof(messages));
+        send_all(f, peer, messages, sizeof(messages));
+        recv_all(f, peer, messages, sizeof(messages));
     }
-    send_header(world, stranger, PING, MOST + 1); /* is ignored */
-    pass_time(world, 1000);
-    assert_int_equal(recv(stranger, &(char){0}, 1, MSG_DONTWAIT), -1);
-    send_header(world, stranger, PING, MOST);
-    assert_hears(world, stranger, PONG, 0);
-    close(stranger);
+    send_header(f, peer, PING, MAX_NODES + 1); /* ignored because it exceeds the limit */
+    advance_ms(f, 1000);
+    assert_int_equal(recv(peer, &(char){0}, 1, MSG_DONTWAIT), -1);
+    send_header(f, peer, PING, MAX_NODES);
+    assert_receives(f, peer, PONG, 0);
+    close(peer);
 }
 
-TEST(a_crash_ends_only_connections_to_its_node, struct world *world)
+TEST(crash_closes_only_crashed_node_connections, struct fixture *f)
 {
-    int strangers[] = {dial(world, 0), dial(world, 0), dial(world, 1), dial(world, 1)};
+    int peers[] = {connect_bus(f, 0), connect_bus(f, 0), connect_bus(f, 1), connect_bus(f, 1)};
 
     for (int i = 0; i < 2; i++) {
-        send_header(world, strangers[2 * i], PING, 1);
-        assert_hears(world, strangers[2 * i], PONG, i);
+        send_header(f, peers[2 * i], PING, 1);
+        assert_receives(f, peers[2 * i], PONG, i);
     }
-    assert_int_equal(mockd_step(world->cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "crash A"), 0);
     for (int i = 0; i < 2; i++)
-        assert_ends_after(world, strangers[i], 0);
+        assert_closed_after(f, peers[i], 0);
     for (int i = 2; i < 4; i++) {
-        send_header(world, strangers[i], PING, 1);
-        assert_hears(world, strangers[i], PONG, 1);
-        close(strangers[i]);
+        send_header(f, peers[i], PING, 1);
+        assert_receives(f, peers[i], PONG, 1);
+        close(peers[i]);
     }
 }
 
-/* ---- Strangers that join ---- */
+/* ---- Peers that join the cluster ---- */
 
-/* Listens at the bus port of a stranger. Returns the port for its clients; 0 chooses one. */
-static int listen_again(int *fd, int port)
+/* Listens on the bus port for client port `port` (any free port if 0). Returns the client port. */
+static int listen_on_bus_port(int *fd, int port)
 {
-    struct sockaddr_in address = address_of(port != 0 ? port + BUS_PORT_OFFSET : 0);
+    struct sockaddr_in address = loopback_address(port != 0 ? port + BUS_PORT_OFFSET : 0);
     socklen_t size = sizeof(address);
 
     *fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    /* With this option, Linux chooses only ports of the lower half, which may all be too low. */
+    /* Skip SO_REUSEADDR for port 0, because Linux would then favor low ports, which may all be unusable. */
     assert_int_equal(setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &(int){port != 0}, sizeof(int)), 0);
     assert_int_equal(bind(*fd, (struct sockaddr *)&address, size), 0);
     assert_int_equal(setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
@@ -339,202 +340,201 @@ static int listen_again(int *fd, int port)
     return ntohs(address.sin_port) - BUS_PORT_OFFSET;
 }
 
-/* The system may also choose a port that is too low for one of the bus. */
-static int listen_as_stranger(int *fd)
+/* Listens on a free bus port, retrying until the port exceeds BUS_PORT_OFFSET. Returns the client port. */
+static int peer_listen(int *fd)
 {
     int port;
 
-    while ((port = listen_again(fd, 0)) <= 0)
+    while ((port = listen_on_bus_port(fd, 0)) <= 0)
         close(*fd);
     return port;
 }
 
-/* Accepts a connection of the node. */
-static int take_call(struct world *world, int listener)
+/* Waits for the node to connect to `listener` and returns the accepted socket. */
+static int accept_from_node(struct fixture *f, int listener)
 {
     int fd;
 
-    assert_true(wait_for(world, listener, EV_READ, LONG_MS));
+    assert_true(wait_for(f, listener, EV_READ, LONG_MS));
     fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     assert_true(fd >= 0);
     return fd;
 }
 
-/* Joins the cluster, which has one node (docs/bus.md, §2). Returns the connection that the node has opened,
- * and `own` is the one to the node. */
-static int join(struct world *world, int listener, int port, int *own)
+/* Joins the single-node cluster as a remote peer (docs/bus.md, §2). Returns the connection opened by the
+ * node, and stores the connection opened by the test in `to_node`. */
+static int peer_join(struct fixture *f, int listener, int port, int *to_node)
 {
-    int call;
+    int conn;
 
-    *own = dial(world, 0);
-    send_header(world, *own, MEET, port);
-    assert_hears(world, *own, PONG, 0);
-    call = take_call(world, listener);
-    assert_hears(world, call, PING, 0);
-    send_header(world, call, PONG, port);
-    pass_time(world, 200); /* then it counts who can be reached */
-    return call;
+    *to_node = connect_bus(f, 0);
+    send_header(f, *to_node, MEET, port);
+    assert_receives(f, *to_node, PONG, 0);
+    conn = accept_from_node(f, listener);
+    assert_receives(f, conn, PING, 0);
+    send_header(f, conn, PONG, port);
+    advance_ms(f, 200); /* let the node update its list of reachable peers */
+    return conn;
 }
 
-TEST_WITH(a_node_calls_a_member_at_the_port_of_its_last_heartbeat, set_up_one, tear_down, struct world *world)
+TEST_WITH(node_reconnects_to_port_from_latest_heartbeat, set_up_one_node, tear_down, struct fixture *f)
 {
-    int first, second, own, call, first_port = listen_as_stranger(&first),
-                                  second_port = listen_as_stranger(&second);
+    int first, second, to_node, conn, first_port = peer_listen(&first), second_port = peer_listen(&second);
 
-    call = join(world, first, first_port, &own);
-    send_header(world, own, PING, second_port);
-    assert_hears(world, own, PONG, 0);
-    assert_ends_after(world, call, 0);
-    call = take_call(world, second);
-    assert_hears(world, call, PING, 0);
-    close(call);
-    close(own);
+    conn = peer_join(f, first, first_port, &to_node);
+    send_header(f, to_node, PING, second_port);
+    assert_receives(f, to_node, PONG, 0);
+    assert_closed_after(f, conn, 0);
+    conn = accept_from_node(f, second);
+    assert_receives(f, conn, PING, 0);
+    close(conn);
+    close(to_node);
     close(first);
     close(second);
 }
 
-/* How often this text is in the event log. */
-static int count_events(const struct world *world, const char *text)
+/* Returns the number of occurrences of `text` in the event log. */
+static int count_events(const struct fixture *f, const char *text)
 {
     int count = 0;
 
-    for (const char *at = world->log.data; (at = strstr(at, text)) != NULL; at++)
+    for (const char *at = f->log.data; (at = strstr(at, text)) != NULL; at++)
         count++;
     return count;
 }
 
-TEST_WITH(a_node_calls_again_at_its_next_tick, set_up_one, tear_down, struct world *world)
+TEST_WITH(node_reconnects_on_next_tick, set_up_one_node, tear_down, struct fixture *f)
 {
     enum { TICK_MS = 100 };
-    int listener, own, port = listen_as_stranger(&listener), call = join(world, listener, port, &own);
-    int64_t began_us = now_us();
+    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
+    int64_t start_us = now_us();
 
-    close(call);
-    call = take_call(world, listener);
-    assert_in_range(now_us() - began_us, 1, TICK_MS * 1000);
-    assert_hears(world, call, PING, 0);
-    send_header(world, call, PONG, port);
-    assert_int_equal(count_events(world, " lost\n"), 1);
+    close(conn);
+    conn = accept_from_node(f, listener);
+    assert_in_range(now_us() - start_us, 1, TICK_MS * 1000);
+    assert_receives(f, conn, PING, 0);
+    send_header(f, conn, PONG, port);
+    assert_int_equal(count_events(f, " lost\n"), 1);
 
-    close(listener); /* nobody is there for a while */
-    close(call);
-    pass_time(world, 20 * TICK_MS);
-    assert_int_equal(count_events(world, " lost\n"), 2);
-    assert_int_equal(listen_again(&listener, port), port);
-    began_us = now_us();
-    call = take_call(world, listener);
-    assert_in_range(now_us() - began_us, 1, TICK_MS * 1000);
-    assert_hears(world, call, PING, 0);
+    close(listener); /* make the node's reconnect attempts fail */
+    close(conn);
+    advance_ms(f, 20 * TICK_MS);
+    assert_int_equal(count_events(f, " lost\n"), 2);
+    assert_int_equal(listen_on_bus_port(&listener, port), port);
+    start_us = now_us();
+    conn = accept_from_node(f, listener);
+    assert_in_range(now_us() - start_us, 1, TICK_MS * 1000);
+    assert_receives(f, conn, PING, 0);
     close(listener);
-    close(call);
-    close(own);
+    close(conn);
+    close(to_node);
 }
 
-/* The node shows itself at this address. */
-static void assert_is_at(struct world *world, const char *host)
+/* Asserts that the node reports `host` as its own address in CLUSTER NODES. */
+static void assert_node_address(struct fixture *f, const char *host)
 {
-    int client = dial_port(mockd_node_port(world->cluster, 0));
+    int client = connect_port(mockd_node_port(f->cluster, 0));
     char expected[64], nodes[512] = "";
 
-    say(world, client, "CLUSTER NODES\r\n", 15);
-    snprintf(expected, sizeof(expected), " %s:%d myself ", host, mockd_node_port(world->cluster, 0));
-    assert_true(wait_for(world, client, EV_READ, LONG_MS));
+    send_all(f, client, "CLUSTER NODES\r\n", 15);
+    snprintf(expected, sizeof(expected), " %s:%d myself ", host, mockd_node_port(f->cluster, 0));
+    assert_true(wait_for(f, client, EV_READ, LONG_MS));
     assert_true(recv(client, nodes, sizeof(nodes) - 1, MSG_DONTWAIT) > 0);
     if (strstr(nodes, expected) == NULL)
-        fail_msg("no \"%s\" in %s", expected, nodes);
+        fail_msg("expected \"%s\" in %s", expected, nodes);
     close(client);
 }
 
-/* It takes the address of its own end of that connection, whichever side has opened it. */
-TEST_WITH(a_node_has_the_address_at_which_it_was_met_last, set_up_one, tear_down, struct world *world)
+/* A node takes its own address from the connection that delivered the latest MEET, in either direction. */
+TEST_WITH(node_learns_own_address_from_latest_meet, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, own, port = listen_as_stranger(&listener), call = join(world, listener, port, &own);
-    struct sockaddr_in second = address_of(mockd_node_port(world->cluster, 0) + BUS_PORT_OFFSET);
+    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
+    struct sockaddr_in second = loopback_address(mockd_node_port(f->cluster, 0) + BUS_PORT_OFFSET);
     int other = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     second.sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1);
     assert_int_equal(connect(other, (struct sockaddr *)&second, sizeof(second)), 0);
     for (int i = 0; i < 2; i++) {
-        assert_is_at(world, "127.0.0.1");
-        send_header(world, other, MEET, port);
-        assert_hears(world, other, PONG, 0);
-        assert_is_at(world, "127.0.0.2");
-        send_header(world, call, MEET, port);
-        assert_hears(world, call, PONG, 0);
+        assert_node_address(f, "127.0.0.1");
+        send_header(f, other, MEET, port);
+        assert_receives(f, other, PONG, 0);
+        assert_node_address(f, "127.0.0.2");
+        send_header(f, conn, MEET, port);
+        assert_receives(f, conn, PONG, 0);
     }
     close(other);
-    close(own);
-    close(call);
+    close(to_node);
+    close(conn);
     close(listener);
 }
 
-/* Adds a job with a copy. It is longer than what the system keeps for a connection. Returns the client. */
-static int add_long_job(struct world *world, bool is_async)
+/* Sends ADDJOB with REPLICATE 2 and a body too large for the socket buffers. Returns the client socket. */
+static int add_large_job(struct fixture *f, bool is_async)
 {
     enum { SIZE = 8 * MB };
-    int client = dial_port(mockd_node_port(world->cluster, 0));
+    int client = connect_port(mockd_node_port(f->cluster, 0));
     struct buffer request = {0};
 
     buffer_printf(&request, "*%d\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n%0*d\r\n$1\r\n0\r\n", is_async ? 7 : 6,
                   SIZE, SIZE, 0);
     buffer_printf(&request, "$9\r\nREPLICATE\r\n$1\r\n2\r\n%s", is_async ? "$5\r\nASYNC\r\n" : "");
-    say(world, client, request.data, request.size);
+    send_all(f, client, request.data, request.size);
     buffer_fini(&request);
     return client;
 }
 
-/* Reads a message. Returns its type, or -1 at the end of the connection. */
-static int hear_message(struct world *world, int fd)
+/* Reads one bus message and returns its type, or -1 if the connection was closed. */
+static int recv_message(struct fixture *f, int fd)
 {
     static char rest[16 * MB];
-    char start[8];
+    char prefix[8];
     uint32_t size;
 
-    assert_true(wait_for(world, fd, EV_READ, LONG_MS));
-    if (recv(fd, start, 1, MSG_PEEK) <= 0)
+    assert_true(wait_for(f, fd, EV_READ, LONG_MS));
+    if (recv(fd, prefix, 1, MSG_PEEK) <= 0)
         return -1;
-    hear(world, fd, start, sizeof(start));
-    assert_memory_equal(start, "DbuZ", 4);
-    memcpy(&size, start + 4, 4);
+    recv_all(f, fd, prefix, sizeof(prefix));
+    assert_memory_equal(prefix, "DbuZ", 4);
+    memcpy(&size, prefix + 4, 4);
     assert_in_range(ntohl(size), HEADER_SIZE, sizeof(rest));
-    hear(world, fd, rest, ntohl(size) - sizeof(start));
-    return rest[13 - sizeof(start)];
+    recv_all(f, fd, rest, ntohl(size) - sizeof(prefix));
+    return rest[13 - sizeof(prefix)];
 }
 
-TEST_WITH(what_a_node_has_sent_arrives_though_it_has_crashed, set_up_one, tear_down, struct world *world)
+TEST_WITH(sent_data_is_delivered_after_crash, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, own, port = listen_as_stranger(&listener), call = join(world, listener, port, &own);
-    int client = add_long_job(world, true), jobs = 0, type;
-    char reply[3], start[8];
+    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
+    int client = add_large_job(f, true), jobs = 0, type;
+    char reply[3], prefix[8];
 
-    hear(world, client, reply, sizeof(reply));
+    recv_all(f, client, reply, sizeof(reply));
     assert_memory_equal(reply, "+D-", 3);
-    write_start(start, HEADER_SIZE);
-    say(world, call, start, sizeof(start)); /* the rest of this message never comes */
-    assert_int_equal(mockd_step(world->cluster, "crash A"), 0);
-    pass_time(world, 60000);
-    while ((type = hear_message(world, call)) >= 0)
+    write_prefix(prefix, HEADER_SIZE);
+    send_all(f, conn, prefix, sizeof(prefix)); /* send only the start of a message */
+    assert_int_equal(mockd_step(f->cluster, "crash A"), 0);
+    advance_ms(f, 60000);
+    while ((type = recv_message(f, conn)) >= 0)
         jobs += type == REPLJOB;
     assert_int_equal(jobs, 1);
     close(client);
-    close(own);
-    close(call);
+    close(to_node);
+    close(conn);
     close(listener);
 }
 
-TEST_WITH(a_copy_is_not_sent_again_while_it_waits_to_be_read, set_up_one, tear_down, struct world *world)
+TEST_WITH(replica_is_not_resent_during_backlog, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, own, port = listen_as_stranger(&listener), call = join(world, listener, port, &own);
-    int client = add_long_job(world, false), type;
+    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
+    int client = add_large_job(f, false), type;
 
-    pass_time(world, 5000);
-    assert_int_equal(count_events(world, " REPLJOB "), 2); /* it leaves, and arrives */
-    for (int copies = 0; copies < 2; copies += type == REPLJOB)
-        type = hear_message(world, call);
-    assert_true(count_events(world, " REPLJOB ") > 2);
+    advance_ms(f, 5000);
+    assert_int_equal(count_events(f, " REPLJOB "), 2); /* logged on send and on delivery */
+    for (int replicas = 0; replicas < 2; replicas += type == REPLJOB)
+        type = recv_message(f, conn);
+    assert_true(count_events(f, " REPLJOB ") > 2);
     close(client);
-    close(own);
-    close(call);
+    close(to_node);
+    close(conn);
     close(listener);
 }
 

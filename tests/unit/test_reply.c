@@ -2,7 +2,7 @@
 #include "mockd/base/reply.h"
 #include "tests/support/test.h"
 
-/* Compares all that was written, and frees it. */
+/* Asserts that `out` contains exactly the expected bytes, then frees the buffer. */
 static void assert_written(struct buffer *out, const char *expected, size_t size)
 {
     assert_int_equal(out->size, size);
@@ -12,7 +12,7 @@ static void assert_written(struct buffer *out, const char *expected, size_t size
 
 #define ASSERT_WRITTEN(out, literal) assert_written(out, literal, sizeof(literal) - 1)
 
-TEST_NO_FIXTURE(each_kind_of_reply_has_its_bytes)
+TEST_NO_FIXTURE(encodes_each_reply_type)
 {
     struct buffer out = {0};
 
@@ -33,7 +33,7 @@ TEST_NO_FIXTURE(each_kind_of_reply_has_its_bytes)
                          "$12\r\nhello, world\r\n$3\r\n-12\r\n$-1\r\n*-1\r\n*0\r\n*123\r\n");
 }
 
-TEST_NO_FIXTURE(integers_are_written_in_full)
+TEST_NO_FIXTURE(encodes_full_integer_range)
 {
     static const int64_t integers[] = {0, 9, 10, -1, -10, 100, INT64_MAX, INT64_MIN};
     struct buffer out = {0};
@@ -45,28 +45,28 @@ TEST_NO_FIXTURE(integers_are_written_in_full)
                          ":-9223372036854775808\r\n");
 }
 
-TEST_NO_FIXTURE(an_array_may_be_made_of_what_was_written)
+TEST_NO_FIXTURE(array_header_wraps_existing_elements)
 {
     struct bytes list[] = {bytes_of("GETJOB"), bytes_of("FROM")};
     struct buffer out = {0};
-    size_t at;
+    size_t offset;
 
     reply_status(&out, "before");
-    at = out.size;
+    offset = out.size;
     reply_integer(&out, 1);
     reply_bulks(&out, list, ARRAY_LEN(list));
     reply_nil(&out);
-    reply_array_since(&out, at);
-    at = out.size;
-    reply_array_since(&out, at);
+    reply_array_since(&out, offset);
+    offset = out.size;
+    reply_array_since(&out, offset);
     reply_text(&out, "a");
-    reply_array_at(&out, at, 2);
+    reply_array_at(&out, offset, 2);
 
     ASSERT_WRITTEN(&out, "+before\r\n*3\r\n:1\r\n*2\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n$-1\r\n"
                          "*2\r\n*0\r\n$1\r\na\r\n");
 }
 
-TEST_NO_FIXTURE(names_and_lines_are_elements)
+TEST_NO_FIXTURE(encodes_named_fields_and_lines)
 {
     struct buffer out = {0};
 
@@ -81,7 +81,7 @@ TEST_NO_FIXTURE(names_and_lines_are_elements)
                          "*3\r\n$3\r\none\r\n$0\r\n\r\n$3\r\ntwo\r\n*2\r\n$3\r\none\r\n$1\r\n2\r\n*0\r\n");
 }
 
-TEST_NO_FIXTURE(a_token_is_taken_when_it_is_whole)
+TEST_NO_FIXTURE(parses_only_complete_tokens)
 {
     static const struct {
         const char *bytes;
@@ -121,7 +121,7 @@ TEST_NO_FIXTURE(a_token_is_taken_when_it_is_whole)
     }
 }
 
-TEST_NO_FIXTURE(the_size_of_a_reply_is_known_when_it_is_whole)
+TEST_NO_FIXTURE(reply_size_requires_complete_reply)
 {
     static const char reply[] = "*4\r\n*2\r\n:1\r\n*0\r\n$2\r\nab\r\n*-1\r\n+x\r\n";
     static const struct {

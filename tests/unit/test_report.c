@@ -4,10 +4,10 @@
 
 #include <stdlib.h>
 
-/* A report that is written to memory. */
+/* Test fixture that captures the report in memory. */
 struct fixture {
     struct report report;
-    struct run run; /* what a test sets before the scenario runs */
+    struct run run; /* initial run state, which a test can customize */
     char *text;
     size_t size;
 };
@@ -45,14 +45,14 @@ static struct scenario *parse(const char *path, const char *text)
 static void run_and_report(struct fixture *f, const char *path, const char *text)
 {
     struct scenario *scenario = parse(path, text);
-    struct buffer why = {0};
+    struct buffer error = {0};
     struct target *target;
     struct run run = f->run;
 
     scenario->cluster.seed = 7;
     scenario->cluster.on_event = report_event;
     scenario->cluster.event_ctx = &f->report;
-    target = target_mock_new(&scenario->cluster, false, &why);
+    target = target_mock_new(&scenario->cluster, false, &error);
     assert_non_null(target);
     run_scenario(&run, scenario, target);
     report_run(&f->report, &run);
@@ -61,7 +61,7 @@ static void run_and_report(struct fixture *f, const char *path, const char *text
     scenario_free(scenario);
 }
 
-/* With 0 in place of the real time that a scenario took, which is less than a second. */
+/* Returns the report text with sub-second JUnit durations zeroed, so that the output is reproducible. */
 static const char *output(struct fixture *f)
 {
     fflush(f->report.out);
@@ -78,7 +78,7 @@ static const char failing[] =
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(variables_of_the_expected_reply_are_shown, struct fixture *f)
+TEST(shows_variables_used_in_expected_reply, struct fixture *f)
 {
     run_and_report(f, "x.scn", "# T\ncluster 1\nA> PING abc\n  $y\nA> PING other\n  $z\nA> PING no\n  $y\n");
 
@@ -86,16 +86,16 @@ TEST(variables_of_the_expected_reply_are_shown, struct fixture *f)
     assert_null(strstr(output(f), "$z is"));
 
     run_and_report(f, "x.scn", "# T\ncluster 1\nfault A on HELLO : reply [1, 2]\nA> HELLO\n  [$new, 1]\n");
-    assert_null(strstr(output(f), "$new is")); /* it has matched, but the whole has not */
+    assert_null(strstr(output(f), "$new is")); /* not bound, because the overall match failed */
 }
 
-/* The line that says where a reply differs. */
-static void assert_differs(struct fixture *f, const char *send, const char *expected, const char *where)
+/* Asserts that the report describes the mismatch between the reply and `expected` as `difference`. */
+static void assert_differs(struct fixture *f, const char *steps, const char *expected, const char *difference)
 {
     struct buffer scenario = {0}, line = {0};
 
-    buffer_printf(&scenario, "# T\ncluster 1\n%s\n  %s\n", send, expected);
-    buffer_printf(&line, "    differs:  %s\n", where);
+    buffer_printf(&scenario, "# T\ncluster 1\n%s\n  %s\n", steps, expected);
+    buffer_printf(&line, "    differs:  %s\n", difference);
     run_and_report(f, "x.scn", scenario.data);
     if (strstr(output(f), line.data) == NULL)
         fail_msg("expected %s in %s", line.data, f->text);
@@ -105,7 +105,7 @@ static void assert_differs(struct fixture *f, const char *send, const char *expe
 
 #define HELLO "fault A on HELLO : reply "
 
-TEST(the_place_of_a_difference_is_printed, struct fixture *f)
+TEST(shows_location_of_mismatch, struct fixture *f)
 {
     assert_differs(f, HELLO "[1, [2, \"a\"]]\nA> HELLO", "[1, [2, \"b\"]]",
                    "at [1][1]: expected \"b\", got \"a\"");
@@ -114,26 +114,26 @@ TEST(the_place_of_a_difference_is_printed, struct fixture *f)
                    "at [\"k\"][1]: expected 3, got 2");
     assert_differs(f, HELLO "[\"k\", 1]\nA> HELLO", "{\"m\": 1}", "missing \"m\"");
     assert_differs(f, HELLO "[1, 2, 3]\nA> HELLO", "{3, 4, 1}", "missing 4");
-    assert_differs(f, HELLO "[\"k\", \"n\"]\nA> HELLO", "{\"n\": _}", "missing \"n\""); /* it is no key */
+    assert_differs(f, HELLO "[\"k\", \"n\"]\nA> HELLO", "{\"n\": _}", "missing \"n\""); /* "n" is a value */
     assert_differs(f, HELLO "[1, 2]\nA> HELLO", "[1, 2, 3, ...]", "expected 3 elements or more, got 2");
 }
 
-/* A second name for a job is misspelt. */
-TEST(a_job_has_one_name, struct fixture *f)
+/* Binding a second variable to the same job ID is treated as a typo. */
+TEST(rejects_second_variable_for_same_job, struct fixture *f)
 {
     assert_differs(
         f, "A> ADDJOB q a 0\n  $job\nA> GETJOB FROM q", "[[_, $first, _]]",
         "at [0][1]: expected $first, got \"D-79600d7d-vhMEhLx+flwoaNTYWN/vb45z-05a1\", which is $job");
 }
 
-/* Its first 60 bytes are shown, without half a character. */
-TEST(a_long_text_is_cut, struct fixture *f)
+/* The report shows at most the first 60 bytes and never splits a UTF-8 character. */
+TEST(long_value_is_truncated, struct fixture *f)
 {
     assert_differs(f, HELLO "[3]\nA> HELLO", "[\"€€€€€€€€€€€€€€€€€€€€€€€€\"]",
                    "at [0]: expected \"€€€€€€€€€€€€€€€€€€€…, got 3");
 }
 
-TEST(junit_has_a_test_case_for_each_scenario, struct fixture *f)
+TEST(junit_has_one_test_case_per_scenario, struct fixture *f)
 {
     struct scenario *other = parse("other.scn", "# <b> & \"c\" \x01.\ncluster 9\n");
 
@@ -166,13 +166,13 @@ static void assert_printed(struct fixture *f, const char *expected)
         fail_msg("expected %s in:\n%s", expected, f->text);
 }
 
-/* Nodes tell each other all the time that they live, and that a client waits. */
-TEST(what_nodes_always_say_is_no_last_event, struct fixture *f)
+/* Heartbeats and NEEDJOBS messages are so frequent that the report omits them from the last events. */
+TEST(last_events_omit_routine_bus_messages, struct fixture *f)
 {
-    const char *waits = "A.w> GETJOB FROM q\n  blocked\nwait 3s\nA> PING\n  +PING\n";
+    const char *blocking_steps = "A.w> GETJOB FROM q\n  blocked\nwait 3s\nA> PING\n  +PING\n";
     struct buffer text = {0};
 
-    buffer_printf(&text, "# T\ncluster 2\n%s", waits);
+    buffer_printf(&text, "# T\ncluster 2\n%s", blocking_steps);
     run_and_report(f, "x.scn", text.data);
     assert_printed(f, "A.w > \"GETJOB\"");
     assert_null(strstr(f->text, "->"));
@@ -181,16 +181,16 @@ TEST(what_nodes_always_say_is_no_last_event, struct fixture *f)
     assert_printed(f, "  A node C fail\n");
     assert_null(strstr(f->text, " FAIL "));
 
-    /* A fault that hits them is one. */
+    /* These messages are listed if a fault affects them. */
     text.size = 0;
-    buffer_printf(&text, "# T\ncluster 2\nhold A->B\n%s", waits);
+    buffer_printf(&text, "# T\ncluster 2\nhold A->B\n%s", blocking_steps);
     run_and_report(f, "x.scn", text.data);
     assert_printed(f, "  A->B NEEDJOBS \"q\" #");
     assert_printed(f, "  A->B held #");
     buffer_fini(&text);
 }
 
-TEST(a_terminal_gets_colours, struct fixture *f)
+TEST(terminal_output_is_colored, struct fixture *f)
 {
     f->report.has_colours = true;
     run_and_report(f, "waits.scn", passing);
@@ -200,8 +200,8 @@ TEST(a_terminal_gets_colours, struct fixture *f)
     assert_printed(f, "\033[31m✗\033[0m fails.scn");
 }
 
-/* With the long ID of a job as ID. */
-static const char *without_ids(struct fixture *f)
+/* Returns the report text with each job ID replaced by "ID". */
+static const char *output_without_ids(struct fixture *f)
 {
     output(f);
     for (char *at = f->text; (at = strstr(at, "D-")) != NULL; at++) {
@@ -212,8 +212,8 @@ static const char *without_ids(struct fixture *f)
     return f->text;
 }
 
-/* Only variables that the step mentions are shown. An event has no more than 124 bytes. */
-TEST(a_report_is_complete, struct fixture *f)
+/* The report shows only the variables that the failed step uses, and truncates events to 124 bytes. */
+TEST(failure_report_includes_all_sections, struct fixture *f)
 {
 #define TEN "aaaaaaaaaa"
 
@@ -224,7 +224,7 @@ TEST(a_report_is_complete, struct fixture *f)
         "A> PING " TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN "\n  $long\nA> PING $job\n  nil\n");
     report_end(&f->report, 61000000);
 
-    assert_string_equal(without_ids(f),
+    assert_string_equal(output_without_ids(f),
                         "✗ x.scn  Much.  (2.500 s)\n"
                         "    x.scn:12: A> PING $job\n"
                         "    expected: nil\n"
@@ -256,33 +256,33 @@ TEST(a_report_is_complete, struct fixture *f)
 #undef TEN
 }
 
-/* Who sees the steps wants to know more. A failure says it anyway. */
-TEST(with_steps_a_success_has_its_reasons_too, struct fixture *f)
+/* With --steps, passing scenarios also print diagnoses. A failing scenario prints them only once. */
+TEST(steps_option_prints_diagnoses_on_success, struct fixture *f)
 {
-#define TWICE                                                                                                \
+#define REDELIVERY                                                                                           \
     "# T\ncluster 1 jitter=off\nA> ADDJOB q x 0 RETRY 1\n  $job\nA> GETJOB FROM q\nwait 2s\nA> GETJOB FROM " \
     "q\n"
-#define WHY                                                                                                  \
+#define DIAGNOSIS                                                                                            \
     "    why:      $job was delivered twice: A.1 did not acknowledge the job within\n"                       \
     "              RETRY 1 s, so A requeued it\n"
-    const char *why;
+    const char *diagnosis;
 
-    run_and_report(f, "x.scn", TWICE);
+    run_and_report(f, "x.scn", REDELIVERY);
     assert_string_equal(output(f), "✓ x.scn  T  (2.000 s)\n");
     f->run.steps_out = fopen("/dev/null", "w");
-    run_and_report(f, "y.scn", TWICE);
-    assert_string_equal(output(f), "✓ x.scn  T  (2.000 s)\n✓ y.scn  T  (2.000 s)\n" WHY);
-    run_and_report(f, "z.scn", TWICE "A> PING\n  1\n");
+    run_and_report(f, "y.scn", REDELIVERY);
+    assert_string_equal(output(f), "✓ x.scn  T  (2.000 s)\n✓ y.scn  T  (2.000 s)\n" DIAGNOSIS);
+    run_and_report(f, "z.scn", REDELIVERY "A> PING\n  1\n");
     fclose(f->run.steps_out);
 
-    why = strstr(output(f), "z.scn  T");
-    assert_non_null(why = strstr(why, WHY));
-    assert_null(strstr(why + strlen(WHY), "was delivered twice"));
-#undef TWICE
-#undef WHY
+    diagnosis = strstr(output(f), "z.scn  T");
+    assert_non_null(diagnosis = strstr(diagnosis, DIAGNOSIS));
+    assert_null(strstr(diagnosis + strlen(DIAGNOSIS), "was delivered twice"));
+#undef REDELIVERY
+#undef DIAGNOSIS
 }
 
-TEST(a_step_that_has_something_to_say_is_noted, struct fixture *f)
+TEST(step_output_appears_in_report, struct fixture *f)
 {
     const char *text = "# T\ncluster 1\nfault f = A on PING : close\nA> PING\n  closed\nhits f\nhits f\n";
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Connections that are lost before, during and after a request: which calls are repeated, and how the others
- * fail. */
+/* Tests which calls the client retries, and which errors it returns, when a connection is lost. */
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
@@ -9,13 +8,13 @@
 #define ID       "D-aaaaaaaa-000000000000000000000007-05a1"
 #define ID_REPLY "+" ID "\r\n"
 
-/* One way to call each command. */
+/* The call_* functions each invoke one command with fixed arguments. */
 static int call_addjob(struct disq *client)
 {
     return disq_addjob(client, "q", "x", 1, NULL, NULL);
 }
 
-static int call_addjob_twice_is_fine(struct disq *client)
+static int call_addjob_allow_resend(struct disq *client)
 {
     return disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.allow_resend = true}, NULL);
 }
@@ -29,7 +28,7 @@ static int call_getjob(struct disq *client)
     return rc;
 }
 
-static int end(struct disq *client, int rc)
+static int wait_for_result(struct disq *client, int rc)
 {
     if (rc != 0)
         return rc;
@@ -42,7 +41,7 @@ static const char *const ids[] = {ID};
 #define CALL(name, start)                                                                                    \
     static int call_##name(struct disq *client)                                                              \
     {                                                                                                        \
-        return end(client, disq_##name##_start start);                                                       \
+        return wait_for_result(client, disq_##name##_start start);                                           \
     }
 
 CALL(ackjob, (client, ids, 1))
@@ -63,24 +62,24 @@ CALL(info, (client, NULL))
 CALL(time, (client))
 CALL(command, (client, &(struct disq_bytes){"MONITOR", 7}, 1))
 
-static int call_pause_here(struct disq *client)
+static int call_pause_local(struct disq *client)
 {
-    return end(client, disq_pause_start(client, "q", 0, DISQ_PAUSE_IN, false));
+    return wait_for_result(client, disq_pause_start(client, "q", 0, DISQ_PAUSE_IN, false));
 }
 
-static int call_pause_everywhere(struct disq *client)
+static int call_pause_broadcast(struct disq *client)
 {
-    return end(client, disq_pause_start(client, "q", 0, DISQ_PAUSE_IN, true));
+    return wait_for_result(client, disq_pause_start(client, "q", 0, DISQ_PAUSE_IN, true));
 }
 
 static const struct {
-    int (*make)(struct disq *client);
+    int (*invoke)(struct disq *client);
     const char *request;
     const char *reply;
-    int lost; /* the error after a lost reply. 0: the call is repeated */
+    int loss_error; /* expected error if the reply is lost, or 0 if the call is retried */
 } calls[] = {
     {call_addjob, "ADDJOB q x 5000|", ID_REPLY, DISQ_MAYBE_SENT},
-    {call_addjob_twice_is_fine, "ADDJOB q x 5000|", ID_REPLY, 0},
+    {call_addjob_allow_resend, "ADDJOB q x 5000|", ID_REPLY, 0},
     {call_getjob, "GETJOB FROM mail|", "*-1\r\n", DISQ_CLOSED},
     {call_ackjob, "ACKJOB " ID "|", ":1\r\n", 0},
     {call_fastack, "FASTACK " ID "|", ":1\r\n", 0},
@@ -96,18 +95,18 @@ static const struct {
     {call_qscan, "QSCAN 0|", "*2\r\n$1\r\n0\r\n*0\r\n", 0},
     {call_jscan, "JSCAN 0|", "*2\r\n$1\r\n0\r\n*0\r\n", 0},
     {call_pause, "PAUSE q state|", "+none\r\n", 0},
-    {call_pause_here, "PAUSE q in|", "+in\r\n", DISQ_CLOSED},
-    {call_pause_everywhere, "PAUSE q in bcast|", "+in\r\n", 0},
+    {call_pause_local, "PAUSE q in|", "+in\r\n", DISQ_CLOSED},
+    {call_pause_broadcast, "PAUSE q in bcast|", "+in\r\n", 0},
     {call_info, "INFO|", "$1\r\n#\r\n", 0},
     {call_time, "TIME|", "*2\r\n$1\r\n1\r\n$1\r\n0\r\n", 0},
     {disq_ping, "PING|", "+PONG\r\n", 0},
     {call_command, "MONITOR|", "*0\r\n", DISQ_CLOSED},
 };
 
-enum { CALLS = sizeof(calls) / sizeof(calls[0]) };
+enum { CALL_COUNT = sizeof(calls) / sizeof(calls[0]) };
 
-/* Each call gets a new world and a connected client. */
-static struct client_fixture *begin(void **state)
+/* Recreates the fixture with a connected client, so that each call starts from a clean state. */
+static struct client_fixture *reset_fixture(void **state)
 {
     fixture_teardown(state);
     fixture_setup(state);
@@ -118,161 +117,161 @@ static struct client_fixture *begin(void **state)
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
 
-TEST(a_dead_connection_is_noticed_before_sending)
+TEST(dead_connection_is_detected_before_sending)
 {
-    for (int i = 0; i < CALLS; i++) {
-        struct client_fixture *f = begin(state);
+    for (int i = 0; i < CALL_COUNT; i++) {
+        struct client_fixture *f = reset_fixture(state);
 
         scripted_close_all(f->a);
         scripted_advance(f->world, 1 * SECONDS);
         scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(f->client), 0);
+        assert_int_equal(calls[i].invoke(f->client), 0);
         assert_memory_equal(scripted_requests(f->a), "HELLO|", 6);
         assert_string_equal(scripted_requests(f->a) + 6, calls[i].request);
     }
 }
 
-TEST(a_reset_before_the_first_byte_is_harmless)
+TEST(reset_before_first_byte_is_retried)
 {
-    for (int i = 0; i < CALLS; i++) {
-        struct client_fixture *f = begin(state);
+    for (int i = 0; i < CALL_COUNT; i++) {
+        struct client_fixture *f = reset_fixture(state);
 
         scripted_refuse(f->a, false);
         scripted_accept(f->a);
         scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(f->client), 0);
+        assert_int_equal(calls[i].invoke(f->client), 0);
         assert_string_equal(scripted_requests(f->a) + 6, calls[i].request);
     }
 }
 
-TEST(a_partly_sent_request_may_have_been_executed)
+TEST(partial_send_retries_only_safe_calls)
 {
-    for (int i = 0; i < CALLS; i++) {
-        struct client_fixture *f = begin(state);
+    for (int i = 0; i < CALL_COUNT; i++) {
+        struct client_fixture *f = reset_fixture(state);
 
         scripted_break_after(f->a, 5);
         scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(f->client), calls[i].lost);
-        if (calls[i].lost == 0)
+        assert_int_equal(calls[i].invoke(f->client), calls[i].loss_error);
+        if (calls[i].loss_error == 0)
             assert_string_equal(scripted_requests(f->a) + 6, calls[i].request);
         else
             assert_string_equal(scripted_requests(f->a), "");
     }
 }
 
-static void check_lost_reply(void **state, void (*lose)(struct scripted_server *server))
+static void check_lost_reply(void **state, void (*lose_reply)(struct scripted_server *server))
 {
-    for (int i = 0; i < CALLS; i++) {
-        struct client_fixture *f = begin(state);
+    for (int i = 0; i < CALL_COUNT; i++) {
+        struct client_fixture *f = reset_fixture(state);
         size_t size = strlen(calls[i].request);
         const char *requests = scripted_requests(f->a);
 
-        lose(f->a);
+        lose_reply(f->a);
         scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(f->client), calls[i].lost);
+        assert_int_equal(calls[i].invoke(f->client), calls[i].loss_error);
         assert_memory_equal(requests, calls[i].request, size);
-        if (calls[i].lost != 0) {
+        if (calls[i].loss_error != 0) {
             assert_string_equal(requests + size, "");
             assert_string_not_equal(disq_error_text(f->client), "");
         } else {
             assert_memory_equal(requests + size, "HELLO|", 6);
             assert_string_equal(requests + size + 6, calls[i].request);
         }
-        assert_int_equal(scripted_open_count(f->world), calls[i].lost == 0);
+        assert_int_equal(scripted_open_count(f->world), calls[i].loss_error == 0);
     }
 }
 
-static void lose_by_reset(struct scripted_server *server)
+static void reset_connection(struct scripted_server *server)
 {
     scripted_reset(server);
 }
 
-static void lose_by_end(struct scripted_server *server)
+static void close_before_reply(struct scripted_server *server)
 {
     scripted_cut(server, "");
 }
 
-static void lose_by_cut(struct scripted_server *server)
+static void close_mid_reply(struct scripted_server *server)
 {
     scripted_cut(server, "*");
 }
 
-/* The system says that no way leads to the node any more. */
-static void lose_by_vanishing(struct scripted_server *server)
+/* Loses the reply by making the node's host unreachable. */
+static void make_unreachable(struct scripted_server *server)
 {
     scripted_vanish(server);
 }
 
-TEST(a_node_that_vanishes_may_have_executed_the_request)
+TEST(unreachable_node_retries_only_safe_calls)
 {
-    check_lost_reply(state, lose_by_vanishing);
+    check_lost_reply(state, make_unreachable);
 }
 
-TEST(a_reset_after_the_request_may_have_been_executed)
+TEST(reset_after_request_retries_only_safe_calls)
 {
-    check_lost_reply(state, lose_by_reset);
+    check_lost_reply(state, reset_connection);
 }
 
-TEST(a_connection_closed_without_a_reply)
+TEST(close_before_reply_retries_only_safe_calls)
 {
-    check_lost_reply(state, lose_by_end);
+    check_lost_reply(state, close_before_reply);
 }
 
-TEST(a_connection_closed_within_a_reply)
+TEST(truncated_reply_retries_only_safe_calls)
 {
-    check_lost_reply(state, lose_by_cut);
+    check_lost_reply(state, close_mid_reply);
 }
 
-TEST(no_call_is_repeated_after_an_error_reply)
+TEST(error_reply_is_never_retried)
 {
-    for (int i = 0; i < CALLS; i++) {
-        struct client_fixture *f = begin(state);
-        bool takes_errors = calls[i].make == call_command;
+    for (int i = 0; i < CALL_COUNT; i++) {
+        struct client_fixture *f = reset_fixture(state);
+        bool accepts_error_reply = calls[i].invoke == call_command;
 
         scripted_reply(f->a, "-ERR not now\r\n");
         scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].make(f->client), takes_errors ? 0 : DISQ_ERR);
+        assert_int_equal(calls[i].invoke(f->client), accepts_error_reply ? 0 : DISQ_ERR);
         assert_string_equal(scripted_requests(f->a), calls[i].request);
     }
 }
 
-/* A node that completes the handshake and then accepts no bytes. */
-static ssize_t send_greeting_only(void *ctx, int handle, const void *bytes, size_t size)
+/* Simulates a node that completes the handshake and then resets the connection on every send. */
+static ssize_t send_handshake_only(void *ctx, int handle, const void *bytes, size_t size)
 {
-    static const char greeting[] = "*1\r\n$5\r\nHELLO\r\n";
-    bool is_greeting = size == sizeof(greeting) - 1 && memcmp(bytes, greeting, size) == 0;
+    static const char hello[] = "*1\r\n$5\r\nHELLO\r\n";
+    bool is_hello = size == sizeof(hello) - 1 && memcmp(bytes, hello, size) == 0;
 
-    return is_greeting ? scripted_env(ctx)->send(ctx, handle, bytes, size) : DISQ_RESET;
+    return is_hello ? scripted_env(ctx)->send(ctx, handle, bytes, size) : DISQ_RESET;
 }
 
-TEST(a_request_that_was_never_sent_is_not_maybe_sent)
+TEST(unsent_request_fails_with_closed_error)
 {
-    struct client_fixture *f = begin(state);
+    struct client_fixture *f = reset_fixture(state);
     struct disq_env env = *scripted_env(f->world);
 
-    env.send = send_greeting_only;
-    for (int i = 0; i < CALLS; i++) {
+    env.send = send_handshake_only;
+    for (int i = 0; i < CALL_COUNT; i++) {
         struct disq *client = disq_new(&(struct disq_options){.nodes = "a:1", .env = &env});
-        int rc = calls[i].make(client);
+        int rc = calls[i].invoke(client);
 
         disq_free(client);
         assert_int_equal(rc, DISQ_CLOSED);
     }
 }
 
-/* Only the first request arrives. */
+/* Delivers the initial handshake and the first request, then fails every send except a handshake. */
 static ssize_t send_one_request(void *ctx, int handle, const void *bytes, size_t size)
 {
     return scripted_send_count(ctx) < 2 ? scripted_env(ctx)->send(ctx, handle, bytes, size)
-                                        : send_greeting_only(ctx, handle, bytes, size);
+                                        : send_handshake_only(ctx, handle, bytes, size);
 }
 
-TEST(a_request_that_was_sent_once_is_maybe_sent_whatever_comes_later, struct client_fixture *f)
+TEST(maybe_sent_error_survives_failed_retries, struct client_fixture *f)
 {
     struct disq_env env = *scripted_env(f->world);
     struct disq *client;
@@ -281,15 +280,15 @@ TEST(a_request_that_was_sent_once_is_maybe_sent_whatever_comes_later, struct cli
     client = disq_new(&(struct disq_options){.nodes = "a:1", .env = &env});
     scripted_reset(f->a);
 
-    assert_int_equal(call_addjob_twice_is_fine(client), DISQ_MAYBE_SENT);
+    assert_int_equal(call_addjob_allow_resend(client), DISQ_MAYBE_SENT);
     assert_string_equal(scripted_requests(f->a), "HELLO|ADDJOB q x 5000|HELLO|HELLO|HELLO|");
     disq_free(client);
 }
 
-TEST(a_repeated_getjob_waits_for_the_rest_of_its_timeout)
+TEST(retried_getjob_uses_remaining_timeout)
 {
     const struct disq_getjob_options options = {.timeout_ms = 3000};
-    struct client_fixture *f = begin(state);
+    struct client_fixture *f = reset_fixture(state);
     struct disq_job *job;
 
     scripted_reply_after(f->a, 1 * SECONDS, "-LEAVING This node is leaving\r\n");
@@ -301,11 +300,11 @@ TEST(a_repeated_getjob_waits_for_the_rest_of_its_timeout)
     assert_string_equal(scripted_requests(f->b), "HELLO|GETJOB TIMEOUT 2000 FROM mail|");
 }
 
-/* With 0 the node would wait for ever. */
-TEST(a_repeated_getjob_without_time_left_has_the_shortest_timeout)
+/* The client sends TIMEOUT 1 because TIMEOUT 0 would block indefinitely. */
+TEST(overdue_getjob_retry_uses_minimum_timeout)
 {
     const struct disq_getjob_options options = {.timeout_ms = 1000};
-    struct client_fixture *f = begin(state);
+    struct client_fixture *f = reset_fixture(state);
     struct disq_job *job;
 
     scripted_reply_after(f->a, 1200 * MILLISECONDS, "-LEAVING This node is leaving\r\n");
@@ -315,11 +314,11 @@ TEST(a_repeated_getjob_without_time_left_has_the_shortest_timeout)
     assert_string_equal(scripted_requests(f->b), "HELLO|GETJOB TIMEOUT 1 FROM mail|");
 }
 
-/* The options' timeout plus 1.5 s, from the first time. */
-TEST(a_repeated_getjob_has_the_same_deadline)
+/* The deadline is the GETJOB timeout plus 1.5 s, measured from the first attempt. */
+TEST(retried_getjob_keeps_original_deadline)
 {
     const struct disq_getjob_options options = {.timeout_ms = 3000};
-    struct client_fixture *f = begin(state);
+    struct client_fixture *f = reset_fixture(state);
     struct disq_job *job;
 
     scripted_reply_after(f->a, 1 * SECONDS, "-LEAVING This node is leaving\r\n");
@@ -329,9 +328,9 @@ TEST(a_repeated_getjob_has_the_same_deadline)
     assert_int_equal(fixture_ms(f), 4500);
 }
 
-TEST(an_error_while_waiting_ends_the_call)
+TEST(wait_error_aborts_call)
 {
-    struct client_fixture *f = begin(state);
+    struct client_fixture *f = reset_fixture(state);
 
     scripted_fail_wait(f->world, DISQ_NO_MEMORY);
     assert_int_equal(disq_ping(f->client), DISQ_NO_MEMORY);
@@ -343,24 +342,24 @@ TEST(an_error_while_waiting_ends_the_call)
     assert_string_equal(scripted_requests(f->a), "PING|HELLO|PING|");
 }
 
-TEST(an_error_while_waiting_does_not_suggest_an_unsafe_retry)
+TEST(wait_error_does_not_invite_unsafe_retry)
 {
-    for (int i = 0; i < CALLS; i++) {
-        struct client_fixture *f = begin(state);
-        bool is_safe = calls[i].lost == 0 && calls[i].make != call_addjob_twice_is_fine;
+    for (int i = 0; i < CALL_COUNT; i++) {
+        struct client_fixture *f = reset_fixture(state);
+        bool is_safe = calls[i].loss_error == 0 && calls[i].invoke != call_addjob_allow_resend;
 
         scripted_fail_wait(f->world, DISQ_NO_MEMORY);
 
-        assert_int_equal(calls[i].make(f->client), is_safe                        ? DISQ_NO_MEMORY
-                                                   : calls[i].lost == DISQ_CLOSED ? DISQ_CLOSED
-                                                                                  : DISQ_MAYBE_SENT);
+        assert_int_equal(calls[i].invoke(f->client), is_safe                              ? DISQ_NO_MEMORY
+                                                     : calls[i].loss_error == DISQ_CLOSED ? DISQ_CLOSED
+                                                                                          : DISQ_MAYBE_SENT);
         assert_string_equal(scripted_requests(f->a), calls[i].request);
     }
 }
 
-TEST(the_reply_to_a_cancelled_call_is_not_mixed_up)
+TEST(cancel_closes_connection_with_pending_reply)
 {
-    struct client_fixture *f = begin(state);
+    struct client_fixture *f = reset_fixture(state);
 
     assert_int_equal(disq_ping_start(f->client), 0);
     assert_int_equal(disq_process(f->client), DISQ_AGAIN);

@@ -9,10 +9,9 @@
 
 static const struct row {
     struct bytes input;
-    const char
-        *requests; /* an argument is in parentheses, a request ends with ; and an error starts with ! */
+    const char *requests; /* expected parse: "(arg)" per argument, ";" per request, "!" before an error */
 } rows[] = {
-    /* lines */
+    /* Inline commands */
     {BYTES("PING\r\n"), "(PING);"},
     {BYTES("  PING \t one  \r\n"), "(PING)(one);"},
     {BYTES("PING\r\r\n"), "(PING);"},
@@ -39,7 +38,7 @@ static const struct row {
     {BYTES("PING \"a\"b\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
     {BYTES("PING 'a''b'\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
 
-    /* arrays */
+    /* Multibulk requests */
     {BYTES("*1\r\n$4\r\nPING\r\n"), "(PING);"},
     {BYTES("*2\r\n$4\r\nPING\r\n$5\r\na\r\nb\xff\r\n"), "(PING)(a\r\nb\xff);"},
     {BYTES("*2\r\n$0\r\n\r\n$0\r\n\r\n"), "()();"},
@@ -70,61 +69,61 @@ static const struct row {
     {BYTES("*1\r\n$\r\n"), "!ERR Protocol error: invalid bulk length"},
 };
 
-static void note(struct buffer *notes, const struct bytes *argv, size_t argc)
+static void format_request(struct buffer *parsed, const struct bytes *argv, size_t argc)
 {
     for (size_t i = 0; i < argc; i++) {
-        buffer_add_text(notes, "(");
-        buffer_add(notes, argv[i].data, argv[i].size);
-        buffer_add_text(notes, ")");
+        buffer_add_text(parsed, "(");
+        buffer_add(parsed, argv[i].data, argv[i].size);
+        buffer_add_text(parsed, ")");
     }
-    buffer_add_text(notes, ";");
+    buffer_add_text(parsed, ";");
 }
 
-/* Writes down all requests that can be parsed now, and the error after them. */
-static enum resp_result read_all(struct resp *resp, struct buffer *notes)
+/* Parses all complete requests and appends them to `parsed`, followed by the protocol error, if any. */
+static enum resp_result parse_all(struct resp *resp, struct buffer *parsed)
 {
     const struct bytes *argv;
     enum resp_result result;
     size_t argc;
 
     while ((result = resp_next(resp, &argv, &argc)) == RESP_REQUEST)
-        note(notes, argv, argc);
+        format_request(parsed, argv, argc);
     if (result == RESP_ERROR) {
-        buffer_add_text(notes, "!");
-        buffer_add_text(notes, resp->error);
+        buffer_add_text(parsed, "!");
+        buffer_add_text(parsed, resp->error);
     }
     return result;
 }
 
-/* Feeds the text in pieces, whose sizes a function returns, and writes down the requests. */
-static struct buffer read_in_pieces(struct bytes input, size_t (*piece)(void *ctx), void *ctx)
+/* Feeds `input` to a parser in chunks sized by `chunk_size`. Returns the parsed requests as text. */
+static struct buffer parse_in_chunks(struct bytes input, size_t (*chunk_size)(void *ctx), void *ctx)
 {
     enum resp_result result = RESP_MORE;
-    struct buffer notes = {0};
+    struct buffer parsed = {0};
     struct resp resp = {0};
 
-    for (size_t at = 0, size; at < input.size && result == RESP_MORE; at += size) {
-        size = piece(ctx);
-        size = size < input.size - at ? size : input.size - at;
-        resp_feed(&resp, input.data + at, size);
-        result = read_all(&resp, &notes);
+    for (size_t offset = 0, size; offset < input.size && result == RESP_MORE; offset += size) {
+        size = chunk_size(ctx);
+        size = size < input.size - offset ? size : input.size - offset;
+        resp_feed(&resp, input.data + offset, size);
+        result = parse_all(&resp, &parsed);
     }
     resp_fini(&resp);
-    return notes;
+    return parsed;
 }
 
-static size_t all(void *ctx)
+static size_t whole_input(void *ctx)
 {
     return SIZE_MAX;
 }
 
-static size_t one(void *ctx)
+static size_t single_byte(void *ctx)
 {
     return 1;
 }
 
-/* Returns 1 to 8, by Knuth's random number generator. */
-static size_t a_few(void *ctx)
+/* Returns a pseudorandom number from 1 to 8, using Knuth's linear congruential generator. */
+static size_t random_size(void *ctx)
 {
     uint64_t *seed = ctx;
 
@@ -132,31 +131,31 @@ static size_t a_few(void *ctx)
     return 1 + (size_t)(*seed >> 61);
 }
 
-static void assert_notes(struct buffer notes, struct bytes expected)
+static void assert_parsed(struct buffer parsed, struct bytes expected)
 {
-    struct bytes got = {notes.data, notes.size};
-    bool is_right = bytes_equal(got, expected);
+    struct bytes actual = {parsed.data, parsed.size};
+    bool matches = bytes_equal(actual, expected);
 
-    if (!is_right)
-        print_error("got      %.*s\nexpected %.*s\n", (int)got.size, got.data, (int)expected.size,
+    if (!matches)
+        print_error("got      %.*s\nexpected %.*s\n", (int)actual.size, actual.data, (int)expected.size,
                     expected.data);
-    buffer_fini(&notes);
-    assert_true(is_right);
+    buffer_fini(&parsed);
+    assert_true(matches);
 }
 
-TEST_NO_FIXTURE(requests_are_read_as_disque_does)
+TEST_NO_FIXTURE(parses_requests_like_disque)
 {
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_notes(read_in_pieces(rows[i].input, all, NULL), bytes_of(rows[i].requests));
+        assert_parsed(parse_in_chunks(rows[i].input, whole_input, NULL), bytes_of(rows[i].requests));
 }
 
-TEST_NO_FIXTURE(bytes_may_arrive_one_by_one)
+TEST_NO_FIXTURE(parses_input_byte_by_byte)
 {
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_notes(read_in_pieces(rows[i].input, one, NULL), bytes_of(rows[i].requests));
+        assert_parsed(parse_in_chunks(rows[i].input, single_byte, NULL), bytes_of(rows[i].requests));
 }
 
-/* A row that ends with a request can be followed by any other row. */
+/* Returns true if the row ends with a complete request, so that any other row can follow it in a pipeline. */
 static bool is_complete(const struct row *row)
 {
     size_t size = strlen(row->requests);
@@ -165,13 +164,13 @@ static bool is_complete(const struct row *row)
            memchr(row->input.data, '\0', row->input.size) == NULL;
 }
 
-TEST_NO_FIXTURE(a_pipeline_may_be_cut_anywhere)
+TEST_NO_FIXTURE(parses_pipeline_split_at_random_offsets)
 {
     struct buffer input = {0}, expected = {0};
     uint64_t seed = 7;
 
     for (int count = 0; count < 300;) {
-        const struct row *row = &rows[a_few(&seed) * a_few(&seed) % ARRAY_LEN(rows)];
+        const struct row *row = &rows[random_size(&seed) * random_size(&seed) % ARRAY_LEN(rows)];
 
         if (!is_complete(row))
             continue;
@@ -181,13 +180,13 @@ TEST_NO_FIXTURE(a_pipeline_may_be_cut_anywhere)
     }
 
     for (int i = 0; i < 50; i++)
-        assert_notes(read_in_pieces(buffer_bytes(&input), a_few, &seed), buffer_bytes(&expected));
+        assert_parsed(parse_in_chunks(buffer_bytes(&input), random_size, &seed), buffer_bytes(&expected));
 
     buffer_fini(&input);
     buffer_fini(&expected);
 }
 
-TEST_NO_FIXTURE(a_request_may_have_1048576_arguments)
+TEST_NO_FIXTURE(accepts_maximum_argument_count)
 {
     const struct bytes *argv = NULL;
     struct resp resp = {0};
@@ -203,7 +202,7 @@ TEST_NO_FIXTURE(a_request_may_have_1048576_arguments)
     resp_fini(&resp);
 }
 
-TEST_NO_FIXTURE(arguments_stay_valid_when_the_buffer_moves)
+TEST_NO_FIXTURE(arguments_survive_buffer_reallocation)
 {
     char body[100000];
     const struct bytes *argv;
@@ -228,25 +227,25 @@ TEST_NO_FIXTURE(arguments_stay_valid_when_the_buffer_moves)
     resp_fini(&resp);
 }
 
-TEST_NO_FIXTURE(after_an_error_no_request_is_parsed)
+TEST_NO_FIXTURE(parser_stops_after_error)
 {
     struct resp resp = {0};
-    struct buffer notes = {0};
+    struct buffer parsed = {0};
 
     resp_feed(&resp, "*x\r\n", 4);
-    assert_int_equal(read_all(&resp, &notes), RESP_ERROR);
+    assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
     resp_feed(&resp, "PING\r\n", 6);
 
-    assert_int_equal(read_all(&resp, &notes), RESP_ERROR);
-    buffer_fini(&notes);
+    assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
+    buffer_fini(&parsed);
     resp_fini(&resp);
 }
 
-TEST_NO_FIXTURE(the_memory_of_a_huge_request_is_freed)
+TEST_NO_FIXTURE(large_request_buffers_are_freed)
 {
     char body[100000];
     struct resp resp = {0};
-    struct buffer notes = {0};
+    struct buffer parsed = {0};
 
     memset(body, 'x', sizeof(body));
     resp_feed(&resp, "*2001\r\n$100000\r\n", 16);
@@ -255,35 +254,35 @@ TEST_NO_FIXTURE(the_memory_of_a_huge_request_is_freed)
     for (int i = 0; i < 2000; i++)
         resp_feed(&resp, "$0\r\n\r\n", 6);
 
-    assert_int_equal(read_all(&resp, &notes), RESP_MORE);
+    assert_int_equal(parse_all(&resp, &parsed), RESP_MORE);
     assert_int_equal(resp.in.capacity, 0);
     assert_int_equal(resp.capacity, 0);
-    buffer_fini(&notes);
+    buffer_fini(&parsed);
     resp_fini(&resp);
 }
 
-/* The error in quotes is another one, as its words are unquoted in place. */
-TEST_NO_FIXTURE(bad_input_causes_its_error_again)
+/* For a quoting error, resp_bad_input returns substitute input, because unquoting overwrites the original. */
+TEST_NO_FIXTURE(bad_input_reproduces_same_error)
 {
     static const char *const inputs[] = {"PING\r\n*x\r\nmore", "*1\r\nPING\r\n", "*2\r\n$1\r\na\r\n$-1\r\n",
                                          "PING\r\nPING \"a\\x41\"b\r\n"};
 
     for (size_t i = 0; i < ARRAY_LEN(inputs); i++) {
-        struct resp resp = {0}, again = {0};
-        struct buffer notes = {0}, notes_again = {0};
+        struct resp resp = {0}, replay = {0};
+        struct buffer parsed = {0}, reparsed = {0};
         struct bytes bad;
 
         resp_feed(&resp, inputs[i], strlen(inputs[i]));
-        assert_int_equal(read_all(&resp, &notes), RESP_ERROR);
+        assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
         bad = resp_bad_input(&resp);
-        resp_feed(&again, bad.data, bad.size);
-        assert_int_equal(read_all(&again, &notes_again), RESP_ERROR);
-        assert_string_equal(again.error, resp.error);
-        assert_int_equal(notes_again.size, 1 + strlen(resp.error)); /* no request before it */
-        buffer_fini(&notes);
-        buffer_fini(&notes_again);
+        resp_feed(&replay, bad.data, bad.size);
+        assert_int_equal(parse_all(&replay, &reparsed), RESP_ERROR);
+        assert_string_equal(replay.error, resp.error);
+        assert_int_equal(reparsed.size, 1 + strlen(resp.error)); /* only the error, with no requests */
+        buffer_fini(&parsed);
+        buffer_fini(&reparsed);
         resp_fini(&resp);
-        resp_fini(&again);
+        resp_fini(&replay);
     }
 }
 

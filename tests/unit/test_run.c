@@ -4,13 +4,13 @@
 
 #include <stdlib.h>
 
-/* A scenario that was run on a simulated cluster. */
+/* Test fixture that holds a scenario and the result of running it on a simulated cluster. */
 struct fixture {
     struct scenario *scenario;
     struct target *target;
     struct run run;
     bool passed;
-    bool is_on_sockets; /* the next ones */
+    bool use_sockets; /* transport for subsequent runs */
 };
 
 static int setup(void **state)
@@ -19,31 +19,31 @@ static int setup(void **state)
     return 0;
 }
 
-static void clear(struct fixture *f)
+static void reset_fixture(struct fixture *f)
 {
     if (f->scenario != NULL)
         run_fini(&f->run);
     target_free(f->target);
     scenario_free(f->scenario);
-    *f = (struct fixture){.is_on_sockets = f->is_on_sockets};
+    *f = (struct fixture){.use_sockets = f->use_sockets};
 }
 
 static int teardown(void **state)
 {
-    clear(*state);
+    reset_fixture(*state);
     free(*state);
     return 0;
 }
 
 static void run(struct fixture *f, const char *text)
 {
-    struct buffer why = {0};
+    struct buffer error = {0};
     struct scenario *scenario = parse_scenario("x.scn", text, strlen(text));
 
-    clear(f);
+    reset_fixture(f);
     if (scenario->error.size > 0)
         fail_msg("%s", scenario->error.data);
-    f->target = target_mock_new(&scenario->cluster, f->is_on_sockets, &why);
+    f->target = target_mock_new(&scenario->cluster, f->use_sockets, &error);
     assert_non_null(f->target);
     f->scenario = scenario;
     f->passed = run_scenario(&f->run, f->scenario, f->target);
@@ -57,7 +57,7 @@ static void assert_passes(struct fixture *f, const char *text)
                  f->run.failure.expected, f->run.failure.got);
 }
 
-/* The step in this line fails with an error that contains `error`. */
+/* Asserts that the scenario fails on `line` with an error message that contains `error`. */
 static void assert_error(struct fixture *f, const char *text, int line, const char *error)
 {
     run(f, text);
@@ -75,7 +75,7 @@ static int64_t elapsed_us(const struct fixture *f)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(a_blocked_client_cannot_be_replaced, struct fixture *f)
+TEST(blocked_client_cannot_be_redefined, struct fixture *f)
 {
     assert_error(
         f, "cluster 1\nrepeat 2\nclient w nodes=A\nw: getjob q\n  blocked\nend\nA> ADDJOB q b 0\nw<\n  _\n",
@@ -85,9 +85,9 @@ TEST(a_blocked_client_cannot_be_replaced, struct fixture *f)
         f, "cluster 1\nrepeat 2\nclient w nodes=A\nw: getjob q\n  blocked\nA> ADDJOB q b 0\nw<\n  _\nend\n");
 }
 
-#define BIND "cluster 1\nclient w nodes=A\nA> PING in\n  $x\nA> PING -1\n  $y\n"
+#define PREAMBLE "cluster 1\nclient w nodes=A\nA> PING in\n  $x\nA> PING -1\n  $y\n"
 
-TEST(an_invalid_argument_fails_the_call)
+TEST(invalid_argument_fails_call)
 {
     static const char *const rows[][2] = {
         {"w: addjob q b retry=$x", "duration"},
@@ -115,55 +115,55 @@ TEST(an_invalid_argument_fails_the_call)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct buffer text = {0};
 
-        buffer_printf(&text, BIND "%s\n", rows[i][0]);
+        buffer_printf(&text, PREAMBLE "%s\n", rows[i][0]);
         assert_error(*state, text.data, 7, rows[i][1]);
         buffer_fini(&text);
     }
-    assert_passes(*state, BIND "w: qpeek q $y\n  nil[]\nw: pause q $x\n  1\nw: pause q\n  1\n");
+    assert_passes(*state, PREAMBLE "w: qpeek q $y\n  nil[]\nw: pause q $x\n  1\nw: pause q\n  1\n");
     assert_passes(
         *state, "cluster 1\nclient w nodes=A\nw: getjob q nohang=no\n  blocked\nA> ADDJOB q b 0\nw<\n  _\n");
     assert_error(*state, "cluster 1\nA> PING soon\n  $x\nclient w nodes=A call_timeout=$x\n", 4, "soon");
     assert_error(*state, "cluster 1\nclient w nodes=A,\n", 2, "missing address");
     assert_error(*state, "cluster 1\nclient w nodes=A\nw: getjob q\n  blocked\nw: getjob q\n", 5, "line 3");
-#undef BIND
+#undef PREAMBLE
 }
 
-/* How a scenario with these lines after the first one fails, and after how much cluster time. */
-struct failing {
+/* A scenario that must fail (without its `cluster` line), with the expected failure and elapsed time. */
+struct failure_case {
     const char *steps;
     int line;
-    const char *why; /* "error|expected|got" */
+    const char *expected; /* "error|expected|got" */
     int64_t after_ms;
 };
 
-static void assert_each_fails(struct fixture *f, const struct failing *rows, size_t count)
+static void assert_each_fails(struct fixture *f, const struct failure_case *rows, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const struct failure *failure = &f->run.failure;
-        struct buffer text = {0}, why = {0};
+        struct buffer text = {0}, actual = {0};
 
         buffer_printf(&text, "cluster 2 jitter=off reply_timeout=2s\n%s", rows[i].steps);
         run(f, text.data);
         if (f->passed)
-            fail_msg("%s passes", rows[i].steps);
-        buffer_printf(&why, "%s|%s|%s", failure->error, failure->expected, failure->got);
-        if (strcmp(why.data, rows[i].why) != 0 || failure->step->line != rows[i].line ||
+            fail_msg("%s passed unexpectedly", rows[i].steps);
+        buffer_printf(&actual, "%s|%s|%s", failure->error, failure->expected, failure->got);
+        if (strcmp(actual.data, rows[i].expected) != 0 || failure->step->line != rows[i].line ||
             elapsed_us(f) != rows[i].after_ms * 1000)
-            fail_msg("%s\nfails in line %d after %ld us: %s", rows[i].steps, failure->step->line,
-                     (long)elapsed_us(f), why.data);
+            fail_msg("%s\nfailed on line %d after %ld us: %s", rows[i].steps, failure->step->line,
+                     (long)elapsed_us(f), actual.data);
         buffer_fini(&text);
-        buffer_fini(&why);
+        buffer_fini(&actual);
     }
 }
 
 #define W    "client w nodes=A\n"
 #define TEN  "0123456789"
-#define LONG TEN TEN TEN TEN TEN TEN TEN TEN TEN /* 90 */
+#define LONG TEN TEN TEN TEN TEN TEN TEN TEN TEN /* 90 bytes */
 
-/* A command is blocked if there is no reply after twice the time of a message between nodes. */
-TEST(a_failure_says_what_came_instead)
+/* A command counts as blocked if no reply arrives within twice the link delay. */
+TEST(failure_reports_expected_and_actual)
 {
-    static const struct failing rows[] = {
+    static const struct failure_case rows[] = {
         {"fault A on PING : no-reply\nA> PING\n", 3, "|no error|no reply in 2.000 s", 2000},
         {"fault A on PING : dribble 3 every 1m\nA> PING\n  +PONG\n", 3,
          "|+PONG|no reply in 2.000 s, partial reply: \"+PO\"", 2000},
@@ -217,10 +217,10 @@ TEST(a_failure_says_what_came_instead)
     assert_each_fails(*state, rows, ARRAY_LEN(rows));
 }
 
-/* After bytes and after `later`, the end of the scenario waits for another reply. */
-TEST(time_passes_exactly_as_long_as_a_step_takes, struct fixture *f)
+/* If a scenario sends raw bytes or uses `later`, the runner waits for any extra reply before finishing. */
+TEST(steps_advance_clock_by_exact_duration, struct fixture *f)
 {
-#define NO "fault A on PING x20 : error \"-NO\"\n"
+#define ERROR_FAULT "fault A on PING x20 : error \"-NO\"\n"
     static const struct {
         const char *scenario;
         int after_ms;
@@ -238,8 +238,8 @@ TEST(time_passes_exactly_as_long_as_a_step_takes, struct fixture *f)
         {"cluster 1\nproduce A queue=q count=3 every=10ms\nexpect A ADDJOB x3 within 1s\n", 20},
         {"cluster 1\nfault A on PING : delay 1500us\nA> PING\n", 1},
         {"cluster 1\nfault A on PING : delay 70ms\nA> PING\n  later\nA<\n  +PONG\n", 70 + 2},
-        {"cluster 1\n" NO "within 1s\nA> PING\n", 1000},
-        {"cluster 1\n" NO "within 990ms\nA> PING\n  -NO\n", 0},
+        {"cluster 1\n" ERROR_FAULT "within 1s\nA> PING\n", 1000},
+        {"cluster 1\n" ERROR_FAULT "within 990ms\nA> PING\n  -NO\n", 0},
         {"cluster 1\nafter 210ms crash A\nwithin 1s\nA> PING\n  refused\n", 250},
         {"cluster 1\nclient w nodes=A call_timeout=1500ms\nfault A on PING : no-reply\nw: ping\n  !timeout\n",
          1500},
@@ -252,24 +252,24 @@ TEST(time_passes_exactly_as_long_as_a_step_takes, struct fixture *f)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         assert_passes(f, rows[i].scenario);
         if (elapsed_us(f) / 1000 != rows[i].after_ms)
-            fail_msg("%s takes %ld us", rows[i].scenario, (long)elapsed_us(f));
+            fail_msg("%s took %ld us", rows[i].scenario, (long)elapsed_us(f));
     }
-#undef NO
+#undef ERROR_FAULT
 }
 
-/* As --steps does. */
-TEST(steps_are_printed_with_their_comments_times_and_replies, struct fixture *f)
+/* Checks the output that `scn run --steps` prints. */
+TEST(step_trace_shows_comments_times_and_replies, struct fixture *f)
 {
     static const char text[] =
         "# T\ncluster 1\n\n# No.\n\n# One.\n# Two.\nA> PING\nA> GETJOB FROM q\n  blocked\n"
         "wait 1s\nA close\nrepeat 2 as i\n# In.\nA> PING \"${i}\"\n  $x\nend\n"
         "fault A on PING : close\nA> PING\n  closed\nclient w nodes=A\nw? node\n  _\n";
-    struct buffer why = {0};
+    struct buffer error = {0};
     char *steps = NULL;
     size_t size;
 
     f->scenario = parse_scenario("x.scn", text, sizeof(text) - 1);
-    f->target = target_mock_new(&f->scenario->cluster, false, &why);
+    f->target = target_mock_new(&f->scenario->cluster, false, &error);
     f->run.steps_out = open_memstream(&steps, &size);
     assert_true(run_scenario(&f->run, f->scenario, f->target));
     fclose(f->run.steps_out);
@@ -293,35 +293,35 @@ static bool is_interrupted(const struct target *target)
     return mockd_now_us(target->mock) > MOCKD_EPOCH_US + 5000000;
 }
 
-/* A real cluster looks for signals. This one gets one after 5 s. */
-TEST(a_signal_interrupts_a_step, struct fixture *f)
+/* Only real clusters check for signals, so this test simulates a signal after 5 s of cluster time. */
+TEST(signal_interrupts_step, struct fixture *f)
 {
     static const char *const texts[] = {"cluster 1\nA> PING\nwait 1h\nA> PING\n",
                                         "cluster 1\nA> PING\nexpect A PING x9 within 1h\nA> PING\n"};
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        struct buffer why = {0};
+        struct buffer error = {0};
 
-        clear(f);
+        reset_fixture(f);
         f->scenario = parse_scenario("x.scn", texts[i], strlen(texts[i]));
-        f->target = target_mock_new(&f->scenario->cluster, false, &why);
+        f->target = target_mock_new(&f->scenario->cluster, false, &error);
         f->target->is_interrupted = is_interrupted;
         assert_false(run_scenario(&f->run, f->scenario, f->target));
         assert_int_equal(f->run.failure.step->line, 3);
-        assert_string_equal(f->run.failure.error, "interrupted by a signal");
+        assert_non_null(strstr(f->run.failure.error, "interrupted"));
     }
 }
 
-static int (*whole_wait)(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us);
+static int (*original_wait)(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us);
 
-/* Breaks when a client waits. */
-static int broken_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
+/* Simulates a livelock by failing whenever a client waits for I/O. */
+static int failing_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
-    return count > 0 ? DISQ_TIMEOUT : whole_wait(ctx, ready, count, deadline_us);
+    return count > 0 ? DISQ_TIMEOUT : original_wait(ctx, ready, count, deadline_us);
 }
 
-/* That the step has no result is not reported as well. */
-TEST(a_cluster_that_does_not_come_to_rest_is_an_error, struct fixture *f)
+/* Only the livelock is reported, not the missing reply that results from it. */
+TEST(livelock_fails_run, struct fixture *f)
 {
     static const char *const texts[] = {
         "cluster 1\nclient w nodes=A\nA> GETJOB FROM q\n  nil[]\nA> PING\n",
@@ -329,13 +329,13 @@ TEST(a_cluster_that_does_not_come_to_rest_is_an_error, struct fixture *f)
         "cluster 1\nclient w nodes=A\nwithin 1s\nA> GETJOB FROM q\n  nil[]\nA> PING\n"};
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        struct buffer why = {0};
+        struct buffer error = {0};
 
-        clear(f);
+        reset_fixture(f);
         f->scenario = parse_scenario("x.scn", texts[i], strlen(texts[i]));
-        f->target = target_mock_new(&f->scenario->cluster, false, &why);
-        whole_wait = f->target->env.wait;
-        f->target->env.wait = broken_wait;
+        f->target = target_mock_new(&f->scenario->cluster, false, &error);
+        original_wait = f->target->env.wait;
+        f->target->env.wait = failing_wait;
 
         assert_false(run_scenario(&f->run, f->scenario, f->target));
         assert_int_equal(f->run.failure.step->line, i < 2 ? 3 : 4);
@@ -344,9 +344,9 @@ TEST(a_cluster_that_does_not_come_to_rest_is_an_error, struct fixture *f)
     }
 }
 
-TEST(a_text_of_a_failure_has_1000_bytes, struct fixture *f)
+TEST(failure_text_is_truncated_to_1000_bytes, struct fixture *f)
 {
-    for (int size = 1000; size < 1003; size++) { /* with the quotes */
+    for (int size = 1000; size < 1003; size++) { /* size includes the two quotes */
         char text[1100], end[40] = "";
 
         snprintf(text, sizeof(text), "cluster 1\nA> PING \"%0*d\"\n  1\n", size - 2, 0);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* To which files a recording may be written. test_save.c replays some. */
+/* Tests which files a recording may overwrite. Replaying saved recordings is tested in test_save.c. */
 #include "mockd/serve.h"
 #include "mockd/server/save_file.h"
 #include "tests/support/test.h"
@@ -11,43 +11,43 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct world {
+struct fixture {
     struct mockd *cluster;
-    char dir[PATH_MAX]; /* in which the test runs */
-    char before[PATH_MAX];
+    char dir[PATH_MAX]; /* temporary working directory */
+    char original_dir[PATH_MAX];
 };
 
 static int set_up(void **state)
 {
-    struct world *world = xcalloc(1, sizeof(*world));
+    struct fixture *f = xcalloc(1, sizeof(*f));
 
-    assert_non_null(getcwd(world->before, sizeof(world->before)));
-    strcpy(world->dir, "/tmp/mockd-save-XXXXXX");
-    assert_non_null(mkdtemp(world->dir));
-    assert_int_equal(chdir(world->dir), 0);
+    assert_non_null(getcwd(f->original_dir, sizeof(f->original_dir)));
+    strcpy(f->dir, "/tmp/mockd-save-XXXXXX");
+    assert_non_null(mkdtemp(f->dir));
+    assert_int_equal(chdir(f->dir), 0);
     assert_int_equal(mkdir("folder.scn", 0755), 0);
     close(open("empty.scn", O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
-    world->cluster = mockd_new(&(struct mockd_options){.record = true});
-    *state = world;
+    f->cluster = mockd_new(&(struct mockd_options){.record = true});
+    *state = f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
     static const char *const files[] = {"empty.scn", "mine.scn", "new.scn"};
-    struct world *world = *state;
+    struct fixture *f = *state;
     int rc;
 
-    mockd_free(world->cluster);
+    mockd_free(f->cluster);
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         unlink(files[i]);
     rmdir("folder.scn");
-    rc = chdir(world->before) != 0 || rmdir(world->dir) != 0;
-    free(world);
+    rc = chdir(f->original_dir) != 0 || rmdir(f->dir) != 0;
+    free(f);
     return rc;
 }
 
-static void write_own(const char *path)
+static void create_unrelated_file(const char *path)
 {
     int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
 
@@ -58,36 +58,35 @@ static void write_own(const char *path)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(a_recording_replaces_only_recordings, const struct world *world)
+TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
 {
     static const struct {
-        const char *path, *obstacle; /* NULL: there is none */
+        const char *path, *error; /* error is NULL if saving must succeed */
     } rows[] = {
         {"new.scn", NULL},
-        {"new.scn", NULL}, /* now there is a recording */
+        {"new.scn", NULL}, /* overwrites the previous recording */
         {"empty.scn", NULL},
         {"mine.scn", "file exists and is not a recording"},
         {"folder.scn", "Is a directory"},
         {"none/x.scn", "No such file or directory"},
     };
 
-    write_own("mine.scn");
+    create_unrelated_file("mine.scn");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const char *path = rows[i].path, *obstacle = save_file_check(path);
-        char why[200] = "";
+        const char *path = rows[i].path, *error = save_file_check(path);
+        char expected[200] = "";
 
-        if (rows[i].obstacle != NULL)
-            snprintf(why, sizeof(why), "cannot save %s: %s", path, rows[i].obstacle);
-        assert_string_equal(obstacle != NULL ? obstacle : "none",
-                            rows[i].obstacle != NULL ? rows[i].obstacle : "none");
-        assert_int_equal(mockd_save(world->cluster, path), rows[i].obstacle != NULL ? MOCKD_FAILED : 0);
-        assert_string_equal(mockd_last_message(world->cluster), why);
-        assert_int_equal(mockd_save(world->cluster, "new.scn"), 0);
-        assert_string_equal(mockd_last_message(world->cluster), "");
+        if (rows[i].error != NULL)
+            snprintf(expected, sizeof(expected), "cannot save %s: %s", path, rows[i].error);
+        assert_string_equal(error != NULL ? error : "none", rows[i].error != NULL ? rows[i].error : "none");
+        assert_int_equal(mockd_save(f->cluster, path), rows[i].error != NULL ? MOCKD_FAILED : 0);
+        assert_string_equal(mockd_last_message(f->cluster), expected);
+        assert_int_equal(mockd_save(f->cluster, "new.scn"), 0);
+        assert_string_equal(mockd_last_message(f->cluster), "");
     }
 }
 
-TEST(only_a_cluster_that_is_recorded_can_be_saved)
+TEST(save_requires_recording_enabled)
 {
     struct mockd *cluster = mockd_new(NULL);
 

@@ -15,30 +15,30 @@ static struct scenario *parse(const char *text)
     return scenario;
 }
 
-/* A scenario with an error: its place as LINE:COLUMN, and a text that it contains. */
+/* An invalid scenario, with the expected error location (LINE:COLUMN) and message substring. */
 struct row {
     const char *scenario;
-    const char *place;
+    const char *location;
     const char *text;
 };
 
 static void assert_error(const struct row *row)
 {
-    struct buffer place = {0};
+    struct buffer location = {0};
     struct scenario *scenario;
     size_t size = strlen(row->scenario);
-    char *copy = malloc(size > 0 ? size : 1); /* without a NUL: the sanitizer finds a read past the end */
+    char *copy = malloc(size > 0 ? size : 1); /* unterminated, so that ASan detects overreads */
 
     memcpy(copy, row->scenario, size);
     scenario = parse_scenario("x.scn", copy, size);
     free(copy);
-    buffer_printf(&place, "x.scn:%s: ", row->place);
-    if (!bytes_has_prefix(buffer_bytes(&scenario->error), place.data) ||
-        strstr(scenario->error.data + place.size, row->text) == NULL)
-        fail_msg("%s\nexpected %s%s, got %s", row->scenario, place.data, row->text,
+    buffer_printf(&location, "x.scn:%s: ", row->location);
+    if (!bytes_has_prefix(buffer_bytes(&scenario->error), location.data) ||
+        strstr(scenario->error.data + location.size, row->text) == NULL)
+        fail_msg("%s\nexpected %s%s, got %s", row->scenario, location.data, row->text,
                  buffer_bytes(&scenario->error).data);
     scenario_free(scenario);
-    buffer_fini(&place);
+    buffer_fini(&location);
 }
 
 #define ASSERT_ERRORS(...)                                                                                   \
@@ -48,7 +48,7 @@ static void assert_error(const struct row *row)
             assert_error(&rows[i]);                                                                          \
     } while (0)
 
-TEST_NO_FIXTURE(crlf_tabs_and_a_byte_order_mark_are_allowed)
+TEST_NO_FIXTURE(accepts_crlf_tabs_and_bom)
 {
     struct scenario *s = parse("\xef\xbb\xbf# T\r\ncluster\t2\r\nA>\tPING\r\n\t[1,\r\n\t 2]\r\n\r\n");
 
@@ -62,7 +62,7 @@ TEST_NO_FIXTURE(crlf_tabs_and_a_byte_order_mark_are_allowed)
                    "1:1", "cluster"});
 }
 
-TEST_NO_FIXTURE(errors_in_the_cluster_line_are_found)
+TEST_NO_FIXTURE(rejects_invalid_cluster_line)
 {
     ASSERT_ERRORS({"", "1:1", "cluster"}, {"# T\n", "2:1", "cluster"}, {"A> PING\n", "1:1", "cluster"},
                   {"wait 1s\n", "1:1", "cluster"}, {"cluster 1\ncluster 1\n", "2:1", "only one"},
@@ -80,7 +80,7 @@ TEST_NO_FIXTURE(errors_in_the_cluster_line_are_found)
                   {"cluster 2 config.hz\n", "1:11", "hz"}, {"cluster 2 seed\n", "1:11", "seed"});
 }
 
-TEST_NO_FIXTURE(a_file_may_be_no_scenario)
+TEST_NO_FIXTURE(rejects_non_scenario_file)
 {
     ASSERT_ERRORS({"# Title\n\n**Text** that\ngoes on\n  x\n\ncluster 3\nfoo\n", "3:1", "cluster"},
                   {"\x7f"
@@ -89,7 +89,7 @@ TEST_NO_FIXTURE(a_file_may_be_no_scenario)
                   {" cluster 3\nA> SHOW $B.id\nfoo\n", "1:2", "indented"});
 }
 
-TEST_NO_FIXTURE(unknown_steps_are_found)
+TEST_NO_FIXTURE(rejects_unknown_steps)
 {
     ASSERT_ERRORS({"cluster 3\npartiton A | B\n", "2:1", "mean partition?"},
                   {"cluster 1\nwiat 1s\n", "2:1", "mean wait?"}, {"claster 1\n", "1:1", "mean cluster?"},
@@ -105,7 +105,7 @@ TEST_NO_FIXTURE(unknown_steps_are_found)
                   {"cluster 1\nA>> \"x\"\n 1\n", "3:2", "indented"});
 }
 
-TEST_NO_FIXTURE(errors_in_steps_on_nodes_are_found)
+TEST_NO_FIXTURE(rejects_invalid_node_steps)
 {
     ASSERT_ERRORS(
         {"cluster 2\nC> PING\n", "2:1", "node 'C'"},
@@ -128,7 +128,7 @@ TEST_NO_FIXTURE(errors_in_steps_on_nodes_are_found)
         {"cluster 1\nA> PING\n  blocked\n  closed\n", "3:3", "blocked"});
 }
 
-TEST_NO_FIXTURE(errors_in_values_are_found)
+TEST_NO_FIXTURE(rejects_invalid_values)
 {
     ASSERT_ERRORS({"cluster 1\nfault A : reply [1, x]\n", "2:21", "x"},
                   {"cluster 1\nfault A : reply '[1, x]'\n", "2:22", "x"},
@@ -137,14 +137,14 @@ TEST_NO_FIXTURE(errors_in_values_are_found)
                   {"cluster 1\nfault A : reply [1, $x]\n", "2:21", "$x"});
 }
 
-TEST_NO_FIXTURE(errors_in_durations_are_found)
+TEST_NO_FIXTURE(rejects_invalid_durations)
 {
     ASSERT_ERRORS({"cluster 1\nwait 5\n", "2:6", "unit"}, {"cluster 1\ncrash A for 5\n", "2:13", "unit"},
                   {"cluster 1\nwait\n", "2:5", "duration"}, {"cluster 1\nwait 5s 6s\n", "2:9", "6s"},
                   {"cluster 1\nwithin x\nA> PING\n", "2:8", "duration"});
 }
 
-TEST_NO_FIXTURE(within_needs_a_command_whose_reply_can_match)
+TEST_NO_FIXTURE(within_requires_command_with_matchable_reply)
 {
     struct scenario *s = parse("cluster 1\nwithin 2s\n\n# comment\nA> PING\n  +PONG\n");
 
@@ -158,7 +158,7 @@ TEST_NO_FIXTURE(within_needs_a_command_whose_reply_can_match)
                   {"cluster 1\nwithin 1s\nA> PING\n  nothing\n", "2:1", "nothing"});
 }
 
-TEST_NO_FIXTURE(a_misspelt_name_is_found_if_nothing_else_uses_it)
+TEST_NO_FIXTURE(detects_typo_in_unused_variable)
 {
     ASSERT_ERRORS({"cluster 1\nA> PING\n  [x, $job]\nA> PING $job\n", "3:4", "x"});
     ASSERT_ERRORS({"cluster 1\nA> PING\n  $job\nA> PING\n  [1, $jbo]\nA> PING $job\n", "5:7", "mean $job?"});
@@ -170,13 +170,13 @@ TEST_NO_FIXTURE(a_misspelt_name_is_found_if_nothing_else_uses_it)
         parse("cluster 1\nA> PING\n  $job12\nA> PING\n  $job21\nA> PING\n  $job_a\nA> PING\n  $job_b\n"));
 }
 
-TEST_NO_FIXTURE(a_step_of_mockd_may_have_variables_anywhere)
+TEST_NO_FIXTURE(cluster_steps_accept_variables_anywhere)
 {
     scenario_free(parse("cluster 2\nA> PING A\n  $a\ncrash $a\nrestart $a for 1s\npartition $a | B\n"
                         "hold A:${a}\nfault $a on PING : close\nexpect $a PING _\n"));
 }
 
-TEST_NO_FIXTURE(names_in_a_repeat_are_unbound_at_its_end)
+TEST_NO_FIXTURE(repeat_variables_are_scoped_to_loop)
 {
     struct scenario *s =
         parse("cluster 1\nrepeat 3 as i\nrepeat 2\nA> PING ${i}\n  $x\nend\nend\nA> PING\n  $x\n");
@@ -190,10 +190,10 @@ TEST_NO_FIXTURE(names_in_a_repeat_are_unbound_at_its_end)
                   {"cluster 1\nrepeat 2 as i\nend\nA> PING $i\n", "4:9", "$i"});
 }
 
-TEST_NO_FIXTURE(errors_in_repeats_are_found)
+TEST_NO_FIXTURE(rejects_invalid_repeat_blocks)
 {
     struct buffer deep = {0};
-    struct row row = {.place = "34:1", .text = "32"};
+    struct row row = {.location = "34:1", .text = "32"};
 
     ASSERT_ERRORS(
         {"cluster 1\nrepeat 2\n  A> PING\n    +PONG\nend\n", "3:3", "not indented"},
@@ -217,7 +217,7 @@ TEST_NO_FIXTURE(errors_in_repeats_are_found)
 
 #define CLIENT "cluster 1\nclient w nodes=A\n"
 
-TEST_NO_FIXTURE(errors_in_steps_on_clients_are_found)
+TEST_NO_FIXTURE(rejects_invalid_client_steps)
 {
     ASSERT_ERRORS({"cluster 1\nclient\n", "2:7", "name"}, {"cluster 1\nclient W\n", "2:8", "name"},
                   {"cluster 1\nclient 1w\n", "2:8", "name"}, {"cluster 1\nclient wait\n", "2:8", "step"},
@@ -230,12 +230,12 @@ TEST_NO_FIXTURE(errors_in_steps_on_clients_are_found)
                   {CLIENT "w: ping\n  closed\n", "4:3", "closed"});
 }
 
-TEST_NO_FIXTURE(a_comment_may_follow_a_step)
+TEST_NO_FIXTURE(accepts_trailing_comments)
 {
     scenario_free(
         parse("cluster 2 seed=7 # a\nclient w nodes=A # b\nrepeat 2 as i # c\nwait 1s # d\nend # e\n"
               "crash A # f\nA>> \"PING\" # g\nA< # h\n  +PONG\nw? node # i\n  nil\nA close # j\n"));
-    /* A command and a reply may have a #. */
+    /* In a command or an expected reply, # does not start a comment. */
     ASSERT_ERRORS({"cluster 1\nA> PING # \"a\n", "2:11", "quote"},
                   {"cluster 1\nA> PING\n  1 # a\n", "3:5", "value"});
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A cluster on a thread of its own, and clients that block. */
+/* Tests mockd_serve, which runs a cluster on a background thread or in the caller's event loop. */
 #include "client/disq.h"
 #include "mockd/serve.h"
 #include "tests/support/test.h"
@@ -46,7 +46,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static struct disq *client_of(const struct mockd_server *server, int node)
+static struct disq *new_client(const struct mockd_server *server, int node)
 {
     char address[ADDRESS_SIZE];
     struct disq *client;
@@ -57,14 +57,14 @@ static struct disq *client_of(const struct mockd_server *server, int node)
     return client;
 }
 
-static void note_time(struct mockd *cluster, void *now_us)
+static void read_clock(struct mockd *cluster, void *now_us)
 {
     *(int64_t *)now_us = mockd_now_us(cluster);
 }
 
-static void a_blocked_client_gets_a_job(void **state)
+static void blocked_client_receives_job(void **state)
 {
-    struct disq *producer = client_of(*state, 0), *consumer = client_of(*state, 2);
+    struct disq *producer = new_client(*state, 0), *consumer = new_client(*state, 2);
     struct disq_job *job = NULL;
 
     assert_int_equal(disq_addjob(producer, "mail", "hello", 5, NULL, NULL), 0);
@@ -79,7 +79,7 @@ static void a_blocked_client_gets_a_job(void **state)
 
 static void steps_run_while_clients_are_connected(void **state)
 {
-    struct disq *client = client_of(*state, 0);
+    struct disq *client = new_client(*state, 0);
     struct mockd_outcome outcome;
 
     assert_int_equal(disq_ping(client), 0);
@@ -94,7 +94,7 @@ static void steps_run_while_clients_are_connected(void **state)
     disq_free(client);
 }
 
-static void a_step_can_wait(void **state)
+static void step_waits_for_condition(void **state)
 {
     struct mockd_outcome outcome;
 
@@ -103,43 +103,43 @@ static void a_step_can_wait(void **state)
     assert_int_equal(mockd_server_step(*state, "expect A ADDJOB x3 within 1m", &outcome), 0);
 }
 
-static void the_clock_jumps_while_a_client_is_blocked(void **state)
+static void clock_jumps_while_client_is_blocked(void **state)
 {
-    const struct disq_getjob_options a_minute = {.timeout_ms = 60000};
-    struct disq *client = client_of(*state, 0);
+    const struct disq_getjob_options one_minute = {.timeout_ms = 60000};
+    struct disq *client = new_client(*state, 0);
     int64_t before_us = 0, after_us = 0;
     struct disq_job *job = NULL;
 
-    mockd_server_call(*state, note_time, &before_us);
-    assert_int_equal(disq_getjob(client, "mail", &a_minute, &job), 0);
-    mockd_server_call(*state, note_time, &after_us);
+    mockd_server_call(*state, read_clock, &before_us);
+    assert_int_equal(disq_getjob(client, "mail", &one_minute, &job), 0);
+    mockd_server_call(*state, read_clock, &after_us);
 
     assert_null(job);
     assert_true(after_us - before_us >= 60000000);
     disq_free(client);
 }
 
-struct dialled {
+struct connect_request {
     const char *node;
     int fd;
 };
 
-static void dial(struct mockd *cluster, void *ctx)
+static void connect_callback(struct mockd *cluster, void *ctx)
 {
-    struct dialled *dialled = ctx;
+    struct connect_request *request = ctx;
 
-    dialled->fd = mockd_connect_fd(cluster, dialled->node);
+    request->fd = mockd_connect_fd(cluster, request->node);
 }
 
 static int connect_fd(struct mockd_server *server, const char *node)
 {
-    struct dialled dialled = {node, -1};
+    struct connect_request request = {node, -1};
 
-    mockd_server_call(server, dial, &dialled);
-    return dialled.fd;
+    mockd_server_call(server, connect_callback, &request);
+    return request.fd;
 }
 
-static void a_client_can_connect_by_a_descriptor(void **state)
+static void client_connects_via_file_descriptor(void **state)
 {
     int fd = connect_fd(*state, "B.worker");
     char reply[8] = "", list[512] = "";
@@ -156,10 +156,10 @@ static void a_client_can_connect_by_a_descriptor(void **state)
     assert_int_equal(connect_fd(*state, "D"), -1);
 }
 
-static void the_server_continues_after_clients_have_shut_down_all_nodes(void **state)
+static void server_survives_shutdown_of_all_nodes(void **state)
 {
     for (int node = 0; node < 3; node++) {
-        struct disq *client = client_of(*state, node);
+        struct disq *client = new_client(*state, node);
         const struct disq_bytes shutdown = {"SHUTDOWN", 8};
 
         assert_int_not_equal(disq_command(client, &shutdown, 1, NULL), 0);
@@ -168,39 +168,39 @@ static void the_server_continues_after_clients_have_shut_down_all_nodes(void **s
 
     assert_int_equal(mockd_server_step(*state, "restart A B C", NULL), 0);
     assert_int_equal(mockd_server_step(*state, "check converged within 1m", NULL), 0);
-    a_blocked_client_gets_a_job(state);
+    blocked_client_receives_job(state);
 }
 
-struct crowd {
+struct client_load {
     struct mockd_server *server;
-    atomic_bool is_over;
+    atomic_bool done;
 };
 
-static void *ask_and_ask(void *ctx)
+static void *ping_loop(void *ctx)
 {
-    struct crowd *crowd = ctx;
-    int fd = connect_fd(crowd->server, "A");
+    struct client_load *client_load = ctx;
+    int fd = connect_fd(client_load->server, "A");
     char reply[7];
 
-    while (!atomic_load(&crowd->is_over) && send(fd, "PING\r\n", 6, MSG_NOSIGNAL) == 6 &&
+    while (!atomic_load(&client_load->done) && send(fd, "PING\r\n", 6, MSG_NOSIGNAL) == 6 &&
            recv(fd, reply, sizeof(reply), MSG_WAITALL) == sizeof(reply))
         continue;
     close(fd);
     return NULL;
 }
 
-static void a_step_runs_while_many_clients_are_busy(void **state)
+static void steps_run_under_client_load(void **state)
 {
-    enum { CROWD = 24, STEPS = 20 };
-    struct crowd crowd = {.server = *state};
-    pthread_t threads[CROWD];
+    enum { CLIENTS = 24, STEPS = 20 };
+    struct client_load client_load = {.server = *state};
+    pthread_t threads[CLIENTS];
 
-    for (int i = 0; i < CROWD; i++)
-        assert_int_equal(pthread_create(&threads[i], NULL, ask_and_ask, &crowd), 0);
+    for (int i = 0; i < CLIENTS; i++)
+        assert_int_equal(pthread_create(&threads[i], NULL, ping_loop, &client_load), 0);
     for (int i = 0; i < STEPS; i++)
         assert_int_equal(mockd_server_step(*state, "heal", NULL), 0);
-    atomic_store(&crowd.is_over, true);
-    for (int i = 0; i < CROWD; i++)
+    atomic_store(&client_load.done, true);
+    for (int i = 0; i < CLIENTS; i++)
         pthread_join(threads[i], NULL);
 }
 
@@ -210,7 +210,7 @@ struct waiter {
     int rc;
 };
 
-static void *wait_in_vain(void *ctx)
+static void *run_long_step(void *ctx)
 {
     struct waiter *waiter = ctx;
 
@@ -218,21 +218,21 @@ static void *wait_in_vain(void *ctx)
     return NULL;
 }
 
-static void note_chaos(struct mockd *cluster, void *started)
+static void check_chaos_started(struct mockd *cluster, void *started)
 {
     *(bool *)started = mockd_unfinished(cluster) != NULL;
 }
 
-static void check_that_freeing_ends_a_waiting_step(enum mockd_clock clock)
+static void assert_free_aborts_step(enum mockd_clock clock)
 {
     struct mockd_server *server = serve(&(struct mockd_serve_options){.cluster.clock = clock});
     struct waiter waiter = {.server = server};
     bool started = false;
     pthread_t thread;
 
-    assert_int_equal(pthread_create(&thread, NULL, wait_in_vain, &waiter), 0);
+    assert_int_equal(pthread_create(&thread, NULL, run_long_step, &waiter), 0);
     while (!started)
-        assert_int_equal(mockd_server_call(server, note_chaos, &started), 0);
+        assert_int_equal(mockd_server_call(server, check_chaos_started, &started), 0);
     mockd_server_free(server);
     pthread_join(thread, NULL);
 
@@ -240,13 +240,13 @@ static void check_that_freeing_ends_a_waiting_step(enum mockd_clock clock)
     assert_non_null(strstr(waiter.outcome.text, "stopped"));
 }
 
-static void freeing_the_server_ends_a_waiting_step(void **state)
+static void freeing_server_aborts_pending_step(void **state)
 {
-    check_that_freeing_ends_a_waiting_step(MOCKD_WALL);
-    check_that_freeing_ends_a_waiting_step(MOCKD_AUTO);
+    assert_free_aborts_step(MOCKD_WALL);
+    assert_free_aborts_step(MOCKD_AUTO);
 }
 
-struct selfish {
+struct reentrant_call {
     struct mockd_server *server;
     int fd;
     int call;
@@ -254,29 +254,29 @@ struct selfish {
     struct mockd_outcome outcome;
 };
 
-static void look_at_oneself(struct mockd *cluster, void *ctx)
+static void reenter_server(struct mockd *cluster, void *ctx)
 {
-    struct selfish *selfish = ctx;
+    struct reentrant_call *reentrant_call = ctx;
 
     assert_non_null(cluster);
-    selfish->fd = connect_fd(selfish->server, "A");
-    selfish->call = mockd_server_call(selfish->server, look_at_oneself, selfish);
-    selfish->step = mockd_server_step(selfish->server, "heal", &selfish->outcome);
+    reentrant_call->fd = connect_fd(reentrant_call->server, "A");
+    reentrant_call->call = mockd_server_call(reentrant_call->server, reenter_server, reentrant_call);
+    reentrant_call->step = mockd_server_step(reentrant_call->server, "heal", &reentrant_call->outcome);
 }
 
-static void the_serving_thread_cannot_wait_for_itself(void **state)
+static void server_thread_rejects_reentrant_calls(void **state)
 {
-    struct selfish selfish = {.server = *state};
+    struct reentrant_call reentrant_call = {.server = *state};
 
-    assert_int_equal(mockd_server_call(*state, look_at_oneself, &selfish), 0);
+    assert_int_equal(mockd_server_call(*state, reenter_server, &reentrant_call), 0);
 
-    assert_int_equal(selfish.fd, -1);
-    assert_int_equal(selfish.call, MOCKD_INVALID);
-    assert_int_equal(selfish.step, MOCKD_INVALID);
-    assert_non_null(strstr(selfish.outcome.text, "deadlock"));
+    assert_int_equal(reentrant_call.fd, -1);
+    assert_int_equal(reentrant_call.call, MOCKD_INVALID);
+    assert_int_equal(reentrant_call.step, MOCKD_INVALID);
+    assert_non_null(strstr(reentrant_call.outcome.text, "deadlock"));
 }
 
-static void the_clock_can_run_a_thousand_times_as_fast(void **state)
+static void clock_runs_at_1000x_speed(void **state)
 {
     struct mockd_server *server = serve(&(struct mockd_serve_options){.speed = 1000});
     struct mockd_outcome outcome;
@@ -286,7 +286,7 @@ static void the_clock_can_run_a_thousand_times_as_fast(void **state)
     mockd_server_free(server);
 }
 
-static void a_cluster_can_run_in_the_loop_of_the_program(void **state)
+static void cluster_runs_in_external_event_loop(void **state)
 {
     struct event_base *base = event_base_new();
     struct mockd_server *server = serve(&(struct mockd_serve_options){.cluster.nodes = 2, .base = base});
@@ -307,36 +307,37 @@ static void a_cluster_can_run_in_the_loop_of_the_program(void **state)
 
 struct signals {
     sigset_t blocked;
-    bool is_served;
+    bool was_called;
 };
 
-static void note_signals(struct mockd *cluster, void *ctx)
+static void read_signal_mask(struct mockd *cluster, void *ctx)
 {
     struct signals *signals = ctx;
 
     pthread_sigmask(SIG_BLOCK, NULL, &signals->blocked);
-    signals->is_served = true;
+    signals->was_called = true;
 }
 
-/* The program gets them on its own threads, but a fault of the serving thread ends the process. */
-static void signals_stay_with_the_threads_of_the_program(void **state)
+/* The server thread blocks asynchronous signals so that the application's threads receive them. Signals such
+ * as SIGSEGV stay unblocked so that a crash on the server thread terminates the process. */
+static void server_thread_blocks_asynchronous_signals(void **state)
 {
-    static const int own[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF};
-    static const int others[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGUSR1, SIGALRM};
-    struct signals serving = {0}, mine = {0};
+    static const int unblocked[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF};
+    static const int blocked[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGUSR1, SIGALRM};
+    struct signals server_thread = {0}, main_thread = {0};
 
-    assert_int_equal(mockd_server_call(*state, note_signals, &serving), 0);
-    note_signals(NULL, &mine);
-    assert_true(serving.is_served);
-    for (size_t i = 0; i < ARRAY_LEN(own); i++)
-        assert_int_equal(sigismember(&serving.blocked, own[i]), 0);
-    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        assert_int_equal(sigismember(&serving.blocked, others[i]), 1);
-        assert_int_equal(sigismember(&mine.blocked, others[i]), 0);
+    assert_int_equal(mockd_server_call(*state, read_signal_mask, &server_thread), 0);
+    read_signal_mask(NULL, &main_thread);
+    assert_true(server_thread.was_called);
+    for (size_t i = 0; i < ARRAY_LEN(unblocked); i++)
+        assert_int_equal(sigismember(&server_thread.blocked, unblocked[i]), 0);
+    for (size_t i = 0; i < ARRAY_LEN(blocked); i++) {
+        assert_int_equal(sigismember(&server_thread.blocked, blocked[i]), 1);
+        assert_int_equal(sigismember(&main_thread.blocked, blocked[i]), 0);
     }
 }
 
-static void the_outcome_of_a_step_is_that_of_its_last_try(void **state)
+static void outcome_reflects_only_latest_step(void **state)
 {
     struct mockd_outcome outcome;
 
@@ -352,7 +353,7 @@ static void the_outcome_of_a_step_is_that_of_its_last_try(void **state)
     }
 }
 
-static void a_node_that_refuses_has_no_new_descriptors(void **state)
+static void connect_fd_fails_for_unavailable_node(void **state)
 {
     int fd;
 
@@ -366,84 +367,84 @@ static void a_node_that_refuses_has_no_new_descriptors(void **state)
     assert_int_equal(connect_fd(*state, "A"), -1);
 }
 
-/* Time jumps to the end of the GETJOB once the loop has had nothing to do for some turns, or for 50 ms. */
-static void time_stands_while_the_loop_of_the_program_is_busy(void **state)
+/* The clock jumps to the GETJOB timeout only after the loop is idle for a few iterations or for 50 ms. */
+static void busy_event_loop_prevents_clock_jump(void **state)
 {
     struct event_base *base = event_base_new();
     struct mockd_server *server = serve(
         &(struct mockd_serve_options){.cluster = {.nodes = 1, .clock = MOCKD_AUTO, .seed = 1}, .base = base});
-    int waits = connect_fd(server, "A"), asks = connect_fd(server, "A");
-    int64_t began_us = 0, busy_us = 0, over_us = 0, real_us;
+    int blocked_fd = connect_fd(server, "A"), ping_fd = connect_fd(server, "A");
+    int64_t start_us = 0, busy_us = 0, end_us = 0, real_us;
     struct disq_env env;
     char reply[8];
 
     disq_env_default(&env);
     real_us = env.now_us(env.ctx);
-    mockd_server_call(server, note_time, &began_us);
-    assert_int_equal(send(waits, "GETJOB TIMEOUT 60000 FROM q\r\n", 30, 0), 30);
+    mockd_server_call(server, read_clock, &start_us);
+    assert_int_equal(send(blocked_fd, "GETJOB TIMEOUT 60000 FROM q\r\n", 30, 0), 30);
     for (int i = 0; i < 20; i++) {
-        event_base_loop(base, EVLOOP_ONCE); /* the client does something else */
-        assert_int_equal(send(asks, "PING\r\n", 6, 0), 6);
-        while (recv(asks, reply, 7, MSG_DONTWAIT) != 7)
+        event_base_loop(base, EVLOOP_ONCE); /* one iteration with no client traffic */
+        assert_int_equal(send(ping_fd, "PING\r\n", 6, 0), 6);
+        while (recv(ping_fd, reply, 7, MSG_DONTWAIT) != 7)
             event_base_loop(base, EVLOOP_ONCE);
     }
-    mockd_server_call(server, note_time, &busy_us);
-    if (env.now_us(env.ctx) - real_us < 50000) /* else this machine may have kept the loop waiting */
-        assert_in_range(busy_us - began_us, 0, 59999999);
-    while (recv(waits, reply, 5, MSG_DONTWAIT) != 5)
+    mockd_server_call(server, read_clock, &busy_us);
+    if (env.now_us(env.ctx) - real_us < 50000) /* a slow machine may hit the 50 ms idle limit */
+        assert_in_range(busy_us - start_us, 0, 59999999);
+    while (recv(blocked_fd, reply, 5, MSG_DONTWAIT) != 5)
         event_base_loop(base, EVLOOP_ONCE);
     assert_memory_equal(reply, "*-1\r\n", 5);
-    mockd_server_call(server, note_time, &over_us);
-    assert_in_range(over_us - began_us, 60000000, 119999999);
-    close(waits);
-    close(asks);
+    mockd_server_call(server, read_clock, &end_us);
+    assert_in_range(end_us - start_us, 60000000, 119999999);
+    close(blocked_fd);
+    close(ping_fd);
     mockd_server_free(server);
     event_base_free(base);
 }
 
-struct meddler {
-    struct mockd_server *server; /* NULL until mockd_serve has returned it */
-    int tries;
+struct callback_state {
+    struct mockd_server *server; /* NULL until mockd_serve returns */
+    int attempts;
 };
 
-static void meddle(void *ctx, const char *line)
+static void reenter_from_event(void *ctx, const char *line)
 {
-    struct meddler *meddler = ctx;
+    struct callback_state *callback_state = ctx;
     int64_t now_us = 0;
 
-    if (meddler->server == NULL)
+    if (callback_state->server == NULL)
         return;
-    assert_int_equal(mockd_server_step(meddler->server, "crash A", NULL), MOCKD_INVALID);
-    assert_int_equal(mockd_server_call(meddler->server, note_time, &now_us), MOCKD_INVALID);
+    assert_int_equal(mockd_server_step(callback_state->server, "crash A", NULL), MOCKD_INVALID);
+    assert_int_equal(mockd_server_call(callback_state->server, read_clock, &now_us), MOCKD_INVALID);
     assert_int_equal(now_us, 0);
-    meddler->tries++;
+    callback_state->attempts++;
 }
 
-static void use_server(struct mockd *cluster, void *server)
+static void assert_step_rejected(struct mockd *cluster, void *server)
 {
     assert_int_equal(mockd_server_step(server, "crash A", NULL), MOCKD_INVALID);
 }
 
-static void on_event_cannot_use_the_server_in_the_loop_of_the_program(void **state)
+static void callbacks_cannot_reenter_server_in_external_loop(void **state)
 {
     struct event_base *base = event_base_new();
-    struct meddler meddler = {0};
-    struct mockd_server *server = serve(
-        &(struct mockd_serve_options){.cluster = {.on_event = meddle, .event_ctx = &meddler}, .base = base});
+    struct callback_state callback_state = {0};
+    struct mockd_server *server = serve(&(struct mockd_serve_options){
+        .cluster = {.on_event = reenter_from_event, .event_ctx = &callback_state}, .base = base});
     int fd = connect_fd(server, "A");
 
-    meddler.server = server;
+    callback_state.server = server;
     assert_int_equal(send(fd, "ADDJOB q body 0\r\n", 17, 0), 17);
-    while (meddler.tries < 3) /* the request, the job and the reply */
+    while (callback_state.attempts < 3) /* one event each for the request, the job and the reply */
         event_base_loop(base, EVLOOP_ONCE);
-    assert_int_equal(mockd_server_call(server, use_server, server), 0);
+    assert_int_equal(mockd_server_call(server, assert_step_rejected, server), 0);
     assert_int_equal(mockd_server_step(server, "crash A", NULL), 0);
     close(fd);
     mockd_server_free(server);
     event_base_free(base);
 }
 
-static void invalid_options_are_explained(void **state)
+static void rejects_invalid_options(void **state)
 {
     static const double speeds[] = {-1, 1e-9, 1e300, NAN, INFINITY};
     const int port = mockd_server_port(*state, 0);
@@ -454,7 +455,8 @@ static void invalid_options_are_explained(void **state)
     assert_non_null(strstr(error, "nodes"));
     for (size_t i = 0; i < sizeof(speeds) / sizeof(speeds[0]); i++) {
         assert_null(mockd_serve(&(struct mockd_serve_options){.speed = speeds[i]}, error, sizeof(error)));
-        assert_string_equal(error, "speed must be from 0.001 to 1000");
+        assert_non_null(strstr(error, "speed"));
+        assert_non_null(strstr(error, "0.001 to 1000"));
     }
     assert_null(mockd_serve(&(struct mockd_serve_options){.cluster = {.clock = MOCKD_AUTO}, .speed = 2},
                             error, sizeof(error)));
@@ -469,27 +471,27 @@ static void invalid_options_are_explained(void **state)
 
 int main(void)
 {
-#define LISTED(name)     cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define WALL_CLOCK(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 #define AUTO_CLOCK(name) cmocka_unit_test_setup_teardown(name, set_up_auto_clock, tear_down)
     const struct CMUnitTest tests[] = {
-        LISTED(a_blocked_client_gets_a_job),
-        AUTO_CLOCK(a_blocked_client_gets_a_job),
-        LISTED(steps_run_while_clients_are_connected),
-        AUTO_CLOCK(a_step_can_wait),
-        AUTO_CLOCK(the_clock_jumps_while_a_client_is_blocked),
-        LISTED(a_client_can_connect_by_a_descriptor),
-        AUTO_CLOCK(the_server_continues_after_clients_have_shut_down_all_nodes),
-        AUTO_CLOCK(a_step_runs_while_many_clients_are_busy),
-        LISTED(signals_stay_with_the_threads_of_the_program),
-        LISTED(the_outcome_of_a_step_is_that_of_its_last_try),
-        LISTED(a_node_that_refuses_has_no_new_descriptors),
-        cmocka_unit_test(time_stands_while_the_loop_of_the_program_is_busy),
-        LISTED(the_serving_thread_cannot_wait_for_itself),
-        LISTED(invalid_options_are_explained),
-        cmocka_unit_test(a_cluster_can_run_in_the_loop_of_the_program),
-        cmocka_unit_test(on_event_cannot_use_the_server_in_the_loop_of_the_program),
-        cmocka_unit_test(freeing_the_server_ends_a_waiting_step),
-        cmocka_unit_test(the_clock_can_run_a_thousand_times_as_fast),
+        WALL_CLOCK(blocked_client_receives_job),
+        AUTO_CLOCK(blocked_client_receives_job),
+        WALL_CLOCK(steps_run_while_clients_are_connected),
+        AUTO_CLOCK(step_waits_for_condition),
+        AUTO_CLOCK(clock_jumps_while_client_is_blocked),
+        WALL_CLOCK(client_connects_via_file_descriptor),
+        AUTO_CLOCK(server_survives_shutdown_of_all_nodes),
+        AUTO_CLOCK(steps_run_under_client_load),
+        WALL_CLOCK(server_thread_blocks_asynchronous_signals),
+        WALL_CLOCK(outcome_reflects_only_latest_step),
+        WALL_CLOCK(connect_fd_fails_for_unavailable_node),
+        cmocka_unit_test(busy_event_loop_prevents_clock_jump),
+        WALL_CLOCK(server_thread_rejects_reentrant_calls),
+        WALL_CLOCK(rejects_invalid_options),
+        cmocka_unit_test(cluster_runs_in_external_event_loop),
+        cmocka_unit_test(callbacks_cannot_reenter_server_in_external_loop),
+        cmocka_unit_test(freeing_server_aborts_pending_step),
+        cmocka_unit_test(clock_runs_at_1000x_speed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,8 +2,8 @@
 #include "scenarios/scn/runner/server_change.h"
 #include "tests/support/test.h"
 
-/* `steps` follow the lines "cluster 1" and "client w nodes=A". */
-static int line_of_change(const char *steps)
+/* Returns the line of the first step that modifies the server, or 0. `steps` starts on line 3. */
+static int first_change_line(const char *steps)
 {
     struct buffer text = {0};
     struct scenario *scenario;
@@ -21,11 +21,11 @@ static int line_of_change(const char *steps)
 
 static void assert_change(const char *step, bool is_change)
 {
-    if (line_of_change(step) != (is_change ? 3 : 0))
-        fail_msg("%s is%s a change", step, is_change ? " not" : "");
+    if (first_change_line(step) != (is_change ? 3 : 0))
+        fail_msg("%s should%s count as a server change", step, is_change ? "" : " not");
 }
 
-TEST_NO_FIXTURE(what_stays_after_the_scenario_is_a_change)
+TEST_NO_FIXTURE(detects_commands_with_lasting_effects)
 {
     static const char *const changes[] = {
         "A> BGREWRITEAOF",          "A> client reply off",   "A> CLIENT KILL 127.0.0.1:1",
@@ -33,42 +33,42 @@ TEST_NO_FIXTURE(what_stays_after_the_scenario_is_a_change)
         "A> CONFIG REWRITE",        "A> DEBUG FLUSHALL",     "A> DEBUG SLEEP 1",
         "A> LATENCY RESET",         "A> SHUTDOWN",           "A> SLOWLOG RESET",
         "w: command CONFIG SET a 1"};
-    static const char *const others[] = {"A> CLIENT GETNAME",
-                                         "A> CLIENT LIST",
-                                         "A> client setname x",
-                                         "A> CLUSTER INFO",
-                                         "A> CLUSTER MYID",
-                                         "A> CLUSTER NODES",
-                                         "A> CONFIG GET *",
-                                         "A> LATENCY DOCTOR",
-                                         "A> LATENCY GRAPH x",
-                                         "A> LATENCY HISTORY x",
-                                         "A> LATENCY LATEST",
-                                         "A> SLOWLOG GET",
-                                         "A> SLOWLOG LEN",
-                                         "A> ADDJOB shutdown debug 0",
-                                         "w: command CONFIG GET *",
-                                         "w: getjob shutdown",
-                                         "wait 1s"};
+    static const char *const harmless[] = {"A> CLIENT GETNAME",
+                                           "A> CLIENT LIST",
+                                           "A> client setname x",
+                                           "A> CLUSTER INFO",
+                                           "A> CLUSTER MYID",
+                                           "A> CLUSTER NODES",
+                                           "A> CONFIG GET *",
+                                           "A> LATENCY DOCTOR",
+                                           "A> LATENCY GRAPH x",
+                                           "A> LATENCY HISTORY x",
+                                           "A> LATENCY LATEST",
+                                           "A> SLOWLOG GET",
+                                           "A> SLOWLOG LEN",
+                                           "A> ADDJOB shutdown debug 0",
+                                           "w: command CONFIG GET *",
+                                           "w: getjob shutdown",
+                                           "wait 1s"};
 
     for (size_t i = 0; i < ARRAY_LEN(changes); i++)
         assert_change(changes[i], true);
-    for (size_t i = 0; i < ARRAY_LEN(others); i++)
-        assert_change(others[i], false);
+    for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
+        assert_change(harmless[i], false);
 }
 
-TEST_NO_FIXTURE(a_step_counts_in_doubt)
+TEST_NO_FIXTURE(ambiguous_step_counts_as_change)
 {
     assert_change("A>> \"SHUTDOWN\\r\\n\"", true);
     assert_change("A>> \"PING\\r\\nSHUTDOWN\\r\\n\"", true);
     assert_change("A>> \"*2\\r\\n$6\\r\\nCONFIG\\r\\n$3\\r\\nSET\\r\\n\"", true);
     assert_change("A>> \"*2\\r\\n$6\\r\\nCONFIG\\r\\n$3\\r\\nGET\\r\\n\"", false);
-    assert_change("A>> \"SHUT\"", true); /* the rest may follow */
+    assert_change("A>> \"SHUT\"", true); /* a later step could complete the command */
     assert_change("A>> \"PING\\r\\n\"", false);
     assert_change("A>> \"SHUT\\r\\n\"", false);
     assert_change("A>> \"*1\\r\\n$4\\r\\nPING\\r\\n\"", false);
-    assert_int_equal(line_of_change("A> PING\n  $x\nA> $x"), 5);
-    assert_int_equal(line_of_change("A> PING\n  $x\nA> GETJOB FROM $x\nw: command $x"), 6);
+    assert_int_equal(first_change_line("A> PING\n  $x\nA> $x"), 5);
+    assert_int_equal(first_change_line("A> PING\n  $x\nA> GETJOB FROM $x\nw: command $x"), 6);
 }
 
 RUN_TESTS

@@ -10,28 +10,28 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A carrier that takes no more than it is told to. */
-struct peer_end {
+/* A fake transport that accepts at most `send_limit` bytes per send. */
+struct fake_peer {
     struct session session;
-    struct buffer got;
-    size_t takes_max;
+    struct buffer received;
+    size_t send_limit;
     bool *is_freed;
 };
 
-struct world {
+struct fixture {
     struct mockd *cluster;
-    struct peer_end *peer;
+    struct fake_peer *peer;
     bool is_freed;
     struct buffer log;
 };
 
-static void take(struct session *session)
+static void peer_send(struct session *session)
 {
-    struct peer_end *peer = container_of(session, struct peer_end, session);
+    struct fake_peer *peer = container_of(session, struct fake_peer, session);
     struct bytes output = session_output(session);
-    size_t size = output.size < peer->takes_max ? output.size : peer->takes_max;
+    size_t size = output.size < peer->send_limit ? output.size : peer->send_limit;
 
-    buffer_add(&peer->got, output.data, size);
+    buffer_add(&peer->received, output.data, size);
     session_sent(session, size);
     if (size > 0 && size < output.size)
         loop_wake(session->loop, session);
@@ -39,136 +39,135 @@ static void take(struct session *session)
 
 static void free_peer(struct session *session)
 {
-    struct peer_end *peer = container_of(session, struct peer_end, session);
+    struct fake_peer *peer = container_of(session, struct fake_peer, session);
 
     *peer->is_freed = true;
-    buffer_fini(&peer->got);
+    buffer_fini(&peer->received);
     free(peer);
 }
 
-static struct peer_end *connect_to(struct mockd *cluster, bool *is_freed)
+static struct fake_peer *connect_peer(struct mockd *cluster, bool *is_freed)
 {
-    static const struct transport transport = {.send = take, .free = free_peer};
-    struct peer_end *peer = xcalloc(1, sizeof(*peer));
+    static const struct transport transport = {.send = peer_send, .free = free_peer};
+    struct fake_peer *peer = xcalloc(1, sizeof(*peer));
 
     session_init(&peer->session, cluster->loop, cluster->processes[0].node, &transport, "");
-    peer->takes_max = SIZE_MAX;
+    peer->send_limit = SIZE_MAX;
     peer->is_freed = is_freed;
     return peer;
 }
 
-static void note_event(void *ctx, const char *line)
+static void record_event(void *ctx, const char *line)
 {
     const char *after_time = strchr(line, ' ');
-    struct world *world = ctx;
+    struct fixture *f = ctx;
 
-    buffer_add_text(&world->log, after_time + 1);
-    buffer_add_text(&world->log, "\n");
+    buffer_add_text(&f->log, after_time + 1);
+    buffer_add_text(&f->log, "\n");
 }
 
 static int setup(void **state)
 {
-    struct world *world = xcalloc(1, sizeof(*world));
+    struct fixture *f = xcalloc(1, sizeof(*f));
 
-    world->cluster =
-        mockd_new(&(struct mockd_options){.seed = 7, .on_event = note_event, .event_ctx = world});
-    world->peer = connect_to(world->cluster, &world->is_freed);
-    *state = world;
+    f->cluster = mockd_new(&(struct mockd_options){.seed = 7, .on_event = record_event, .event_ctx = f});
+    f->peer = connect_peer(f->cluster, &f->is_freed);
+    *state = f;
     return 0;
 }
 
 static int teardown(void **state)
 {
-    struct world *world = *state;
+    struct fixture *f = *state;
 
-    mockd_free(world->cluster);
-    buffer_fini(&world->log);
-    free(world);
+    mockd_free(f->cluster);
+    buffer_fini(&f->log);
+    free(f);
     return 0;
 }
 
-static void say(struct world *world, const char *text)
+static void send_input(struct fixture *f, const char *text)
 {
-    session_feed(&world->peer->session, text, strlen(text));
+    session_feed(&f->peer->session, text, strlen(text));
 }
 
-static void run(struct world *world)
+static void run_until_idle(struct fixture *f)
 {
-    assert_int_equal(mockd_advance(world->cluster, 0), 0);
+    assert_int_equal(mockd_advance(f->cluster, 0), 0);
 }
 
-static void assert_got(const struct world *world, const char *expected)
+static void assert_received(const struct fixture *f, const char *expected)
 {
-    const struct buffer *got = &world->peer->got;
+    const struct buffer *received = &f->peer->received;
 
-    assert_false(world->is_freed);
-    assert_int_equal(got->size, strlen(expected));
-    if (got->size > 0)
-        assert_memory_equal(got->data, expected, got->size);
+    assert_false(f->is_freed);
+    assert_int_equal(received->size, strlen(expected));
+    if (received->size > 0)
+        assert_memory_equal(received->data, expected, received->size);
 }
 
-/* Keeps the session after the node has closed it, so that the test can read its output. */
-static void hold(struct world *world)
+/* Prevents the session from being freed when the node closes it, so that the test can read its output. */
+static void retain_session(struct fixture *f)
 {
-    world->peer->session.is_in_use = true;
+    f->peer->session.is_in_use = true;
 }
 
-static void assert_closed_after(struct world *world, const char *expected)
+static void assert_closed_after(struct fixture *f, const char *expected)
 {
-    assert_true(world->peer->session.is_closed);
-    assert_got(world, expected);
-    session_free(&world->peer->session);
-    assert_true(world->is_freed);
+    assert_true(f->peer->session.is_closed);
+    assert_received(f, expected);
+    session_free(&f->peer->session);
+    assert_true(f->is_freed);
 }
 
-/* Sends a request of another client. */
-static void another_says(struct world *world, const char *text)
+/* Sends a request from a second client, then closes that client's connection. */
+static void send_from_other_client(struct fixture *f, const char *text)
 {
-    struct mockd_conn *conn = mockd_connect(world->cluster, "A");
+    struct mockd_conn *conn = mockd_connect(f->cluster, "A");
 
     mockd_send(conn, text, strlen(text));
-    run(world);
+    run_until_idle(f);
     mockd_close(conn);
-    run(world);
+    run_until_idle(f);
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(the_last_reply_is_sent_whole_before_it_closes, struct world *world)
+TEST(pending_replies_are_flushed_before_close, struct fixture *f)
 {
-    hold(world);
-    world->peer->takes_max = 1;
-    say(world, "PING\r\nPING two\r\nQUIT\r\n");
-    run(world);
+    retain_session(f);
+    f->peer->send_limit = 1;
+    send_input(f, "PING\r\nPING two\r\nQUIT\r\n");
+    run_until_idle(f);
 
-    assert_closed_after(world, "+PONG\r\n$3\r\ntwo\r\n+OK\r\n");
+    assert_closed_after(f, "+PONG\r\n$3\r\ntwo\r\n+OK\r\n");
 }
 
-TEST(requests_before_the_end_of_input_are_answered, struct world *world)
+TEST(requests_before_eof_get_replies, struct fixture *f)
 {
-    hold(world);
-    world->peer->takes_max = 3;
-    say(world, "PING\r\nPING two\r\nPIN");
-    session_end_input(&world->peer->session);
-    run(world);
+    retain_session(f);
+    f->peer->send_limit = 3;
+    send_input(f, "PING\r\nPING two\r\nPIN");
+    session_end_input(&f->peer->session);
+    run_until_idle(f);
 
-    assert_closed_after(world, "+PONG\r\n$3\r\ntwo\r\n");
+    assert_closed_after(f, "+PONG\r\n$3\r\ntwo\r\n");
 }
 
-TEST(a_blocked_client_that_ends_its_input_is_closed, struct world *world)
+TEST(eof_closes_blocked_client, struct fixture *f)
 {
-    hold(world);
-    say(world, "GETJOB FROM q\r\nADDJOB q body 0\r\n");
-    run(world);
-    session_end_input(&world->peer->session);
-    run(world);
+    retain_session(f);
+    send_input(f, "GETJOB FROM q\r\nADDJOB q body 0\r\n");
+    run_until_idle(f);
+    session_end_input(&f->peer->session);
+    run_until_idle(f);
 
-    assert_closed_after(world, "");
+    assert_closed_after(f, "");
 }
 
-/* Sends a PING with an argument of this size. */
-static void say_big_ping(struct world *world, size_t size)
+/* Sends a PING with an argument of `size` bytes. */
+static void send_large_ping(struct fixture *f, size_t size)
 {
     struct buffer request = {0};
 
@@ -176,77 +175,77 @@ static void say_big_ping(struct world *world, size_t size)
     memset(buffer_reserve(&request, size), 'x', size);
     request.size += size;
     buffer_add_text(&request, "\r\n");
-    session_feed(&world->peer->session, request.data, request.size);
+    session_feed(&f->peer->session, request.data, request.size);
     buffer_fini(&request);
 }
 
-TEST(a_pipeline_runs_although_its_client_reads_nothing, struct world *world)
+TEST(pipeline_runs_while_client_is_not_reading, struct fixture *f)
 {
     enum { SIZE = 1 << 20, REQUESTS = 30 };
 
-    world->peer->takes_max = 0;
+    f->peer->send_limit = 0;
     for (int i = 0; i < REQUESTS; i++)
-        say_big_ping(world, SIZE);
-    run(world);
+        send_large_ping(f, SIZE);
+    run_until_idle(f);
 
-    assert_true(session_output(&world->peer->session).size > (size_t)REQUESTS * SIZE);
-    assert_int_equal(resp_unread(&world->peer->session.reader), 0);
+    assert_true(session_output(&f->peer->session).size > (size_t)REQUESTS * SIZE);
+    assert_int_equal(resp_unread(&f->peer->session.reader), 0);
 }
 
-TEST(a_client_must_read_some_of_its_replies_in_the_end, struct world *world)
+TEST(unsent_reply_limit_pauses_input, struct fixture *f)
 {
-    struct session *session = &world->peer->session;
+    struct session *session = &f->peer->session;
 
-    world->peer->takes_max = 0;
+    f->peer->send_limit = 0;
     for (int i = 0; i < 3; i++)
-        say_big_ping(world, SESSION_UNSENT_MAX / 2);
-    say(world, "PING\r\n");
-    run(world);
+        send_large_ping(f, SESSION_UNSENT_MAX / 2);
+    send_input(f, "PING\r\n");
+    run_until_idle(f);
     assert_true(session_is_backed_up(session) && !session_takes_input(session));
     assert_true(session_unread(session) > 0);
 
-    world->peer->takes_max = SIZE_MAX;
-    loop_wake(world->cluster->loop, session);
-    run(world);
+    f->peer->send_limit = SIZE_MAX;
+    loop_wake(f->cluster->loop, session);
+    run_until_idle(f);
     assert_int_equal(session_unread(session), 0);
     assert_true(session_takes_input(session));
 }
 
-TEST(other_clients_are_served_between_long_replies, struct world *world)
+TEST(session_yields_between_large_replies, struct fixture *f)
 {
-    struct session *session = &world->peer->session;
+    struct session *session = &f->peer->session;
 
-    say_big_ping(world, 1 << 20);
-    say_big_ping(world, 1 << 20);
+    send_large_ping(f, 1 << 20);
+    send_large_ping(f, 1 << 20);
     session_serve(session);
 
     assert_true(resp_unread(&session->reader) >= 1 << 20);
-    run(world);
+    run_until_idle(f);
     assert_int_equal(resp_unread(&session->reader), 0);
 }
 
-TEST(a_fault_spares_a_reply_that_is_sent_in_parts, struct world *world)
+TEST(fault_preserves_partially_sent_earlier_reply, struct fixture *f)
 {
-    assert_int_equal(mockd_step(world->cluster, "fault A on GETJOB : reply 7"), 0);
-    world->peer->takes_max = 0;
-    say(world, "PING 0123456789\r\nGETJOB TIMEOUT 300 FROM q\r\n");
-    run(world);
-    world->peer->takes_max = 10; /* once: then GETJOB ends */
-    session_serve(&world->peer->session);
-    world->peer->takes_max = 0;
-    assert_int_equal(mockd_advance(world->cluster, 500000), 0);
-    world->peer->takes_max = SIZE_MAX;
-    loop_wake(world->cluster->loop, &world->peer->session);
-    run(world);
+    assert_int_equal(mockd_step(f->cluster, "fault A on GETJOB : reply 7"), 0);
+    f->peer->send_limit = 0;
+    send_input(f, "PING 0123456789\r\nGETJOB TIMEOUT 300 FROM q\r\n");
+    run_until_idle(f);
+    f->peer->send_limit = 10; /* send part of the first reply before GETJOB times out */
+    session_serve(&f->peer->session);
+    f->peer->send_limit = 0;
+    assert_int_equal(mockd_advance(f->cluster, 500000), 0);
+    f->peer->send_limit = SIZE_MAX;
+    loop_wake(f->cluster->loop, &f->peer->session);
+    run_until_idle(f);
 
-    assert_got(world, "$10\r\n0123456789\r\n:7\r\n");
+    assert_received(f, "$10\r\n0123456789\r\n:7\r\n");
 }
 
-/* Does a client wait for a reply that needs time to pass? */
-TEST_NO_FIXTURE(who_waits_for_time_is_known)
+/* session_is_waiting returns true only if the pending reply requires the clock to advance. */
+TEST_NO_FIXTURE(detects_clients_waiting_on_clock)
 {
     static const struct {
-        const char *step, *others, *request;
+        const char *step, *other_request, *request;
         bool is_waiting;
     } rows[] = {
         {NULL, NULL, "PING\r\n", false},
@@ -260,84 +259,84 @@ TEST_NO_FIXTURE(who_waits_for_time_is_known)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct world world = {.cluster = mockd_new(NULL)};
+        struct fixture f = {.cluster = mockd_new(NULL)};
 
-        world.peer = connect_to(world.cluster, &world.is_freed);
+        f.peer = connect_peer(f.cluster, &f.is_freed);
         if (rows[i].step != NULL)
-            assert_int_equal(mockd_step(world.cluster, rows[i].step), 0);
-        if (rows[i].others != NULL)
-            another_says(&world, rows[i].others);
-        say(&world, rows[i].request);
-        run(&world);
-        if (session_is_waiting(&world.peer->session) != rows[i].is_waiting)
+            assert_int_equal(mockd_step(f.cluster, rows[i].step), 0);
+        if (rows[i].other_request != NULL)
+            send_from_other_client(&f, rows[i].other_request);
+        send_input(&f, rows[i].request);
+        run_until_idle(&f);
+        if (session_is_waiting(&f.peer->session) != rows[i].is_waiting)
             fail_msg("row %zu", i);
-        mockd_free(world.cluster);
+        mockd_free(f.cluster);
     }
 }
 
-TEST(who_has_not_read_all_waits_for_a_frozen_node, struct world *world)
+TEST(unsent_output_on_frozen_node_counts_as_waiting, struct fixture *f)
 {
-    world->peer->takes_max = 0;
-    say(world, "PING\r\n");
-    run(world);
-    assert_false(session_is_waiting(&world->peer->session));
-    assert_int_equal(mockd_step(world->cluster, "freeze A"), 0);
-    assert_true(session_is_waiting(&world->peer->session));
+    f->peer->send_limit = 0;
+    send_input(f, "PING\r\n");
+    run_until_idle(f);
+    assert_false(session_is_waiting(&f->peer->session));
+    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    assert_true(session_is_waiting(&f->peer->session));
 }
 
-/* A delay holds back one reply, and what is sent behind it waits. */
-TEST(a_delayed_reply_is_not_sent_in_part, struct world *world)
+/* Delaying one reply also delays the replies to all later requests. */
+TEST(delayed_reply_is_never_partially_sent, struct fixture *f)
 {
-    assert_int_equal(mockd_step(world->cluster, "fault A on QLEN : delay 10ms"), 0);
-    world->peer->takes_max = 4;
-    say(world, "PING\r\nQLEN q\r\nPING two\r\n");
-    run(world);
-    assert_got(world, "+PONG\r\n");
-    assert_int_equal(mockd_advance(world->cluster, 9999), 0);
-    assert_got(world, "+PONG\r\n");
-    session_end_input(&world->peer->session); /* the node drops a client whose reply waits */
-    run(world);
-    assert_true(world->is_freed);
+    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : delay 10ms"), 0);
+    f->peer->send_limit = 4;
+    send_input(f, "PING\r\nQLEN q\r\nPING two\r\n");
+    run_until_idle(f);
+    assert_received(f, "+PONG\r\n");
+    assert_int_equal(mockd_advance(f->cluster, 9999), 0);
+    assert_received(f, "+PONG\r\n");
+    session_end_input(&f->peer->session); /* EOF closes a session with a delayed reply */
+    run_until_idle(f);
+    assert_true(f->is_freed);
 }
 
-TEST(a_frozen_node_takes_some_input_and_leaves_the_rest_to_the_socket, struct world *world)
+TEST(frozen_node_buffers_limited_input, struct fixture *f)
 {
-    struct session *session = &world->peer->session;
+    struct session *session = &f->peer->session;
 
-    assert_int_equal(mockd_step(world->cluster, "freeze A"), 0);
-    say(world, "PI");
+    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    send_input(f, "PI");
     for (size_t size = 2; size < SESSION_WAITING_MAX; size++) {
         assert_true(session_takes_input(session));
         session_feed(session, "x", 1);
     }
     assert_false(session_takes_input(session));
     assert_int_equal(session_unread(session), SESSION_WAITING_MAX);
-    assert_int_equal(mockd_step(world->cluster, "thaw A"), 0);
-    run(world);
+    assert_int_equal(mockd_step(f->cluster, "thaw A"), 0);
+    run_until_idle(f);
     assert_true(session_takes_input(session));
 }
 
-TEST(the_event_log_has_requests_and_replies, struct world *world)
+TEST(log_records_requests_and_replies, struct fixture *f)
 {
-    say(world, "PING \"a\\n\\x00\"\r\nGETJOB TIMEOUT 1 FROM q\r\nNO\r\nQUIT\r\n");
-    assert_int_equal(mockd_advance(world->cluster, 1000000), 0);
-    buffer_add(&world->log, "", 1);
+    send_input(f, "PING \"a\\n\\x00\"\r\nGETJOB TIMEOUT 1 FROM q\r\nNO\r\nQUIT\r\n");
+    assert_int_equal(mockd_advance(f->cluster, 1000000), 0);
+    buffer_add(&f->log, "", 1);
 
-    assert_string_equal(world->log.data, "cluster 1\n"
-                                         "A.1 connected\n"
-                                         "A.1 > \"PING\" \"a\\n\\x00\"\n"
-                                         "A.1 < $3 a\\x0a\\x00\n"
-                                         "A.1 > \"GETJOB\" \"TIMEOUT\" \"1\" \"FROM\" \"q\"\n"
-                                         "A queue \"q\" made\n"
-                                         "A.1 < *-1\n"
-                                         "A.1 > \"NO\"\n"
-                                         "A.1 < -ERR unknown command 'NO'\n"
-                                         "A.1 > \"QUIT\"\n"
-                                         "A.1 < +OK\n"
-                                         "A.1 closed\n");
+    assert_string_equal(f->log.data, "cluster 1\n"
+                                     "A.1 connected\n"
+                                     "A.1 > \"PING\" \"a\\n\\x00\"\n"
+                                     "A.1 < $3 a\\x0a\\x00\n"
+                                     "A.1 > \"GETJOB\" \"TIMEOUT\" \"1\" \"FROM\" \"q\"\n"
+                                     "A queue \"q\" made\n"
+                                     "A.1 < *-1\n"
+                                     "A.1 > \"NO\"\n"
+                                     "A.1 < -ERR unknown command 'NO'\n"
+                                     "A.1 > \"QUIT\"\n"
+                                     "A.1 < +OK\n"
+                                     "A.1 closed\n");
 }
 
-TEST(the_log_cuts_long_arguments_and_long_requests, struct world *world)
+TEST(log_truncates_long_arguments_and_requests, struct fixture *f)
 {
     struct buffer request = {0};
 
@@ -345,58 +344,58 @@ TEST(the_log_cuts_long_arguments_and_long_requests, struct world *world)
     for (int i = 0; i < 10000; i++)
         buffer_add_text(&request, i % 100 == 0 ? " " : "x");
     buffer_add_text(&request, "\r\n");
-    world->log.size = 0;
-    session_feed(&world->peer->session, request.data, request.size);
+    f->log.size = 0;
+    session_feed(&f->peer->session, request.data, request.size);
     buffer_fini(&request);
-    run(world);
-    buffer_add(&world->log, "", 1);
+    run_until_idle(f);
+    buffer_add(&f->log, "", 1);
 
-    assert_non_null(strstr(world->log.data, "xxxx\"... \"xxxx"));
-    assert_true(world->log.size < 1000);
+    assert_non_null(strstr(f->log.data, "xxxx\"... \"xxxx"));
+    assert_true(f->log.size < 1000);
 }
 
-TEST(the_log_tells_what_waits_and_how_a_client_ends, struct world *world)
+TEST(log_records_unread_requests_and_disconnects, struct fixture *f)
 {
-    assert_int_equal(mockd_step(world->cluster, "freeze A for 100ms"), 0);
-    world->log.size = 0;
-    say(world, "QLEN q\r\nPING\r\n"); /* the first of them is told, once */
-    say(world, "PING two\r\n");
-    run(world);
-    buffer_add_text(&world->log, "later:\n");
-    assert_int_equal(mockd_advance(world->cluster, 1000000), 0);
-    say(world, "GETJOB FROM q\r\n");
-    run(world);
-    say(world, "PING three\r\n"); /* it waits for its own client, not for the node */
-    run(world);
-    session_lose(&world->peer->session);
-    run(world);
-    assert_true(world->is_freed);
-    world->is_freed = false;
-    world->peer = connect_to(world->cluster, &world->is_freed);
-    session_reset(&world->peer->session);
-    session_lose(&world->peer->session); /* it stays a reset */
-    run(world);
-    buffer_add(&world->log, "", 1);
+    assert_int_equal(mockd_step(f->cluster, "freeze A for 100ms"), 0);
+    f->log.size = 0;
+    send_input(f, "QLEN q\r\nPING\r\n"); /* only the first unread request is logged */
+    send_input(f, "PING two\r\n");
+    run_until_idle(f);
+    buffer_add_text(&f->log, "later:\n");
+    assert_int_equal(mockd_advance(f->cluster, 1000000), 0);
+    send_input(f, "GETJOB FROM q\r\n");
+    run_until_idle(f);
+    send_input(f, "PING three\r\n"); /* queued behind GETJOB, so not logged as waiting */
+    run_until_idle(f);
+    session_lose(&f->peer->session);
+    run_until_idle(f);
+    assert_true(f->is_freed);
+    f->is_freed = false;
+    f->peer = connect_peer(f->cluster, &f->is_freed);
+    session_reset(&f->peer->session);
+    session_lose(&f->peer->session); /* must not override the reset */
+    run_until_idle(f);
+    buffer_add(&f->log, "", 1);
 
-    assert_string_equal(world->log.data, "A.1 waits with \"QLEN\" \"q\"\n"
-                                         "later:\n"
-                                         "step thaw A\n"
-                                         "A thawed\n"
-                                         "A.1 > \"QLEN\" \"q\"\n"
-                                         "A.1 < :0\n"
-                                         "A.1 > \"PING\"\n"
-                                         "A.1 < +PONG\n"
-                                         "A.1 > \"PING\" \"two\"\n"
-                                         "A.1 < $3 two\n"
-                                         "A.1 > \"GETJOB\" \"FROM\" \"q\"\n"
-                                         "A queue \"q\" made\n"
-                                         "A.1 closed\n"
-                                         "A.2 connected\n"
-                                         "A.2 reset\n");
+    assert_string_equal(f->log.data, "A.1 waits with \"QLEN\" \"q\"\n"
+                                     "later:\n"
+                                     "step thaw A\n"
+                                     "A thawed\n"
+                                     "A.1 > \"QLEN\" \"q\"\n"
+                                     "A.1 < :0\n"
+                                     "A.1 > \"PING\"\n"
+                                     "A.1 < +PONG\n"
+                                     "A.1 > \"PING\" \"two\"\n"
+                                     "A.1 < $3 two\n"
+                                     "A.1 > \"GETJOB\" \"FROM\" \"q\"\n"
+                                     "A queue \"q\" made\n"
+                                     "A.1 closed\n"
+                                     "A.2 connected\n"
+                                     "A.2 reset\n");
 }
 
-/* why.h must know which jobs a request names. */
-TEST(the_log_has_all_ids_of_a_long_request, struct world *world)
+/* Job IDs are never truncated, because the diagnoses (why.h) need every ID in a request. */
+TEST(log_keeps_all_job_ids_in_long_request, struct fixture *f)
 {
     enum { IDS = 20 };
     struct buffer request = {0}, expected = {0};
@@ -409,17 +408,17 @@ TEST(the_log_has_all_ids_of_a_long_request, struct world *world)
     }
     buffer_add_text(&request, " other\r\n");
     buffer_add_text(&expected, "\n");
-    world->log.size = 0;
-    session_feed(&world->peer->session, request.data, request.size);
-    run(world);
-    buffer_add(&world->log, "", 1);
+    f->log.size = 0;
+    session_feed(&f->peer->session, request.data, request.size);
+    run_until_idle(f);
+    buffer_add(&f->log, "", 1);
 
-    assert_non_null(strstr(world->log.data, expected.data));
+    assert_non_null(strstr(f->log.data, expected.data));
     buffer_fini(&request);
     buffer_fini(&expected);
 }
 
-/* ---- An observer ---- */
+/* ---- Session observer ---- */
 
 static void observe_request(void *ctx, struct session *session, const struct bytes *argv, size_t argc)
 {
@@ -436,63 +435,63 @@ static void observe_output(void *ctx, struct session *session, struct bytes outp
     buffer_printf(ctx, "< %zu\n", output.size);
 }
 
-/* That it stands in line, or was sent everything, may be told again. */
+/* Records a session change, ignoring repeated SESSION_IN_LINE and SESSION_SENT notifications. */
 static void observe_change(void *ctx, struct session *session, enum session_change change)
 {
     static const char *const names[] = {
         [SESSION_OPENED] = "opened",   [SESSION_IN_LINE] = "in line", [SESSION_READ] = "read",
         [SESSION_FAULTED] = "faulted", [SESSION_SENT] = "sent",       [SESSION_CLOSED] = "closed"};
-    struct buffer *told = ctx;
-    const char *last = (const char *)memrchr(told->data, '\n', told->size - 1) + 1;
+    struct buffer *events = ctx;
+    const char *last = (const char *)memrchr(events->data, '\n', events->size - 1) + 1;
 
     if (change == SESSION_SENT)
         assert_int_equal(session->sent, session->client.out.size);
     if (change == SESSION_READ)
         assert_int_equal(session_unread(session), 0);
     if (change == SESSION_SENT ? last[0] == '<' : change != SESSION_IN_LINE || strcmp(last, "in line\n") != 0)
-        buffer_printf(told, "%s\n", names[change]);
+        buffer_printf(events, "%s\n", names[change]);
 }
 
-TEST(an_observer_is_told_of_everything_in_its_order, struct world *world)
+TEST(observer_receives_all_events_in_order, struct fixture *f)
 {
-    struct buffer told = {0};
-    struct observer observer = {observe_request, observe_bad_input, observe_output, observe_change, &told};
+    struct buffer events = {0};
+    struct observer observer = {observe_request, observe_bad_input, observe_output, observe_change, &events};
 
-    world->cluster->loop->observer = &observer;
-    session_free(&world->peer->session);
-    world->is_freed = false;
-    world->peer = connect_to(world->cluster, &world->is_freed);
+    f->cluster->loop->observer = &observer;
+    session_free(&f->peer->session);
+    f->is_freed = false;
+    f->peer = connect_peer(f->cluster, &f->is_freed);
 
-    buffer_add_text(&told, "in two parts:\n");
-    world->peer->takes_max = 5;
-    say(world, "PING\r\nQLEN q\r\n");
-    run(world);
-    world->peer->takes_max = SIZE_MAX;
+    buffer_add_text(&events, "in two parts:\n");
+    f->peer->send_limit = 5;
+    send_input(f, "PING\r\nQLEN q\r\n");
+    run_until_idle(f);
+    f->peer->send_limit = SIZE_MAX;
 
-    buffer_add_text(&told, "faults:\n");
-    assert_int_equal(mockd_step(world->cluster, "fault A on PING : reply +PONG"), 0);
-    assert_int_equal(mockd_step(world->cluster, "fault A on QLEN : link *->* delay=1ms"), 0);
-    say(world, "PING\r\nQLEN q\r\n");
-    run(world);
+    buffer_add_text(&events, "faults:\n");
+    assert_int_equal(mockd_step(f->cluster, "fault A on PING : reply +PONG"), 0);
+    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : link *->* delay=1ms"), 0);
+    send_input(f, "PING\r\nQLEN q\r\n");
+    run_until_idle(f);
 
-    buffer_add_text(&told, "frozen:\n");
-    assert_int_equal(mockd_step(world->cluster, "freeze A"), 0);
-    say_big_ping(world, 20000);
-    say(world, "PING\r\n");
-    run(world);
-    assert_int_equal(mockd_step(world->cluster, "thaw A"), 0);
-    run(world);
+    buffer_add_text(&events, "frozen:\n");
+    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    send_large_ping(f, 20000);
+    send_input(f, "PING\r\n");
+    run_until_idle(f);
+    assert_int_equal(mockd_step(f->cluster, "thaw A"), 0);
+    run_until_idle(f);
 
-    buffer_add_text(&told, "bad:\n");
-    say(world, "*x\r\n");
-    run(world);
-    assert_string_equal(told.data, "in two parts:\n> PING 1\n< 7\n> QLEN 2\n< 4\nsent\n"
-                                   "faults:\n> PING 1\nfaulted\n< 7\n> QLEN 2\nfaulted\n< 4\nsent\n"
-                                   "frozen:\nin line\n"
-                                   "> PING 2\n< 20010\n> PING 1\n< 7\nread\n"
-                                   "bad:\n> bad 4\n< 47\nsent\nclosed\n");
-    buffer_fini(&told);
-    world->cluster->loop->observer = NULL;
+    buffer_add_text(&events, "bad:\n");
+    send_input(f, "*x\r\n");
+    run_until_idle(f);
+    assert_string_equal(events.data, "in two parts:\n> PING 1\n< 7\n> QLEN 2\n< 4\nsent\n"
+                                     "faults:\n> PING 1\nfaulted\n< 7\n> QLEN 2\nfaulted\n< 4\nsent\n"
+                                     "frozen:\nin line\n"
+                                     "> PING 2\n< 20010\n> PING 1\n< 7\nread\n"
+                                     "bad:\n> bad 4\n< 47\nsent\nclosed\n");
+    buffer_fini(&events);
+    f->cluster->loop->observer = NULL;
 }
 
 RUN_TESTS

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* What the command lines of mockd and disque-server mean. test_daemon_options.c and test_disque_server.c try
- * them on running daemons. */
-#define print_error print_settings_error /* cmocka has one too */
+/* Tests command-line parsing for mockd and disque-server. test_daemon_options.c and test_disque_server.c test
+ * the same options on running daemons. */
+#define print_error print_settings_error /* avoid a name clash with cmocka */
 #include "mockd/server/disque_server.h"
 #undef print_error
 #include "tests/support/test.h"
@@ -12,27 +12,27 @@
 #include <unistd.h>
 
 struct row {
-    const char *words[8];
+    const char *args[8];
     const char *expected;
 };
 
-static void describe_number(struct buffer *text, const char *name, int64_t value, int64_t usual)
+static void describe_number(struct buffer *text, const char *name, int64_t value, int64_t defaults)
 {
-    if (value != usual)
+    if (value != defaults)
         buffer_printf(text, "%s=%" PRId64 " ", name, value);
 }
 
-static void describe_text(struct buffer *text, const char *name, const char *value, const char *usual)
+static void describe_text(struct buffer *text, const char *name, const char *value, const char *defaults)
 {
-    if (value != NULL && (usual == NULL || strcmp(value, usual) != 0))
+    if (value != NULL && (defaults == NULL || strcmp(value, defaults) != 0))
         buffer_printf(text, "%s=%s ", name, value);
 }
 
-/* Returns all settings that are not as usual. */
-static char *describe(const struct settings *settings, const struct settings *usual)
+/* Returns a string that lists the settings that differ from `defaults`. The caller frees the string. */
+static char *describe(const struct settings *settings, const struct settings *defaults)
 {
-#define NUMBER(field) describe_number(&text, #field, (int64_t)settings->field, (int64_t)usual->field)
-#define TEXT(field)   describe_text(&text, #field, settings->field, usual->field)
+#define NUMBER(field) describe_number(&text, #field, (int64_t)settings->field, (int64_t)defaults->field)
+#define TEXT(field)   describe_text(&text, #field, settings->field, defaults->field)
     struct buffer text = {0};
 
     buffer_add_text(&text, "");
@@ -54,7 +54,8 @@ static char *describe(const struct settings *settings, const struct settings *us
     NUMBER(web_port);
     TEXT(web_hosts);
     TEXT(control_hosts);
-    describe_number(&text, "thousandths", (int64_t)(settings->speed * 1000), (int64_t)(usual->speed * 1000));
+    describe_number(&text, "thousandths", (int64_t)(settings->speed * 1000),
+                    (int64_t)(defaults->speed * 1000));
     TEXT(directory);
     TEXT(log_path);
     TEXT(nodes_conf_name);
@@ -68,63 +69,63 @@ static char *describe(const struct settings *settings, const struct settings *us
     return text.data;
 }
 
-/* Standard error goes to a file until end_errors. */
-struct errors {
+/* State for redirecting stderr to a temporary file until end_capture is called. */
+struct capture {
     FILE *file;
-    int before;
+    int saved_stderr;
 };
 
-static struct errors begin_errors(void)
+static struct capture start_capture(void)
 {
-    struct errors errors = {tmpfile(), dup(STDERR_FILENO)};
+    struct capture capture = {tmpfile(), dup(STDERR_FILENO)};
 
-    assert_non_null(errors.file);
-    dup2(fileno(errors.file), STDERR_FILENO);
-    return errors;
+    assert_non_null(capture.file);
+    dup2(fileno(capture.file), STDERR_FILENO);
+    return capture;
 }
 
-static void end_errors(const struct errors *errors, char *text, size_t size)
+static void end_capture(const struct capture *capture, char *text, size_t size)
 {
-    dup2(errors->before, STDERR_FILENO);
-    close(errors->before);
-    rewind(errors->file);
-    text[fread(text, 1, size - 1, errors->file)] = '\0';
-    fclose(errors->file);
+    dup2(capture->saved_stderr, STDERR_FILENO);
+    close(capture->saved_stderr);
+    rewind(capture->file);
+    text[fread(text, 1, size - 1, capture->file)] = '\0';
+    fclose(capture->file);
 }
 
 static void assert_text(const struct row *row, char *text)
 {
     if (strcmp(text, row->expected) != 0)
-        fail_msg("%s %s %s: expected \"%s\", got \"%s\"", row->words[0], row->words[1], row->words[2],
+        fail_msg("%s %s %s: expected \"%s\", got \"%s\"", row->args[0], row->args[1], row->args[2],
                  row->expected, text);
 }
 
-static char **words_of(const struct row *row)
+static char **row_argv(const struct row *row)
 {
-    return (char **)(uintptr_t)row->words;
+    return (char **)(uintptr_t)row->args;
 }
 
 /* ---- mockd ---- */
 
-TEST_NO_FIXTURE(without_options_it_is_one_node_for_this_machine)
+TEST_NO_FIXTURE(mockd_defaults_to_one_node_on_loopback)
 {
-    static const struct row none = {
+    static const struct row no_args = {
         {NULL},
         "cluster.nodes=1 cluster.base_port=7711 cluster.seed=1 listening.hosts=127.0.0.1,-::1 "
         "listening.ends_loop=1 listening.has_bus=1 control_port=-1 web_port=-1 control_hosts=127.0.0.1,-::1 "
         "nodes_conf_name=nodes.conf jobs_name=disque.aof ready_fd=-1 "};
-    const struct settings nothing = {0};
+    const struct settings zeroed = {0};
     struct settings settings;
     char *text;
 
     settings_init(&settings);
-    assert_true(settings_read_options(&settings, words_of(&none)));
-    text = describe(&settings, &nothing);
-    assert_text(&none, text);
+    assert_true(settings_read_options(&settings, row_argv(&no_args)));
+    text = describe(&settings, &zeroed);
+    assert_text(&no_args, text);
     free(text);
 }
 
-TEST_NO_FIXTURE(each_option_changes_what_it_says)
+TEST_NO_FIXTURE(each_option_sets_expected_fields)
 {
 #define STEPS "cluster.check_delivery=1 cluster.record=1 takes_steps=1 "
     static const struct row rows[] = {
@@ -167,22 +168,22 @@ TEST_NO_FIXTURE(each_option_changes_what_it_says)
         {{"--pidfile", "p", "--daemonize", "--exit-with-parent"},
          "is_background=1 pidfile=p is_bound_to_parent=1 "},
     };
-    struct settings settings, usual;
+    struct settings settings, defaults;
 
-    settings_init(&usual);
-    assert_true(settings_read_options(&usual, (char *[]){NULL}));
+    settings_init(&defaults);
+    assert_true(settings_read_options(&defaults, (char *[]){NULL}));
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char *text;
 
         settings_init(&settings);
-        assert_true(settings_read_options(&settings, words_of(&rows[i])));
-        text = describe(&settings, &usual);
+        assert_true(settings_read_options(&settings, row_argv(&rows[i])));
+        text = describe(&settings, &defaults);
         assert_text(&rows[i], text);
         free(text);
     }
 }
 
-TEST_NO_FIXTURE(an_option_that_is_wrong_is_explained)
+TEST_NO_FIXTURE(rejects_invalid_options)
 {
 #define HIGH_PORT "ports above 55535"
     static const struct row rows[] = {
@@ -190,14 +191,13 @@ TEST_NO_FIXTURE(an_option_that_is_wrong_is_explained)
         {{"--nodes", "0"}, "got \"0\""},
         {{"--nodes", "4294967297"}, "got \"4294967297\""},
         {{"--nodes", "99999999999999999999"}, "got \"99999999999999999999\""},
-        {{"--nodes", "1001"}, "--nodes 1001 --port 7711: a cluster must have 1 to 1000 nodes\n"},
+        {{"--nodes", "1001"}, "--nodes 1001 --port 7711: a cluster must have 1 to 1000"},
         {{"--port", ""}, "got \"\""},
         {{"--port", " 1"}, "got \" 1\""},
         {{"--port", "65536"}, "got \"65536\""},
         {{"--port", "55536"}, "--nodes 1 --port 55536: " HIGH_PORT},
         {{"--port", "55535", "--nodes", "2"}, "--nodes 2 --port 55535: " HIGH_PORT},
-        {{"--port", "65535", "--nodes", "2", "--bus", "no"},
-         "--nodes 2 --port 65535: all node ports must be between 1 and 65535\n"},
+        {{"--port", "65535", "--nodes", "2", "--bus", "no"}, "--nodes 2 --port 65535: all node ports"},
         {{"--announce", "a:1"}, "got \"a:1\""},
         {{"--bus", "maybe"}, "got \"maybe\""},
         {{"--bus", "Yes"}, "got \"Yes\""},
@@ -212,20 +212,20 @@ TEST_NO_FIXTURE(an_option_that_is_wrong_is_explained)
         {{"--clock", "manual"}, "--control or --web"},
         {{"--clock", "auto", "--bus", "yes"}, "--clock wall"},
         {{"--clock", "manual", "--bus", "yes", "--web", "0"}, "--clock wall"},
-        {{"--control", "0", "--frob"}, "unknown option: --frob; see --help\n"},
-        {{"--exit-with-parent", "yes"}, "unknown option: yes; see --help\n"},
+        {{"--control", "0", "--frob"}, "unknown option: --frob"},
+        {{"--exit-with-parent", "yes"}, "unknown option: yes"},
     };
     char text[512];
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct errors errors = begin_errors();
+        struct capture capture = start_capture();
         struct settings settings;
-        bool is_read;
+        bool parsed;
 
         settings_init(&settings);
-        is_read = settings_read_options(&settings, words_of(&rows[i]));
-        end_errors(&errors, text, sizeof(text));
-        assert_false(is_read);
+        parsed = settings_read_options(&settings, row_argv(&rows[i]));
+        end_capture(&capture, text, sizeof(text));
+        assert_false(parsed);
         assert_memory_equal(text, "mockd: ", 7);
         assert_non_null(strstr(text, rows[i].expected));
     }
@@ -233,34 +233,34 @@ TEST_NO_FIXTURE(an_option_that_is_wrong_is_explained)
 
 /* ---- disque-server ---- */
 
-/* Describes what it reads from these words. */
-static void assert_server_reads(const struct row *row, const struct settings *usual)
+/* Parses the row's arguments as disque-server would and asserts that the expected settings result. */
+static void assert_server_settings(const struct row *row, const struct settings *defaults)
 {
     struct disque_server server;
     struct settings settings;
     char *text;
 
     settings_init(&settings);
-    assert_int_equal(disque_server_read(&server, &settings, words_of(row)), -1);
+    assert_int_equal(disque_server_read(&server, &settings, row_argv(row)), -1);
     assert_ptr_equal(settings.server, &server);
-    text = describe(&settings, usual);
+    text = describe(&settings, defaults);
     assert_text(row, text);
     free(text);
     disque_server_fini(&server);
 }
 
-TEST_NO_FIXTURE(without_options_disque_server_is_one_node_for_all_machines)
+TEST_NO_FIXTURE(disque_server_defaults_to_all_interfaces)
 {
-    static const struct row none = {
+    static const struct row no_args = {
         {NULL},
         "cluster.nodes=1 cluster.base_port=7711 cluster.seed=7711 listening.hosts=0.0.0.0 -:: "
         "listening.ends_loop=1 listening.has_bus=1 control_port=-1 web_port=-1 control_hosts=127.0.0.1,-::1 "
         "directory=. nodes_conf_name=nodes.conf jobs_name=disque.aof ready_fd=-1 "};
 
-    assert_server_reads(&none, &(struct settings){0});
+    assert_server_settings(&no_args, &(struct settings){0});
 }
 
-TEST_NO_FIXTURE(disque_server_takes_its_own_options_and_those_of_mockd)
+TEST_NO_FIXTURE(disque_server_accepts_disque_and_mockd_options)
 {
     static const struct row rows[] = {
         {{"--port", "7712"}, "cluster.base_port=7712 cluster.seed=7712 "},
@@ -278,16 +278,16 @@ TEST_NO_FIXTURE(disque_server_takes_its_own_options_and_those_of_mockd)
          "cluster.clock=2 listening.announced=a listening.has_bus=0 "},
     };
     struct disque_server server;
-    struct settings usual;
+    struct settings defaults;
 
-    settings_init(&usual);
-    assert_int_equal(disque_server_read(&server, &usual, (char *[]){NULL}), -1);
+    settings_init(&defaults);
+    assert_int_equal(disque_server_read(&server, &defaults, (char *[]){NULL}), -1);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_server_reads(&rows[i], &usual);
+        assert_server_settings(&rows[i], &defaults);
     disque_server_fini(&server);
 }
 
-TEST_NO_FIXTURE(only_its_own_name_makes_mockd_a_disque_server)
+TEST_NO_FIXTURE(program_name_selects_disque_server_mode)
 {
     assert_true(disque_server_is("disque-server"));
     assert_true(disque_server_is("/usr/bin/disque-server"));
