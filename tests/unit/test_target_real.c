@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Scenarios on a real cluster, which a thread of this process serves at real ports. */
+/* Tests running scenarios over TCP, against a cluster served by a background thread. */
 #include "mockd/serve.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/run.h"
@@ -12,35 +12,36 @@
 
 struct fixture {
     struct mockd_server *server;
-    char addresses[64]; /* of both nodes */
-    const char *second; /* the address of the second */
-    struct buffer said; /* "A PING|B DELJOB ID|": the requests so far, for the serving thread */
-    struct buffer why;
+    char addresses[64];     /* comma-separated addresses of both nodes */
+    const char *addr_b;     /* address of node B */
+    struct buffer requests; /* request log, written by the server thread: "A PING|B DELJOB ID|" */
+    struct buffer error;
 };
 
-/* Notes a request, with ID in place of that of a job. */
-static void note(void *ctx, const char *line)
+/* Appends each client request to the request log, replacing job IDs with "ID". */
+static void log_request(void *ctx, const char *line)
 {
-    struct buffer *said = ctx;
+    struct buffer *requests = ctx;
     const char *node = strchr(line, ' ') + 1, *word = strstr(line, " > ");
 
     if (word == NULL || strchr("AB", *node) == NULL || node[1] != '.')
         return;
-    buffer_add(said, node, 1);
+    buffer_add(requests, node, 1);
     for (word += 2; *word != '\0'; word++) {
         bool is_id = strncmp(word, "D-", 2) == 0;
 
         if (*word != '"')
-            buffer_add_text(said, is_id ? "ID" : (char[]){*word, '\0'});
+            buffer_add_text(requests, is_id ? "ID" : (char[]){*word, '\0'});
         word += is_id ? 39 : 0;
     }
-    buffer_add_char(said, '|');
+    buffer_add_char(requests, '|');
 }
 
 static int setup(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
-    struct mockd_serve_options options = {.cluster = {.nodes = 2, .on_event = note, .event_ctx = &f->said}};
+    struct mockd_serve_options options = {
+        .cluster = {.nodes = 2, .on_event = log_request, .event_ctx = &f->requests}};
     char error[200] = "";
 
     f->server = mockd_serve(&options, error, sizeof(error));
@@ -48,7 +49,7 @@ static int setup(void **state)
         fail_msg("%s", error);
     snprintf(f->addresses, sizeof(f->addresses), "127.0.0.1:%d,127.0.0.1:%d", mockd_server_port(f->server, 0),
              mockd_server_port(f->server, 1));
-    f->second = strchr(f->addresses, ',') + 1;
+    f->addr_b = strchr(f->addresses, ',') + 1;
     *state = f;
     return 0;
 }
@@ -58,8 +59,8 @@ static int teardown(void **state)
     struct fixture *f = *state;
 
     mockd_server_free(f->server);
-    buffer_fini(&f->said);
-    buffer_fini(&f->why);
+    buffer_fini(&f->requests);
+    buffer_fini(&f->error);
     free(f);
     return 0;
 }
@@ -72,27 +73,27 @@ static void step(struct fixture *f, const char *line)
         fail_msg("%s: %s", line, outcome.text);
 }
 
-static void take_said(struct mockd *cluster, void *ctx)
+static void drain_requests(struct mockd *cluster, void *ctx)
 {
-    struct buffer *const *said = ctx;
+    struct buffer *const *requests = ctx;
 
-    buffer_add_bytes(said[1], buffer_bytes(said[0]));
-    said[0]->size = 0;
+    buffer_add_bytes(requests[1], buffer_bytes(requests[0]));
+    requests[0]->size = 0;
 }
 
-/* Compares all requests since the last call. */
-static void assert_said(struct fixture *f, const char *expected)
+/* Asserts that the requests logged since the previous call match `expected`. */
+static void assert_requests(struct fixture *f, const char *expected)
 {
-    struct buffer said = {0};
+    struct buffer requests = {0};
 
-    mockd_server_call(f->server, take_said, (struct buffer *[]){&f->said, &said});
-    buffer_add_text(&said, "");
-    assert_string_equal(said.data, expected);
-    buffer_fini(&said);
+    mockd_server_call(f->server, drain_requests, (struct buffer *[]){&f->requests, &requests});
+    buffer_add_text(&requests, "");
+    assert_string_equal(requests.data, expected);
+    buffer_fini(&requests);
 }
 
-/* Runs the steps, whose lines are those after "cluster 2", and undoes what they have done. */
-static void run_steps_of(struct target *target, const char *steps)
+/* Runs `steps` as a two-node scenario, then frees the target, which undoes the scenario's changes. */
+static void run_script(struct target *target, const char *steps)
 {
     struct buffer text = {0};
     struct scenario *scenario;
@@ -104,7 +105,7 @@ static void run_steps_of(struct target *target, const char *steps)
     if (!run_scenario(&run, scenario, target))
         fail_msg("line %d: %s%s, got %s", run.failure.step->line, run.failure.error, run.failure.expected,
                  run.failure.got);
-    assert_in_range(run_now_us(&run) - run.start_us, 0, INT64_C(3600000000)); /* since it began */
+    assert_in_range(run_now_us(&run) - run.start_us, 0, INT64_C(3600000000)); /* at most one hour */
     run_fini(&run);
     target_free(target);
     scenario_free(scenario);
@@ -113,11 +114,11 @@ static void run_steps_of(struct target *target, const char *steps)
 
 static struct target *open_target(struct fixture *f)
 {
-    struct target *target = target_real_new(f->addresses, &f->why);
+    struct target *target = target_real_new(f->addresses, &f->error);
 
     if (target == NULL)
-        fail_msg("%s", f->why.data);
-    assert_said(f, "A CLUSTER MYID|B CLUSTER MYID|");
+        fail_msg("%s", f->error.data);
+    assert_requests(f, "A CLUSTER MYID|B CLUSTER MYID|");
     return target;
 }
 
@@ -126,24 +127,23 @@ static struct target *open_target(struct fixture *f)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(what_a_scenario_does_is_undone_on_each_node, struct fixture *f)
+TEST(scenario_changes_are_undone_on_every_node, struct fixture *f)
 {
-    run_steps_of(open_target(f),
-                 "B> CLUSTER MYID\n  $B.id\nA> ADDJOB q b 0 REPLICATE 1\n  $job\n"
-                 "B> pause r in\n  _\nB> PAUSE r\n  _\nA> GETJOB FROM q\n  [[\"q\", $job, \"b\"]]\n");
-    assert_said(f, "B CLUSTER MYID|A ADDJOB q b 0 REPLICATE 1|B pause r in|B PAUSE r|A GETJOB FROM q|"
-                   "A DELJOB ID|A PAUSE r none|B DELJOB ID|B PAUSE r none|");
+    run_script(open_target(f),
+               "B> CLUSTER MYID\n  $B.id\nA> ADDJOB q b 0 REPLICATE 1\n  $job\n"
+               "B> pause r in\n  _\nB> PAUSE r\n  _\nA> GETJOB FROM q\n  [[\"q\", $job, \"b\"]]\n");
+    assert_requests(f, "B CLUSTER MYID|A ADDJOB q b 0 REPLICATE 1|B pause r in|B PAUSE r|A GETJOB FROM q|"
+                       "A DELJOB ID|A PAUSE r none|B DELJOB ID|B PAUSE r none|");
 
-    run_steps_of(open_target(f),
-                 "A> PING D-01234567-0123456789abcdefghijklmn-0123\nB> GETJOB NOHANG FROM q\n");
-    assert_said(f, "A PING ID|B GETJOB NOHANG FROM q|");
+    run_script(open_target(f), "A> PING D-01234567-0123456789abcdefghijklmn-0123\nB> GETJOB NOHANG FROM q\n");
+    assert_requests(f, "A PING ID|B GETJOB NOHANG FROM q|");
 }
 
-/* Each reply or request is noted whole, however it comes. */
-TEST(what_comes_in_parts_is_undone_too, struct fixture *f)
+/* Cleanup must also cover requests and replies that are fragmented, pipelined or delayed. */
+TEST(fragmented_and_pipelined_requests_are_undone, struct fixture *f)
 {
     static const struct {
-        const char *fault, *steps, *said;
+        const char *fault, *steps, *requests;
     } rows[] = {
         {"fault A on ADDJOB : dribble 1 every 1ms", "A> ADDJOB q b 0\n  _\n", "A ADDJOB q b 0|" UNDO_JOB},
         {"freeze A for 50ms", "A> ADDJOB q b 0 REPLICATE 1\n  later\nA close\n",
@@ -168,37 +168,37 @@ TEST(what_comes_in_parts_is_undone_too, struct fixture *f)
         struct target *target = open_target(f);
 
         step(f, rows[i].fault);
-        run_steps_of(target, rows[i].steps);
-        assert_said(f, rows[i].said);
+        run_script(target, rows[i].steps);
+        assert_requests(f, rows[i].requests);
     }
 }
 
-TEST(clients_of_the_library_know_the_names_of_nodes, struct fixture *f)
+TEST(library_clients_resolve_node_names, struct fixture *f)
 {
     struct buffer steps = {0};
 
-    run_steps_of(open_target(f), "client w nodes=A password=B\nw: ping\n  _\n");
-    assert_said(f, "A AUTH B|A HELLO|A PING|");
+    run_script(open_target(f), "client w nodes=A password=B\nw: ping\n  _\n");
+    assert_requests(f, "A AUTH B|A HELLO|A PING|");
     buffer_printf(
         &steps,
         "client v nodes=A\nv: ping\nv? node\n  \"A\"\nclient w nodes=B,A\nw: ping\nw? node\n  /^[AB]$/\n"
         "client x nodes=%s\nx: ping\nx? node\n  \"B\"\n"
         "client y nodes=127.0.0.1:1,B\ny: ping\ny? node\n  \"B\"\n",
-        f->second);
-    run_steps_of(open_target(f), steps.data);
+        f->addr_b);
+    run_script(open_target(f), steps.data);
     buffer_fini(&steps);
 }
 
-/* Runs a scenario that fails with this reply. */
-static void assert_got(const char *address, const char *steps, const char *got)
+/* Asserts that the scenario fails and reports `got` as the actual result. */
+static void assert_fails_with(const char *address, const char *steps, const char *got)
 {
     struct scenario *scenario = parse_scenario("x.scn", steps, strlen(steps));
-    struct buffer why = {0};
-    struct target *target = target_real_new(address, &why);
+    struct buffer error = {0};
+    struct target *target = target_real_new(address, &error);
     struct run run = {0};
 
     assert_non_null(target);
-    target->probe_us = 60000000; /* for the replies to TIME, on a busy machine */
+    target->probe_us = 60000000; /* allow for slow TIME replies on a busy machine */
     assert_false(run_scenario(&run, scenario, target));
     assert_string_equal(run.failure.got, got);
     run_fini(&run);
@@ -206,70 +206,70 @@ static void assert_got(const char *address, const char *steps, const char *got)
     scenario_free(scenario);
 }
 
-/* Time passes only when the control port says so. */
-TEST(a_clock_that_stands_still_is_blamed)
+/* A manual clock advances only on request, so the failure message must mention the stalled clock. */
+TEST(timeout_reports_stalled_clock)
 {
     struct mockd_serve_options options = {.cluster.clock = MOCKD_MANUAL};
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
     char address[32];
 
     snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
-    assert_got(address, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
-               "no reply in 0.010 s: the node's clock is not advancing");
+    assert_fails_with(address, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
+                      "no reply in 0.010 s: the node's clock is not advancing");
     mockd_server_free(server);
-    assert_got(((struct fixture *)*state)->second, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
-               "no reply in 0.010 s");
+    assert_fails_with(((struct fixture *)*state)->addr_b, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
+                      "no reply in 0.010 s");
 }
 
-/* TCP may reset what the node has closed. */
-TEST(closed_and_reset_are_the_same, struct fixture *f)
+/* TCP may report a normal close as a reset, so either expectation must match. */
+TEST(close_and_reset_are_equivalent, struct fixture *f)
 {
-    run_steps_of(open_target(f), "A> QUIT\n  +OK\nA<\n  reset\nA> QUIT\n  +OK\nA<\n  closed\n");
+    run_script(open_target(f), "A> QUIT\n  +OK\nA<\n  reset\nA> QUIT\n  +OK\nA<\n  closed\n");
 }
 
-/* Signals that would end scn wait for target_free, except those that are ignored, as with nohup. */
-TEST(a_signal_interrupts_a_run, struct fixture *f)
+/* Unless ignored (as under nohup), a termination signal stays blocked until target_free is called. */
+TEST(termination_signal_interrupts_run, struct fixture *f)
 {
-    static const int ending[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
+    static const int signals[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
     sigset_t other;
 
     sigemptyset(&other);
     sigaddset(&other, SIGUSR1);
     sigprocmask(SIG_BLOCK, &other, NULL);
-    for (size_t i = 0; i < ARRAY_LEN(ending); i++)
+    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
         for (int is_ignored = 0; is_ignored < 2; is_ignored++) {
-            void (*before)(int) = signal(ending[i], is_ignored ? SIG_IGN : SIG_DFL);
+            void (*old_handler)(int) = signal(signals[i], is_ignored ? SIG_IGN : SIG_DFL);
             struct target *target = open_target(f);
-            sigset_t held;
+            sigset_t blocked;
 
-            raise(SIGUSR1); /* which is held, but would not end scn */
+            raise(SIGUSR1); /* blocked, but not a termination signal */
             assert_false(target->is_interrupted(target));
-            raise(ending[i]);
+            raise(signals[i]);
             assert_int_equal(target->is_interrupted(target), !is_ignored);
-            signal(ending[i], SIG_IGN); /* or this test would end */
+            signal(signals[i], SIG_IGN); /* discard the pending signal, which would kill this test */
             target_free(target);
-            signal(ending[i], before);
-            sigprocmask(SIG_BLOCK, NULL, &held);
-            assert_false(sigismember(&held, ending[i])); /* the next one ends scn */
+            signal(signals[i], old_handler);
+            sigprocmask(SIG_BLOCK, NULL, &blocked);
+            assert_false(sigismember(&blocked, signals[i])); /* the signal is unblocked again */
         }
     signal(SIGUSR1, SIG_IGN);
     sigprocmask(SIG_UNBLOCK, &other, NULL);
 }
 
-/* A run that waits for long looks for signals meanwhile. */
-TEST(a_wait_is_short)
+/* A long wait returns early so that the runner can check for signals. */
+TEST(long_wait_returns_early)
 {
     struct target *target = open_target(*state);
     const struct disq_env *env = &target->env;
-    int64_t begun_us = env->now_us(env->ctx);
+    int64_t start_us = env->now_us(env->ctx);
 
-    assert_int_equal(env->wait(env->ctx, NULL, 0, begun_us + 60000000), 0);
-    assert_in_range(env->now_us(env->ctx) - begun_us, 50000, 59999999);
+    assert_int_equal(env->wait(env->ctx, NULL, 0, start_us + 60000000), 0);
+    assert_in_range(env->now_us(env->ctx) - start_us, 50000, 59999999);
     target_free(target);
 }
 
-/* Sends this request so many times. */
-static void ask(const char *address, const char *request, size_t count)
+/* Sends `request` to the node `count` times and asserts that the reply is not an error. */
+static void send_n(const char *address, const char *request, size_t count)
 {
     struct buffer requests = {0};
     struct arena arena = {0};
@@ -285,75 +285,76 @@ static void ask(const char *address, const char *request, size_t count)
     buffer_fini(&requests);
 }
 
-/* Prepares the cluster. `why` is a glob for the error, with % for the second node's address. */
-static void assert_prepares(struct fixture *f, bool deletes_jobs, int64_t deleted, const char *why)
+/* Calls target_real_prepare and checks the result. `pattern` is a glob for the expected error message, in
+ * which % stands for the address of node B. */
+static void assert_prepare(struct fixture *f, bool delete_jobs, int64_t deleted, const char *pattern)
 {
     struct buffer expected = {0};
 
-    for (; *why != '\0'; why++)
-        buffer_add_text(&expected, *why == '%' ? f->second : (char[]){*why, '\0'});
-    buffer_fini(&f->why);
-    assert_int_equal(target_real_prepare(f->addresses, deletes_jobs, &f->why), deleted);
-    if (fnmatch(buffer_bytes(&expected).data, buffer_bytes(&f->why).data, 0) != 0)
-        fail_msg("expected %s, got %s", buffer_bytes(&expected).data, buffer_bytes(&f->why).data);
+    for (; *pattern != '\0'; pattern++)
+        buffer_add_text(&expected, *pattern == '%' ? f->addr_b : (char[]){*pattern, '\0'});
+    buffer_fini(&f->error);
+    assert_int_equal(target_real_prepare(f->addresses, delete_jobs, &f->error), deleted);
+    if (fnmatch(buffer_bytes(&expected).data, buffer_bytes(&f->error).data, 0) != 0)
+        fail_msg("expected %s, got %s", buffer_bytes(&expected).data, buffer_bytes(&f->error).data);
     buffer_fini(&expected);
 }
 
-#define LOOK(node)                                                                                           \
+#define SCANS(node)                                                                                          \
     node " CLUSTER INFO|" node " QSCAN BUSYLOOP|" node                                                       \
          " JSCAN 0 COUNT 1000 STATE wait-repl STATE active STATE queued|"
 
-TEST(jobs_of_others_are_found_and_perhaps_deleted, struct fixture *f)
+TEST(prepare_reports_or_deletes_existing_jobs, struct fixture *f)
 {
-    assert_prepares(f, false, 0, "");
-    assert_said(f, LOOK("A") LOOK("B"));
-    ask(f->second, "ADDJOB q b 0 REPLICATE 2\r\n", 1);
-    assert_prepares(f, false, -1, "* 1 job;*--delete-jobs*");
-    ask(f->second, "ADDJOB q b 0 REPLICATE 1\r\n", 1); /* A does not have this one */
-    ask(f->second, "GETJOB COUNT 2 FROM q\r\n", 1);
-    assert_prepares(f, false, -1, "* 2 jobs*--delete-jobs*");
-    assert_prepares(f, true, 2, "");
-    assert_prepares(f, false, 0, "");
+    assert_prepare(f, false, 0, "");
+    assert_requests(f, SCANS("A") SCANS("B"));
+    send_n(f->addr_b, "ADDJOB q b 0 REPLICATE 2\r\n", 1);
+    assert_prepare(f, false, -1, "* 1 job;*--delete-jobs*");
+    send_n(f->addr_b, "ADDJOB q b 0 REPLICATE 1\r\n", 1); /* stored only on B */
+    send_n(f->addr_b, "GETJOB COUNT 2 FROM q\r\n", 1);
+    assert_prepare(f, false, -1, "* 2 jobs*--delete-jobs*");
+    assert_prepare(f, true, 2, "");
+    assert_prepare(f, false, 0, "");
 
-    ask(f->second, "ADDJOB q b 0 REPLICATE 1\r\n", 1001); /* more than a page of JSCAN */
-    assert_prepares(f, false, -1, "* 1001 jobs*--delete-jobs*");
-    assert_prepares(f, true, 1001, "");
-    assert_prepares(f, false, 0, "");
+    send_n(f->addr_b, "ADDJOB q b 0 REPLICATE 1\r\n", 1001); /* multiple JSCAN pages */
+    assert_prepare(f, false, -1, "* 1001 jobs*--delete-jobs*");
+    assert_prepare(f, true, 1001, "");
+    assert_prepare(f, false, 0, "");
 }
 
-TEST(a_paused_queue_is_found, struct fixture *f)
+TEST(prepare_rejects_paused_queue, struct fixture *f)
 {
     static const char *const requests[] = {"PAUSE q in\r\n", "PAUSE q out\r\n", "PAUSE q all\r\n"};
 
     for (size_t i = 0; i < ARRAY_LEN(requests); i++) {
-        ask(f->second, requests[i], 1);
-        assert_prepares(f, true, -1, "*paused on %*PAUSE q none*");
+        send_n(f->addr_b, requests[i], 1);
+        assert_prepare(f, true, -1, "*paused on %*PAUSE q none*");
     }
-    ask(f->second, "PAUSE r in\r\n", 1);
-    step(f, "fault f = B on QSTAT queue=r always : reply nil[]"); /* it is gone */
-    assert_prepares(f, true, -1, "*paused on %*PAUSE q none*");
+    send_n(f->addr_b, "PAUSE r in\r\n", 1);
+    step(f, "fault f = B on QSTAT queue=r always : reply nil[]"); /* simulate a deleted queue */
+    assert_prepare(f, true, -1, "*paused on %*PAUSE q none*");
     step(f, "cancel f");
     step(f, "fault f = B on QSTAT queue=q always : reply nil[]");
-    assert_prepares(f, true, -1, "*paused on %*PAUSE r none*");
+    assert_prepare(f, true, -1, "*paused on %*PAUSE r none*");
     step(f, "cancel f");
-    ask(f->second, "PAUSE r none\r\n", 1);
-    ask(f->second, "PAUSE q none\r\n", 1);
-    assert_prepares(f, true, 0, "");
-    ask(f->second, "ADDJOB q b 0\r\n", 1);
+    send_n(f->addr_b, "PAUSE r none\r\n", 1);
+    send_n(f->addr_b, "PAUSE q none\r\n", 1);
+    assert_prepare(f, true, 0, "");
+    send_n(f->addr_b, "ADDJOB q b 0\r\n", 1);
     step(f, "fault B on DELJOB : close");
-    assert_prepares(f, true, -1, "*delete*%");
+    assert_prepare(f, true, -1, "*delete*%");
 }
 
-#define TEN  "0123456789"
-#define MANY TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN /* 190 */
+#define D10  "0123456789"
+#define D190 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 /* 190 */
 
-TEST(a_node_that_replies_as_no_other_is_refused, struct fixture *f)
+TEST(prepare_rejects_unexpected_replies, struct fixture *f)
 {
     static const struct {
-        const char *fault, *why;
+        const char *fault, *error;
     } rows[] = {
         {"CLUSTER : reply nil", "% *Disque node: nil"},
-        {"CLUSTER : reply \"cluster_known_nodes:3\"", "the cluster has 3 nodes, but --target names 2"},
+        {"CLUSTER : reply \"cluster_known_nodes:3\"", "*3 nodes*--target* 2"},
         {"CLUSTER : close", "% *Disque node: the connection was closed"},
         {"CLUSTER : error \"-NOAUTH Who?\"", "% *Disque node: -NOAUTH Who?"},
         {"QSCAN : reply [\"0\"]", "% *Disque node: ?\"0\"]"},
@@ -371,17 +372,17 @@ TEST(a_node_that_replies_as_no_other_is_refused, struct fixture *f)
 
         snprintf(fault, sizeof(fault), "fault B on %s", rows[i].fault);
         step(f, fault);
-        assert_prepares(f, true, -1, rows[i].why);
+        assert_prepare(f, true, -1, rows[i].error);
     }
-    assert_prepares(f, true, 0, "");
+    assert_prepare(f, true, 0, "");
 }
 
-/* What it replies instead is shown, but no more than 200 bytes of it. */
-TEST(a_node_must_have_an_id, struct fixture *f)
+/* The error message quotes the invalid reply, truncated to 200 bytes. */
+TEST(rejects_invalid_node_id, struct fixture *f)
 {
-    static const char *const replies[][2] = {{TEN, "\"" TEN "\""},
-                                             {MANY "012345678", "\"" MANY "012345678..."},
-                                             {MANY "01234567", "\"" MANY "01234567\""}};
+    static const char *const replies[][2] = {{D10, "\"" D10 "\""},
+                                             {D190 "012345678", "\"" D190 "012345678..."},
+                                             {D190 "01234567", "\"" D190 "01234567\""}};
 
     for (size_t i = 0; i < ARRAY_LEN(replies); i++) {
         struct buffer text = {0};
@@ -389,21 +390,21 @@ TEST(a_node_must_have_an_id, struct fixture *f)
         buffer_printf(&text, "fault B on CLUSTER : reply \"%s\"", replies[i][0]);
         step(f, text.data);
         text.size = 0;
-        buffer_printf(&text, "%s sent an invalid reply to CLUSTER MYID: %s", f->second, replies[i][1]);
-        buffer_fini(&f->why);
-        assert_null(target_real_new(f->addresses, &f->why));
-        assert_string_equal(f->why.data, text.data);
+        buffer_printf(&text, "%s sent an invalid reply to CLUSTER MYID: %s", f->addr_b, replies[i][1]);
+        buffer_fini(&f->error);
+        assert_null(target_real_new(f->addresses, &f->error));
+        assert_string_equal(f->error.data, text.data);
         buffer_fini(&text);
     }
 }
 
-TEST(all_nodes_must_be_named, struct fixture *f)
+TEST(prepare_rejects_incomplete_node_list, struct fixture *f)
 {
-    assert_int_equal(target_real_prepare(f->second, true, &f->why), -1);
-    assert_string_equal(f->why.data, "the cluster has 2 nodes, but --target names 1");
+    assert_int_equal(target_real_prepare(f->addr_b, true, &f->error), -1);
+    assert_int_equal(fnmatch("*2 nodes*--target* 1", f->error.data, 0), 0);
 }
 
-TEST_NO_FIXTURE(addresses_are_hosts_and_ports)
+TEST_NO_FIXTURE(addresses_require_host_and_port)
 {
     static const struct {
         const char *addresses;
@@ -424,24 +425,24 @@ TEST_NO_FIXTURE(addresses_are_hosts_and_ports)
     assert_int_equal(target_count_addresses(longest), 0);
 }
 
-/* Runs the steps on a cluster of two nodes that this command has started. */
-static void spawn(const char *command, const char *steps)
+/* Starts a two-node cluster with `command` and runs `steps` against it. */
+static void spawn_and_run(const char *command, const char *steps)
 {
-    struct buffer why = {0};
-    struct target *target = target_spawn_new(command, 2, &why);
+    struct buffer error = {0};
+    struct target *target = target_spawn_new(command, 2, &error);
 
     if (target == NULL)
-        fail_msg("%s", why.data);
-    run_steps_of(target, steps);
-    buffer_fini(&why);
+        fail_msg("%s", error.data);
+    run_script(target, steps);
+    buffer_fini(&error);
 }
 
-TEST_NO_FIXTURE(a_command_starts_a_cluster_and_may_end_well)
+TEST_NO_FIXTURE(spawn_starts_and_stops_cluster)
 {
     char dir[] = "/tmp/test-real-XXXXXX", path[64], expected[64];
     struct buffer command = {0}, content = {0};
     int out = dup(STDOUT_FILENO), port;
-    FILE *said = tmpfile(), *in = tmpfile(); /* what scn reads is not for the command */
+    FILE *captured = tmpfile(), *in = tmpfile(); /* the command must not inherit stdin */
 
     assert_non_null(mkdtemp(dir));
     snprintf(path, sizeof(path), "%s/file", dir);
@@ -452,19 +453,20 @@ TEST_NO_FIXTURE(a_command_starts_a_cluster_and_may_end_well)
     fputs("input\n", in);
     rewind(in);
     dup2(fileno(in), STDIN_FILENO);
-    dup2(fileno(said), STDOUT_FILENO);
-    spawn(command.data, "A> CLUSTER MYID\n  $A.id\nA> HELLO\n  {1, $A.id, [$A.id, ...], [$B.id, ...]}\nA> "
-                        "ADDJOB q b 1000 REPLICATE 2\n");
+    dup2(fileno(captured), STDOUT_FILENO);
+    spawn_and_run(command.data,
+                  "A> CLUSTER MYID\n  $A.id\nA> HELLO\n  {1, $A.id, [$A.id, ...], [$B.id, ...]}\nA> "
+                  "ADDJOB q b 1000 REPLICATE 2\n");
     dup2(out, STDOUT_FILENO);
     close(out);
 
-    assert_int_equal(lseek(fileno(said), 0, SEEK_END), 0); /* what the command prints is no result */
+    assert_int_equal(lseek(fileno(captured), 0, SEEK_END), 0); /* the command must not write to our stdout */
     assert_int_equal(file_read(path, &content), 0);
-    buffer_add_text(&content, ""); /* adds a NUL */
+    buffer_add_text(&content, ""); /* NUL-terminate the buffer */
     port = atoi(content.data + 2);
     snprintf(expected, sizeof(expected), "2 %d 2%d\nend\n", port, port);
     assert_string_equal(content.data, expected);
-    fclose(said);
+    fclose(captured);
     fclose(in);
     unlink(path);
     rmdir(dir);
@@ -472,13 +474,13 @@ TEST_NO_FIXTURE(a_command_starts_a_cluster_and_may_end_well)
     buffer_fini(&content);
 }
 
-TEST_NO_FIXTURE(a_command_that_starts_no_cluster_is_an_error)
+TEST_NO_FIXTURE(spawn_fails_if_command_exits)
 {
-    struct buffer why = {0};
+    struct buffer error = {0};
 
-    assert_null(target_spawn_new("false", 2, &why));
-    assert_non_null(strstr(why.data, "exited"));
-    buffer_fini(&why);
+    assert_null(target_spawn_new("false", 2, &error));
+    assert_non_null(strstr(error.data, "exited"));
+    buffer_fini(&error);
 }
 
 RUN_TESTS

@@ -2,12 +2,12 @@
 #include "scenarios/scn/runner/text.h"
 #include "tests/support/test.h"
 
-TEST_NO_FIXTURE(printable_text_is_valid_utf8_without_control_characters)
+TEST_NO_FIXTURE(control_characters_and_invalid_utf8_are_escaped)
 {
-    static const char bytes[] = "\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80\n\t\r\n" /* kept */
+    static const char bytes[] = "\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80\n\t\r\n" /* printable */
                                 "\r\x00\x7f\x1b\xc2\x9b"                       /* control characters */
-                                "\xc3|\xe2\x82|\xff|\x80|"            /* incomplete, or never valid */
-                                "\xc0\x80|\xed\xa0\x80|\xef\xbf\xbe"; /* overlong, surrogate, no character */
+                                "\xc3|\xe2\x82|\xff|\x80|"                     /* truncated or invalid */
+                                "\xc0\x80|\xed\xa0\x80|\xef\xbf\xbe"; /* overlong, surrogate, U+FFFE */
     struct buffer text = {0};
 
     text_add_printable(&text, (struct bytes){bytes, sizeof(bytes) - 1});
@@ -19,30 +19,30 @@ TEST_NO_FIXTURE(printable_text_is_valid_utf8_without_control_characters)
     buffer_fini(&text);
 }
 
-/* The last characters before each limit, and the first behind it. */
-TEST_NO_FIXTURE(the_ends_of_each_range_are_right)
+/* Tests the code points on both sides of each boundary of the printable ranges. */
+TEST_NO_FIXTURE(printable_range_boundaries_are_exact)
 {
-    static const char kept[] =
+    static const char printable[] =
         " ~\xc2\xa0\xdf\xbf\xe0\xa0\x80\xed\x9f\xbf\xee\x80\x80\xef\xbf\xbd\xf0\x90\x80\x80\xf4\x8f\xbf\xbf";
-    static const char *const others[] = {
+    static const char *const unprintable[] = {
         "\x1f",         "\xc2\x80",         "\xc1\xbf",         "\xe0\x9f\xbf",    "\xed\xbf\xbf",
         "\xef\xbf\xbf", "\xf0\x8f\xbf\xbf", "\xf4\x90\x80\x80", "\xf8\x88\x80\x80"};
     struct buffer text = {0};
 
-    text_add_printable(&text, bytes_of(kept));
-    assert_string_equal(text.data, kept);
-    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
+    text_add_printable(&text, bytes_of(printable));
+    assert_string_equal(text.data, printable);
+    for (size_t i = 0; i < ARRAY_LEN(unprintable); i++) {
         text.size = 0;
-        text_add_printable(&text, bytes_of(others[i]));
-        assert_int_equal(text.size, strlen("\\xff") * strlen(others[i]));
+        text_add_printable(&text, bytes_of(unprintable[i]));
+        assert_int_equal(text.size, strlen("\\xff") * strlen(unprintable[i]));
     }
     text.size = 0;
-    text_add_printable(&text, (struct bytes){"\xe2\x82\xac", 2}); /* whose last byte is not there */
+    text_add_printable(&text, (struct bytes){"\xe2\x82\xac", 2}); /* the last byte is cut off */
     assert_string_equal(text.data, "\\xe2\\x82");
     buffer_fini(&text);
 }
 
-TEST_NO_FIXTURE(a_duration_is_printed_in_hours_minutes_and_seconds)
+TEST_NO_FIXTURE(duration_prints_hours_minutes_and_seconds)
 {
     struct buffer text = {0};
 
@@ -63,7 +63,7 @@ TEST_NO_FIXTURE(a_duration_is_printed_in_hours_minutes_and_seconds)
     buffer_fini(&text);
 }
 
-TEST_NO_FIXTURE(a_word_for_a_shell_has_quotes_if_it_needs_them)
+TEST_NO_FIXTURE(shell_word_is_quoted_when_needed)
 {
     static const char *const words[][2] = {{"a/b-c_1.scn", "a/b-c_1.scn"},
                                            {"", "''"},

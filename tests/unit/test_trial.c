@@ -2,7 +2,7 @@
 #include "tests/explore/trial.h"
 #include "tests/support/test.h"
 
-static struct verdict judge(const char *steps)
+static struct verdict run_trial(const char *steps)
 {
     struct buffer scenario = {0};
     struct verdict verdict;
@@ -13,15 +13,15 @@ static struct verdict judge(const char *steps)
     return verdict;
 }
 
-TEST_NO_FIXTURE(a_scenario_that_passes_has_no_verdict)
+TEST_NO_FIXTURE(passing_scenario_has_empty_verdict)
 {
-    struct verdict verdict = judge("A> QLEN q\n  1");
+    struct verdict verdict = run_trial("A> QLEN q\n  1");
 
     assert_string_equal(verdict.name, "");
 }
 
-/* Each group fails in one way, which differs from the ways of all others. */
-TEST_NO_FIXTURE(a_kind_of_failure_is_the_command_and_what_is_wrong)
+/* The two scenarios in each pair must get the same failure title, and each pair's title must be unique. */
+TEST_NO_FIXTURE(failures_are_grouped_by_command_and_mismatch)
 {
     static const char *const groups[][2] = {
         {"A> QLEN q\n  7", "wait 1s\nA> QLEN q\n  9"},
@@ -40,15 +40,15 @@ TEST_NO_FIXTURE(a_kind_of_failure_is_the_command_and_what_is_wrong)
     struct verdict verdicts[COUNT];
 
     for (size_t i = 0; i < COUNT; i++) {
-        struct verdict other = judge(groups[i][1]);
+        struct verdict other = run_trial(groups[i][1]);
 
-        verdicts[i] = judge(groups[i][0]);
+        verdicts[i] = run_trial(groups[i][0]);
         assert_string_not_equal(verdicts[i].name, "");
         if (strcmp(verdicts[i].title, other.title) != 0)
-            fail_msg("%s, but %s", verdicts[i].title, other.title);
+            fail_msg("expected equal titles, got \"%s\" and \"%s\"", verdicts[i].title, other.title);
         for (size_t j = 0; j < i; j++)
             if (strcmp(verdicts[i].title, verdicts[j].title) == 0)
-                fail_msg("%s and\n%s: %s", groups[i][0], groups[j][0], verdicts[i].title);
+                fail_msg("%s and\n%s have the same title: %s", groups[i][0], groups[j][0], verdicts[i].title);
     }
 }
 

@@ -17,16 +17,16 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Reads a copy of exactly this size, so that the sanitizer finds a read past its end. */
-static ssize_t read_value(struct arena *arena, const char *bytes, size_t size, struct value *value)
+/* Parses an exact-size heap copy of the input so that ASan detects out-of-bounds reads. */
+static ssize_t parse_value(struct arena *arena, const char *bytes, size_t size, struct value *value)
 {
     char *copy = malloc(size > 0 ? size : 1);
-    ssize_t read;
+    ssize_t consumed;
 
     memcpy(copy, bytes, size);
-    read = value_parse((struct bytes){copy, size}, arena, value);
+    consumed = value_parse((struct bytes){copy, size}, arena, value);
     free(copy);
-    return read;
+    return consumed;
 }
 
 static void assert_printed(const struct value *value, const char *expected)
@@ -41,7 +41,7 @@ static void assert_printed(const struct value *value, const char *expected)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(a_reply_is_read_when_its_last_byte_has_arrived)
+TEST(parse_waits_for_complete_reply)
 {
     static const char reply[] =
         "*6\r\n+OK\r\n-ERR no\r\n:-12\r\n$5\r\na\r\nbc\r\n*2\r\n$-1\r\n*-1\r\n$0\r\n\r\n";
@@ -49,20 +49,20 @@ TEST(a_reply_is_read_when_its_last_byte_has_arrived)
     struct value value;
 
     for (ssize_t i = 0; i < size; i++)
-        assert_int_equal(read_value(*state, reply, (size_t)i, &value), 0);
-    assert_int_equal(read_value(*state, reply, (size_t)size, &value), size);
+        assert_int_equal(parse_value(*state, reply, (size_t)i, &value), 0);
+    assert_int_equal(parse_value(*state, reply, (size_t)size, &value), size);
     assert_printed(&value, "[+OK, -ERR no, -12, \"a\\r\\nbc\", [nil, nil[]], \"\"]");
 }
 
-TEST(the_next_reply_is_not_read)
+TEST(parse_stops_after_first_reply)
 {
     struct value value;
 
-    assert_int_equal(read_value(*state, "+OK\r\n:1\r\n", 9, &value), 5);
+    assert_int_equal(parse_value(*state, "+OK\r\n:1\r\n", 9, &value), 5);
     assert_printed(&value, "+OK");
 }
 
-TEST(garbage_is_found_at_once)
+TEST(parse_rejects_malformed_input)
 {
     static const struct bytes garbage[] = {{"x", 1},
                                            {"\0", 1},
@@ -73,39 +73,39 @@ TEST(garbage_is_found_at_once)
     struct value value;
 
     for (size_t i = 0; i < ARRAY_LEN(garbage); i++)
-        assert_int_equal(read_value(*state, garbage[i].data, garbage[i].size, &value), -1);
+        assert_int_equal(parse_value(*state, garbage[i].data, garbage[i].size, &value), -1);
 }
 
-TEST(a_large_count_alone_needs_no_memory)
+TEST(large_declared_size_does_not_allocate)
 {
     struct value value;
 
-    assert_int_equal(read_value(*state, "*1000000000000\r\n", 16, &value), 0);
-    assert_int_equal(read_value(*state, "$9000000000000000000\r\nabc", 25, &value), 0);
+    assert_int_equal(parse_value(*state, "*1000000000000\r\n", 16, &value), 0);
+    assert_int_equal(parse_value(*state, "$9000000000000000000\r\nabc", 25, &value), 0);
 }
 
-/* Reads an integer in so many arrays, each of which is the only item of the next. */
-static ssize_t read_nested(struct arena *arena, int depth)
+/* Parses an integer nested inside `depth` single-element arrays. */
+static ssize_t parse_nested(struct arena *arena, int depth)
 {
     struct buffer nested = {0};
     struct value value;
-    ssize_t read;
+    ssize_t consumed;
 
     for (int i = 0; i < depth; i++)
         buffer_add_text(&nested, "*1\r\n");
     buffer_add_text(&nested, ":7\r\n");
-    read = value_parse(buffer_bytes(&nested), arena, &value);
+    consumed = value_parse(buffer_bytes(&nested), arena, &value);
     buffer_fini(&nested);
-    return read;
+    return consumed;
 }
 
-TEST(arrays_can_be_nested_32_times)
+TEST(nesting_is_limited_to_32_levels)
 {
-    assert_int_equal(read_nested(*state, 32), 33 * 4);
-    assert_int_equal(read_nested(*state, 33), -1);
+    assert_int_equal(parse_nested(*state, 32), 33 * 4);
+    assert_int_equal(parse_nested(*state, 33), -1);
 }
 
-TEST(a_value_is_printed_as_a_scenario_writes_it)
+TEST(print_uses_scenario_syntax)
 {
     struct value error = value_string(*state, VALUE_ERROR, bytes_of("ERR no\nway"));
     struct value status = value_string(*state, VALUE_STATUS, bytes_of("Zürich\x7f"));
@@ -120,8 +120,8 @@ TEST(a_value_is_printed_as_a_scenario_writes_it)
     assert_printed(&array, "[nil, -9223372036854775808]");
 }
 
-/* In an array, a comma or a bracket would end a status, which has no quotes: any is expected then. */
-TEST(a_status_that_a_scenario_cannot_have_is_any_value)
+/* If scenario syntax cannot express the text, a status prints as a wildcard and an error as its code. */
+TEST(unrepresentable_status_prints_as_wildcard)
 {
     static const char *const replies[][2] = {{"+a,b\r\n", "+a,b"},
                                              {"*2\r\n+a,b\r\n+ab\r\n", "[_, +ab]"},
@@ -146,9 +146,9 @@ TEST(a_status_that_a_scenario_cannot_have_is_any_value)
     }
 }
 
-TEST(values_that_change_are_not_expected)
+TEST(wildcard_keys_hide_their_values)
 {
-    static const char *const changing[] = {"id", "age", NULL};
+    static const char *const wildcard_keys[] = {"id", "age", NULL};
     static const char *const replies[][2] = {
         {"*6\r\n$2\r\nid\r\n$1\r\nx\r\n$3\r\nttl\r\n:1\r\n$3\r\nage\r\n*1\r\n:2\r\n",
          "[\"id\", _, \"ttl\", 1, \"age\", _]"},
@@ -162,18 +162,18 @@ TEST(values_that_change_are_not_expected)
     for (size_t i = 0; i < ARRAY_LEN(replies); i++) {
         struct buffer text = {0};
 
-        reply_print(bytes_of(replies[i][0]), changing, &text);
+        reply_print(bytes_of(replies[i][0]), wildcard_keys, &text);
         assert_string_equal(text.data, replies[i][1]);
         buffer_fini(&text);
     }
 }
 
-TEST(a_field_is_found_by_its_key_alone)
+TEST(field_lookup_matches_only_keys)
 {
     struct value map;
 
-    assert_int_equal(read_value(*state, "*5\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nb\r\n:2\r\n$1\r\nc\r\n", 36, &map),
-                     36);
+    assert_int_equal(
+        parse_value(*state, "*5\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nb\r\n:2\r\n$1\r\nc\r\n", 36, &map), 36);
 
     assert_printed(value_field(&map, "a"), "\"b\"");
     assert_printed(value_field(&map, "b"), "2");

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What is told of a job if the oldest events of the log were dropped, and of clients that wait or have
- * failed. Else see scenarios/why. */
+/* Tests diagnoses for truncated logs and for blocked or failed clients. See also scenarios/why. */
 #include "mockd/why/why.h"
 
 #include "mockd/why/history.h"
@@ -13,7 +12,7 @@
 
 struct fixture {
     struct mockd *cluster;
-    struct log log; /* the events from one on */
+    struct log log; /* view of the cluster's log, which tests truncate from the front */
     char id[41];
 };
 
@@ -21,14 +20,14 @@ static void on_event(void *ctx, const char *line)
 {
 }
 
-static void ask(struct fixture *f, struct mockd_conn *conn, const char *request)
+static void send_request(struct fixture *f, struct mockd_conn *conn, const char *request)
 {
     mockd_send(conn, request, strlen(request));
     assert_int_equal(mockd_advance(f->cluster, 10000), 0);
 }
 
-/* A worker that has waited since before the job was added gets it, and acknowledges it too late. */
-static int set_up(void **state)
+/* Creates a job that is delivered twice because the first worker does not acknowledge it within RETRY. */
+static int setup(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
     struct mockd_conn *worker, *other;
@@ -36,9 +35,9 @@ static int set_up(void **state)
     f->cluster = mockd_new(&(struct mockd_options){.nodes = 2, .on_event = on_event});
     worker = mockd_connect(f->cluster, "A.worker");
     other = mockd_connect(f->cluster, "A.other");
-    ask(f, worker, "GETJOB FROM q\r\n");
-    ask(f, other, "ADDJOB q body 5000 RETRY 2\r\n");
-    ask(f, other, "GETJOB FROM q\r\n");
+    send_request(f, worker, "GETJOB FROM q\r\n");
+    send_request(f, other, "ADDJOB q body 5000 RETRY 2\r\n");
+    send_request(f, other, "GETJOB FROM q\r\n");
     assert_int_equal(mockd_advance(f->cluster, 5000000), 0);
     f->log = f->cluster->log;
     for (const struct event *event = log_events(&f->log, &(size_t){0}); f->id[0] == '\0'; event++)
@@ -48,7 +47,7 @@ static int set_up(void **state)
     return 0;
 }
 
-static int tear_down(void **state)
+static int teardown(void **state)
 {
     struct fixture *f = *state;
 
@@ -57,23 +56,22 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void tell(const struct fixture *f, struct buffer *out)
+static void explain_job(const struct fixture *f, struct buffer *out)
 {
     out->size = 0;
     assert_true(why_explain(&f->log, bytes_of(f->id), out));
 }
 
-TEST_WITH(a_part_of_the_log_tells_the_same_or_that_the_cause_may_be_older, set_up, tear_down,
-          struct fixture *f)
+TEST_WITH(truncated_log_keeps_diagnosis_or_reports_gap, setup, teardown, struct fixture *f)
 {
     struct buffer all = {0}, out = {0};
     bool has_request = true;
     size_t count;
 
-    tell(f, &all);
+    explain_job(f, &all);
     assert_non_null(strstr(all.data, "RETRY 2 s"));
     for (const struct event *first = log_events(&f->log, &count); count > 0; first++, count--) {
-        tell(f, &out);
+        explain_job(f, &out);
         if (has_request)
             assert_string_equal(out.data, all.data);
         else
@@ -86,18 +84,18 @@ TEST_WITH(a_part_of_the_log_tells_the_same_or_that_the_cause_may_be_older, set_u
     buffer_fini(&out);
 }
 
-TEST_WITH(older_deliveries_may_be_missing_in_the_log, set_up, tear_down, struct fixture *f)
+TEST_WITH(truncated_log_reports_minimum_delivery_count, setup, teardown, struct fixture *f)
 {
     struct mockd_conn *worker = mockd_connect(f->cluster, "B.worker");
     struct buffer out = {0};
     bool is_delivered = false;
 
     for (int i = 0; i < 2; i++) {
-        ask(f, worker, "GETJOB FROM q\r\n");
+        send_request(f, worker, "GETJOB FROM q\r\n");
         assert_int_equal(mockd_advance(f->cluster, 5000000), 0);
     }
     f->log = f->cluster->log;
-    tell(f, &out);
+    explain_job(f, &out);
     assert_non_null(strstr(out.data, "delivered 4 times"));
 
     while (!is_delivered) {
@@ -107,12 +105,12 @@ TEST_WITH(older_deliveries_may_be_missing_in_the_log, set_up, tear_down, struct 
         f->log.events.data += sizeof(*first);
         f->log.events.size -= sizeof(*first);
     }
-    tell(f, &out);
+    explain_job(f, &out);
     assert_non_null(strstr(out.data, "at least 3 times"));
     buffer_fini(&out);
 }
 
-TEST_WITH(a_job_that_was_never_added_is_unknown_to_a_whole_log, set_up, tear_down, struct fixture *f)
+TEST_WITH(explain_fails_for_unknown_job, setup, teardown, struct fixture *f)
 {
     struct buffer out = {0};
 
@@ -121,8 +119,8 @@ TEST_WITH(a_job_that_was_never_added_is_unknown_to_a_whole_log, set_up, tear_dow
     assert_false(why_explain(&f->log, bytes_of(f->id), &out));
 }
 
-/* Forgets the oldest events, up to the request with this command. */
-static void forget_until(struct log *log, const char *command)
+/* Drops all events before the first request for `command`. */
+static void drop_events_before(struct log *log, const char *command)
 {
     const struct event *first;
 
@@ -133,7 +131,7 @@ static void forget_until(struct log *log, const char *command)
     }
 }
 
-TEST_NO_FIXTURE(a_fault_that_the_log_has_forgotten_is_told_as_such)
+TEST_NO_FIXTURE(reports_fault_that_predates_log)
 {
     struct fixture f = {.cluster = mockd_new(&(struct mockd_options){.nodes = 2, .on_event = on_event})};
     struct mockd_conn *worker = mockd_connect(f.cluster, "A.w");
@@ -142,14 +140,14 @@ TEST_NO_FIXTURE(a_fault_that_the_log_has_forgotten_is_told_as_such)
     char request[64], expected[300];
 
     assert_int_equal(mockd_step(f.cluster, "hold A->B only=DELJOB"), 0);
-    ask(&f, worker, "ADDJOB q body 5000 RETRY 2\r\nGETJOB FROM q\r\n");
+    send_request(&f, worker, "ADDJOB q body 5000 RETRY 2\r\nGETJOB FROM q\r\n");
     assert_true(mockd_next_job(f.cluster, 0, &job));
     snprintf(request, sizeof(request), "FASTACK %s\r\n", job.id);
-    ask(&f, worker, request);
-    ask(&f, mockd_connect(f.cluster, "B.w"), "GETJOB FROM q\r\n");
+    send_request(&f, worker, request);
+    send_request(&f, mockd_connect(f.cluster, "B.w"), "GETJOB FROM q\r\n");
     assert_int_equal(mockd_advance(f.cluster, 5000000), 0);
     f.log = f.cluster->log;
-    forget_until(&f.log, "ADDJOB");
+    drop_events_before(&f.log, "ADDJOB");
 
     assert_true(why_explain(&f.log, bytes_of(job.id), &out));
     snprintf(
@@ -162,7 +160,7 @@ TEST_NO_FIXTURE(a_fault_that_the_log_has_forgotten_is_told_as_such)
     mockd_free(f.cluster);
 }
 
-TEST_NO_FIXTURE(nothing_is_told_of_a_job_that_was_done_at_once)
+TEST_NO_FIXTURE(promptly_acked_job_has_no_diagnosis)
 {
     struct fixture f = {.cluster = mockd_new(&(struct mockd_options){.on_event = on_event})};
     struct mockd_conn *worker = mockd_connect(f.cluster, "A.w");
@@ -170,16 +168,16 @@ TEST_NO_FIXTURE(nothing_is_told_of_a_job_that_was_done_at_once)
     struct mockd_job job = {0};
     char request[64], expected[100];
 
-    ask(&f, worker, "ADDJOB q body 0\r\nGETJOB FROM q\r\n");
+    send_request(&f, worker, "ADDJOB q body 0\r\nGETJOB FROM q\r\n");
     assert_true(mockd_next_job(f.cluster, 0, &job));
     snprintf(request, sizeof(request), "ACKJOB %s\r\n", job.id);
-    ask(&f, worker, request);
+    send_request(&f, worker, request);
     f.log = f.cluster->log;
     assert_true(why_explain(&f.log, bytes_of(job.id), &out));
     assert_int_equal(out.size, 0);
 
-    /* Without its beginning, it may have been delivered before. */
-    forget_until(&f.log, "GETJOB");
+    /* Once the ADDJOB is dropped from the log, an earlier delivery cannot be ruled out. */
+    drop_events_before(&f.log, "GETJOB");
     assert_true(why_explain(&f.log, bytes_of(job.id), &out));
     snprintf(expected, sizeof(expected), "unknown %s: the job may predate the log\n", job.id);
     assert_string_equal(out.data, expected);
@@ -187,16 +185,16 @@ TEST_NO_FIXTURE(nothing_is_told_of_a_job_that_was_done_at_once)
     mockd_free(f.cluster);
 }
 
-/* The page shows these events: see traceCause in cause.js. */
-TEST_WITH(the_events_of_a_cause_are_named, set_up, tear_down, struct fixture *f)
+/* The HTML report highlights the events that a diagnosis cites (see cause.js). */
+TEST_WITH(diagnosis_cites_its_events, setup, teardown, struct fixture *f)
 {
     struct buffer out = {0}, address = {0};
     const struct job_history history = {.shown = &address};
     size_t count;
     const struct event *events = log_events(&f->log, &count),
-                       *again = event_first(events, events + count, FILTER(EVENT_JOB, "queued", "RETRY"));
+                       *requeue = event_first(events, events + count, FILTER(EVENT_JOB, "queued", "RETRY"));
 
-    history_cite(&history, again);
+    history_cite(&history, requeue);
     buffer_add_text(&address, " advice=no-ack\n");
     why_explain_all(&f->log, &out);
 
@@ -206,10 +204,10 @@ TEST_WITH(the_events_of_a_cause_are_named, set_up, tear_down, struct fixture *f)
     buffer_fini(&address);
 }
 
-TEST_WITH(check_why_fails_if_the_sentence_is_another, set_up, tear_down, struct fixture *f)
+TEST_WITH(check_why_requires_exact_diagnosis, setup, teardown, struct fixture *f)
 {
     static const struct {
-        const char *kind, *sentence;
+        const char *kind, *diagnosis;
         int rc;
     } rows[] = {
         {"duplicate", "A.worker did not acknowledge the job within RETRY 2 s, so B requeued it", 0},
@@ -222,16 +220,16 @@ TEST_WITH(check_why_fails_if_the_sentence_is_another, set_up, tear_down, struct 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char step[200];
 
-        snprintf(step, sizeof(step), "check why %s %s \"%s\"", f->id, rows[i].kind, rows[i].sentence);
+        snprintf(step, sizeof(step), "check why %s %s \"%s\"", f->id, rows[i].kind, rows[i].diagnosis);
         assert_int_equal(mockd_step(f->cluster, step), rows[i].rc);
         if (rows[i].rc != 0)
-            assert_non_null(strstr(mockd_last_actual(f->cluster), rows[0].sentence));
+            assert_non_null(strstr(mockd_last_actual(f->cluster), rows[0].diagnosis));
     }
 }
 
-/* ---- Clients ---- */
+/* ---- Client diagnoses ---- */
 
-static void assert_clients_told(struct mockd *cluster, const char *expected)
+static void assert_client_notes(struct mockd *cluster, const char *expected)
 {
     struct buffer out = {0};
 
@@ -240,9 +238,9 @@ static void assert_clients_told(struct mockd *cluster, const char *expected)
     buffer_fini(&out);
 }
 
-/* The cluster has the nodes A, B and C. */
-static struct mockd *begin(const char *step, const char *client, const char *request,
-                           struct mockd_conn **conn)
+/* Creates a three-node cluster, connects `client`, runs `step`, sends `request` and waits one second. */
+static struct mockd *start_cluster(const char *step, const char *client, const char *request,
+                                   struct mockd_conn **conn)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = on_event});
 
@@ -253,7 +251,7 @@ static struct mockd *begin(const char *step, const char *client, const char *req
     return cluster;
 }
 
-TEST_NO_FIXTURE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
+TEST_NO_FIXTURE(blocked_addjob_reports_cause_and_fix)
 {
     static const struct {
         const char *step, *cause;
@@ -269,26 +267,26 @@ TEST_NO_FIXTURE(an_addjob_without_enough_copies_names_the_cause_and_the_cure)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct mockd_conn *conn;
-        struct mockd *cluster = begin(cases[i].step, "C.w", "ADDJOB mail x 0\r\n", &conn);
+        struct mockd *cluster = start_cluster(cases[i].step, "C.w", "ADDJOB mail x 0\r\n", &conn);
         struct buffer out = {0};
         char expected[200];
 
         snprintf(expected, sizeof(expected), "note C.w: ADDJOB needs 3 replicas, but %s\n", cases[i].cause);
-        assert_clients_told(cluster, expected);
-        assert_true(why_explain(&cluster->log, bytes_of(""), &out)); /* the job is not left over yet */
+        assert_client_notes(cluster, expected);
+        assert_true(why_explain(&cluster->log, bytes_of(""), &out)); /* the job is not a leftover yet */
         assert_int_equal(out.size, 0);
         mockd_close(conn);
         assert_int_equal(mockd_advance(cluster, 1000000), 0);
         snprintf(expected, sizeof(expected), "note C.w: ADDJOB needs 3 replicas, but %s\n", cases[i].cause);
-        assert_clients_told(cluster, expected);
+        assert_client_notes(cluster, expected);
         mockd_free(cluster);
     }
 }
 
-TEST_NO_FIXTURE(a_node_that_takes_no_copies_is_named)
+TEST_NO_FIXTURE(reports_node_that_rejects_replicas)
 {
     static const struct {
-        const char *request, *told;
+        const char *request, *expected;
     } cases[] = {
         {"PAUSE mail in\r\n",
          "note C.w: ADDJOB needs 3 replicas, but A has paused the queue: lower REPLICATE to 2\n"},
@@ -300,42 +298,42 @@ TEST_NO_FIXTURE(a_node_that_takes_no_copies_is_named)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct mockd_conn *conn;
-        struct mockd *cluster = begin("heal", "A.admin", cases[i].request, &conn);
+        struct mockd *cluster = start_cluster("heal", "A.admin", cases[i].request, &conn);
 
         conn = mockd_connect(cluster, "C.w");
         mockd_send(conn, "ADDJOB mail x 0\r\n", 17);
         assert_int_equal(mockd_advance(cluster, 1000000), 0);
-        assert_clients_told(cluster, cases[i].told);
+        assert_client_notes(cluster, cases[i].expected);
         mockd_free(cluster);
     }
 }
 
-/* A had confirmed its copy before it went down. */
-TEST_NO_FIXTURE(a_copy_that_was_confirmed_is_not_missing)
+/* Node A confirms its replica before crashing, so the diagnosis must blame only node B. */
+TEST_NO_FIXTURE(confirmed_replica_is_not_reported_missing)
 {
     struct mockd_conn *conn;
-    struct mockd *cluster = begin("freeze B", "C.w", "ADDJOB mail x 0\r\n", &conn);
+    struct mockd *cluster = start_cluster("freeze B", "C.w", "ADDJOB mail x 0\r\n", &conn);
 
     assert_int_equal(mockd_step(cluster, "crash A"), 0);
-    assert_clients_told(cluster,
+    assert_client_notes(cluster,
                         "note C.w: ADDJOB needs 3 replicas, but B is frozen: lower REPLICATE to 2\n");
     mockd_free(cluster);
 }
 
-TEST_NO_FIXTURE(a_producer_that_adds_a_job_again_is_told_why)
+TEST_NO_FIXTURE(resent_addjob_reports_lost_reply)
 {
     static const struct {
-        const char *step, *told, *next; /* the name of the next connection */
+        const char *step, *expected, *next; /* `next` is the name of the second connection */
     } cases[] = {
         {"fault A.shop on ADDJOB : execute-then close", "did not reach A.shop", "A.shop"},
         {"fault A.shop on ADDJOB : delay 5s", "did not reach A.shop in time", "A.shop.2"},
-        {"fault A.shop on ADDJOB : close", NULL, NULL}, /* there is only one job */
+        {"fault A.shop on ADDJOB : close", NULL, NULL}, /* the first ADDJOB is never executed */
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const char *request = "ADDJOB mail tea 5000\r\n";
         struct mockd_conn *conn;
-        struct mockd *cluster = begin(cases[i].step, "A.shop", request, &conn);
+        struct mockd *cluster = start_cluster(cases[i].step, "A.shop", request, &conn);
         char expected[300] = "", ids[2][41] = {0};
         size_t count;
         int found = 0;
@@ -348,16 +346,16 @@ TEST_NO_FIXTURE(a_producer_that_adds_a_job_again_is_told_why)
              event++)
             if (event->kind == EVENT_JOB && strcmp(event->word, "wait-repl") == 0)
                 memcpy(ids[found++], event->job, 40);
-        if (cases[i].told != NULL)
+        if (cases[i].expected != NULL)
             snprintf(expected, sizeof(expected),
                      "note A.shop: A's reply with %s %s (%s), so %s added the job again: %s\n", ids[0],
-                     cases[i].told, cases[i].step, cases[i].next, ids[1]);
-        assert_clients_told(cluster, expected);
+                     cases[i].expected, cases[i].step, cases[i].next, ids[1]);
+        assert_client_notes(cluster, expected);
         mockd_free(cluster);
     }
 }
 
-TEST_NO_FIXTURE(a_job_whose_body_begins_like_another_is_not_added_again)
+TEST_NO_FIXTURE(shared_body_prefix_is_not_resend)
 {
     const char *requests[] = {
         "ADDJOB mail '{\"class\":\"App.Jobs.SendMail\",\"queue\":\"mail\",\"attempts\":30,\"to\":\"Ada\"}' "
@@ -366,21 +364,21 @@ TEST_NO_FIXTURE(a_job_whose_body_begins_like_another_is_not_added_again)
         "0\r\n"};
     struct mockd_conn *conn;
     struct mockd *cluster =
-        begin("fault A.shop on ADDJOB : execute-then close", "A.shop", requests[0], &conn);
+        start_cluster("fault A.shop on ADDJOB : execute-then close", "A.shop", requests[0], &conn);
 
     conn = mockd_connect(cluster, "A.shop");
     mockd_send(conn, requests[1], strlen(requests[1]));
     assert_int_equal(mockd_advance(cluster, 1000000), 0);
-    assert_clients_told(cluster, "");
+    assert_client_notes(cluster, "");
     mockd_free(cluster);
 }
 
-/* Its producer never got an ID, so nobody misses it. */
-TEST_NO_FIXTURE(a_job_that_was_never_added_is_not_lost)
+/* The job does not count as lost, because the producer never received its ID. */
+TEST_NO_FIXTURE(unconfirmed_job_is_not_reported_lost)
 {
     struct mockd_conn *conn;
-    struct mockd *cluster = begin("fault A.shop on ADDJOB : execute-then close", "A.shop",
-                                  "ADDJOB mail tea 5000 REPLICATE 1\r\n", &conn);
+    struct mockd *cluster = start_cluster("fault A.shop on ADDJOB : execute-then close", "A.shop",
+                                          "ADDJOB mail tea 5000 REPLICATE 1\r\n", &conn);
     struct buffer out = {0};
 
     assert_int_equal(mockd_step(cluster, "crash A"), 0);
@@ -390,10 +388,10 @@ TEST_NO_FIXTURE(a_job_that_was_never_added_is_not_lost)
     mockd_free(cluster);
 }
 
-TEST_NO_FIXTURE(what_other_clients_wait_for_is_named)
+TEST_NO_FIXTURE(reports_blocked_clients_and_error_replies)
 {
     static const struct {
-        const char *step, *request, *told;
+        const char *step, *request, *expected;
     } cases[] = {
         {"crash B", "GETJOB FROM mail tea\r\n",
          "note A.w: GETJOB is waiting for a job from \"mail\" or \"tea\", but no node has one queued\n"},
@@ -409,7 +407,7 @@ TEST_NO_FIXTURE(what_other_clients_wait_for_is_named)
         {"crash B", "ADDJOB q x 0 REPLICATE 4\r\n",
          "note A.w: ADDJOB needs more replicas than there are available nodes: start more nodes or "
          "lower REPLICATE\n"},
-        /* No error, though it looks like one. */
+        /* The job body looks like an error reply but must not be diagnosed as one. */
         {"crash B", "ADDJOB q \"I'm leaving the cluster\" 0 REPLICATE 1\r\nGETJOB FROM q\r\n", ""},
         {"crash B", "PING\r\n", ""},
         {"freeze A", "", ""},
@@ -421,30 +419,30 @@ TEST_NO_FIXTURE(what_other_clients_wait_for_is_named)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct mockd_conn *conn;
-        struct mockd *cluster = begin(cases[i].step, "A.w", cases[i].request, &conn);
+        struct mockd *cluster = start_cluster(cases[i].step, "A.w", cases[i].request, &conn);
 
-        assert_clients_told(cluster, cases[i].told);
+        assert_client_notes(cluster, cases[i].expected);
         mockd_free(cluster);
     }
 }
 
-/* Once A has noticed that other nodes are gone, it refuses ADDJOB at once. */
-TEST_NO_FIXTURE(an_addjob_that_is_refused_for_lack_of_nodes_names_those_that_are_gone)
+/* After node A has detected that its peers are unreachable, it rejects ADDJOB immediately. */
+TEST_NO_FIXTURE(rejected_addjob_lists_unavailable_nodes)
 {
     static const struct {
-        const char *step, *request, *gone;
+        const char *step, *request, *unavailable;
     } cases[] = {
         {"crash C", "ADDJOB mail x 0\r\n", "C is down, and "},
         {"crash B C", "ADDJOB mail x 0 REPLICATE 2\r\n", "C is down, and B is down, and "},
         {"freeze C", "ADDJOB mail x 0 REPLICATE 3\r\n", "C is frozen, and "},
         {"partition A B | C", "ADDJOB mail x 0\r\n", "C is unreachable, and "},
-        {"crash C", "ADDJOB mail x 0 REPLICATE 4\r\n", ""}, /* C would not have been enough */
+        {"crash C", "ADDJOB mail x 0 REPLICATE 4\r\n", ""}, /* would fail even with C running */
         {"leave C", "ADDJOB mail x 0\r\n", ""},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct mockd_conn *conn;
-        struct mockd *cluster = begin(cases[i].step, "A.w", "", &conn);
+        struct mockd *cluster = start_cluster(cases[i].step, "A.w", "", &conn);
         char expected[200];
 
         assert_int_equal(mockd_advance(cluster, 20000000), 0);
@@ -453,61 +451,61 @@ TEST_NO_FIXTURE(an_addjob_that_is_refused_for_lack_of_nodes_names_those_that_are
         snprintf(expected, sizeof(expected),
                  "note A.w: %sADDJOB needs more replicas than there are available nodes: start more nodes or "
                  "lower REPLICATE\n",
-                 cases[i].gone);
-        assert_clients_told(cluster, expected);
+                 cases[i].unavailable);
+        assert_client_notes(cluster, expected);
         mockd_free(cluster);
     }
 }
 
-TEST_NO_FIXTURE(a_client_is_told_who_has_a_job_for_it)
+TEST_NO_FIXTURE(blocked_getjob_reports_node_with_job)
 {
     struct mockd_conn *conn;
-    struct mockd *cluster = begin("partition A | B C", "A.w", "GETJOB FROM tea mail\r\n", &conn);
+    struct mockd *cluster = start_cluster("partition A | B C", "A.w", "GETJOB FROM tea mail\r\n", &conn);
 
     assert_int_equal(mockd_step(cluster, "produce B queue=mail count=1 replicate=1"), 0);
     assert_int_equal(mockd_advance(cluster, 1000000), 0);
 
-    assert_clients_told(
+    assert_client_notes(
         cluster, "note A.w: GETJOB is waiting for a job from \"tea\" or \"mail\", and B has one queued\n");
     mockd_free(cluster);
 }
 
-TEST_NO_FIXTURE(each_client_that_waits_has_its_own_note)
+TEST_NO_FIXTURE(each_blocked_client_gets_separate_note)
 {
     struct mockd_conn *conn;
-    struct mockd *cluster = begin("crash B", "A.w", "GETJOB FROM mail\r\n", &conn);
+    struct mockd *cluster = start_cluster("crash B", "A.w", "GETJOB FROM mail\r\n", &conn);
     struct mockd_conn *other = mockd_connect(cluster, "A.v");
 
     mockd_send(other, "GETJOB FROM post\r\n", 18);
     assert_int_equal(mockd_advance(cluster, 1000000), 0);
 
-    assert_clients_told(cluster,
+    assert_client_notes(cluster,
                         "note A.w: GETJOB is waiting for a job from \"mail\", but no node has one queued\n"
                         "note A.v: GETJOB is waiting for a job from \"post\", but no node has one queued\n");
     mockd_free(cluster);
 }
 
-/* ---- The end of the log ---- */
+/* ---- Ending the log ---- */
 
 static void count_lines(void *ctx, const char *line)
 {
     ++*(int *)ctx;
 }
 
-TEST_NO_FIXTURE(nothing_is_logged_after_the_end)
+TEST_NO_FIXTURE(end_log_suppresses_later_events)
 {
-    int lines = 0, ended;
+    int lines = 0, lines_before;
     struct mockd *cluster = mockd_new(&(struct mockd_options){.on_event = count_lines, .event_ctx = &lines});
     struct mockd_conn *conn = mockd_connect(cluster, "A.w");
 
     mockd_send(conn, "ADDJOB q body 0\r\n", 17);
     assert_int_equal(mockd_advance(cluster, 1000), 0);
-    ended = lines;
+    lines_before = lines;
     mockd_end_log(cluster);
-    assert_int_equal(lines, ended + 2); /* why the job is left over, and the events of that */
+    assert_int_equal(lines, lines_before + 2); /* the leftover job's diagnosis and the events it cites */
     assert_int_equal(mockd_step(cluster, "crash A"), 0);
     mockd_free(cluster);
-    assert_int_equal(lines, ended + 2);
+    assert_int_equal(lines, lines_before + 2);
 }
 
 RUN_TESTS

@@ -18,16 +18,16 @@ static const char *const recordings[] = {
     "working-nack-enqueue",
 };
 
-/* The nodes of the recordings. */
+/* IDs of nodes A, B and C in the recordings. */
 static const char *const node_ids[] = {
     "c3d82b69f58b1baf50eea45f0b932ed1d1cace1d",
     "dc968d8c326aecd5e79a28c4f68cb16e0ce4e12d",
     "02e67dd09ff29c800098185b0c0fb63c70cbfcad",
 };
 
-/* ---- What real nodes have sent ---- */
+/* ---- Messages recorded from real Disque nodes ---- */
 
-static char name_of(const char *id)
+static char node_letter(const char *id)
 {
     for (size_t i = 0; i < ARRAY_LEN(node_ids); i++)
         if (memcmp(id, node_ids[i], NODE_ID_SIZE) == 0)
@@ -36,16 +36,16 @@ static char name_of(const char *id)
     return '?';
 }
 
-/* A node that knows those of the recordings. */
+/* Creates a node that has all of the recorded nodes as peers. */
 static struct nodes *new_reader(void)
 {
     struct nodes *nodes = nodes_new(1, 1);
-    struct address nowhere = {.bus_index = -1};
+    struct address no_address = {.bus_index = -1};
     struct node_id id = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(node_ids); i++) {
         memcpy(id.text, node_ids[i], NODE_ID_SIZE);
-        peer_add(nodes->at[0], &id, &nowhere);
+        peer_add(nodes->at[0], &id, &no_address);
     }
     return nodes;
 }
@@ -59,7 +59,7 @@ static void describe_job(struct buffer *text, const struct job *job)
     buffer_printf(text, " %.*s ", BYTES_ARG(job_queue_name(job)));
     buffer_add_quoted(text, job_body(job), 64);
     NODE_SET_FOR_EACH (index, &job->holders)
-        buffer_printf(text, " %c", name_of(job_node(job)->peers[index]->id.text));
+        buffer_printf(text, " %c", node_letter(job_node(job)->peers[index]->id.text));
 }
 
 static void describe_jobs(struct buffer *text, const struct message *message)
@@ -86,7 +86,7 @@ static void describe_body(struct buffer *text, const struct message *message)
         const struct gossip *gossip = &message->gossip[i];
 
         assert_int_equal(gossip->address.bus_index, -1);
-        buffer_printf(text, " %c %s:%d flags %u ping %u pong %u", name_of(gossip->id.text),
+        buffer_printf(text, " %c %s:%d flags %u ping %u pong %u", node_letter(gossip->id.text),
                       gossip->address.host, gossip->address.port, gossip->flags, gossip->ping_sent_ms,
                       gossip->pong_received_ms);
     }
@@ -95,20 +95,20 @@ static void describe_body(struct buffer *text, const struct message *message)
     else if (message->data.size > 0)
         buffer_printf(text, " %s %u", message->data.data, message->number);
     else if (message->type == MSG_FAIL)
-        buffer_printf(text, " %c", name_of(message->node_id.text));
+        buffer_printf(text, " %c", node_letter(message->node_id.text));
     else if (message->type > MSG_MEET)
         buffer_printf(text, " %.40s %u", message->job_id.text, message->number);
 }
 
-/* Everything that the message says. */
+/* Appends a description of the message's header and body to `text`. */
 static void describe(struct buffer *text, const struct message *message)
 {
-    buffer_printf(text, "%c:%u%s flags %u:", name_of(message->sender.text), message->sender_port,
+    buffer_printf(text, "%c:%u%s flags %u:", node_letter(message->sender.text), message->sender_port,
                   message->sender_is_leaving ? " leaving" : "", message->flags);
     describe_body(text, message);
 }
 
-TEST_NO_FIXTURE(each_type_of_message_is_read)
+TEST_NO_FIXTURE(decodes_every_message_type)
 {
     static const struct {
         const char *recording;
@@ -162,23 +162,23 @@ TEST_NO_FIXTURE(each_type_of_message_is_read)
     }
 }
 
-static void check_rewritten(const struct recorded *recorded)
+static void assert_roundtrip(const struct recorded *recorded)
 {
     struct bytes bytes = {recorded->bytes.data, recorded->bytes.size};
     struct message *message;
-    struct buffer again = {0};
+    struct buffer encoded = {0};
 
     assert_int_equal(wire_size(bytes.data), bytes.size);
     message = wire_read(bytes);
     assert_int_not_equal(message->type, MSG_IGNORED);
-    wire_write(&again, message);
-    if (!bytes_equal(buffer_bytes(&again), bytes))
-        fail_msg("written differently: %s", recorded->title);
-    buffer_fini(&again);
+    wire_write(&encoded, message);
+    if (!bytes_equal(buffer_bytes(&encoded), bytes))
+        fail_msg("re-encoded message differs from the recording: %s", recorded->title);
+    buffer_fini(&encoded);
     message->base.free(&message->base);
 }
 
-TEST_NO_FIXTURE(each_recorded_message_is_written_as_it_was)
+TEST_NO_FIXTURE(recorded_messages_round_trip)
 {
     size_t count = 0;
 
@@ -186,16 +186,16 @@ TEST_NO_FIXTURE(each_recorded_message_is_written_as_it_was)
         struct recording recording = recording_read(recordings[i]);
 
         for (size_t k = 0; k < recording.count; k++)
-            check_rewritten(&recording.messages[k]);
+            assert_roundtrip(&recording.messages[k]);
         count += recording.count;
         recording_fini(&recording);
     }
     assert_int_equal(count, 108);
 }
 
-/* ---- What a node puts into its messages ---- */
+/* ---- Outgoing messages ---- */
 
-static void keep_first_copy(void *receiver, struct bus_message *base)
+static void capture_first_repljob(void *receiver, struct bus_message *base)
 {
     struct message **copy = receiver;
 
@@ -205,14 +205,14 @@ static void keep_first_copy(void *receiver, struct bus_message *base)
         base->free(base);
 }
 
-/* The REPLJOB that node B gets after node A was asked this, in a cluster of three. */
-static struct message *copy_after(const char *requests)
+/* Sends `requests` to node A of a three-node cluster and returns the first REPLJOB that node B receives. */
+static struct message *capture_repljob(const char *requests)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3});
     struct mockd_conn *conn = mockd_connect(cluster, "A");
     struct message *copy = NULL;
 
-    bus_attach(cluster->processes[1].node->bus, 1, keep_first_copy, &copy);
+    bus_attach(cluster->processes[1].node->bus, 1, capture_first_repljob, &copy);
     assert_int_equal(mockd_send(conn, requests, strlen(requests)), (ssize_t)strlen(requests));
     assert_int_equal(mockd_advance(cluster, 10000), 0);
     mockd_close(conn);
@@ -221,13 +221,13 @@ static struct message *copy_after(const char *requests)
     return copy;
 }
 
-static bool names_sender(const struct message *message)
+static bool contains_sender_id(const struct message *message)
 {
     return memmem(message->data.data, message->data.size, message->sender.text, NODE_ID_SIZE) != NULL;
 }
 
-/* The sizes are those of recorded messages after the same requests: addjob-ackjob and leaving-enqueue. */
-TEST_NO_FIXTURE(a_copy_names_all_holders_and_its_original_delay)
+/* The expected sizes come from the same requests in the addjob-ackjob and leaving-enqueue recordings. */
+TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
 {
     static const struct {
         const char *requests;
@@ -241,7 +241,7 @@ TEST_NO_FIXTURE(a_copy_names_all_holders_and_its_original_delay)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct message *message = copy_after(rows[i].requests);
+        struct message *message = capture_repljob(rows[i].requests);
         struct bytes jobs = buffer_bytes(&message->data);
         struct nodes *reader = nodes_new(1, 1);
         struct job *job = wire_read_job(reader->at[0], &jobs, 0);
@@ -249,7 +249,7 @@ TEST_NO_FIXTURE(a_copy_names_all_holders_and_its_original_delay)
 
         wire_write(&bytes, message);
         assert_int_equal(bytes.size, rows[i].size);
-        assert_int_equal(names_sender(message), rows[i].sender_is_holder);
+        assert_int_equal(contains_sender_id(message), rows[i].sender_is_holder);
         assert_int_equal(job->etime_s, rows[i].ttl_s);
         assert_int_equal(job->delay_s, rows[i].delay_s);
         assert_int_equal(job->state, JOB_WAIT_REPL);
@@ -261,20 +261,20 @@ TEST_NO_FIXTURE(a_copy_names_all_holders_and_its_original_delay)
     }
 }
 
-TEST_NO_FIXTURE(holders_that_the_reader_does_not_know_are_left_out)
+TEST_NO_FIXTURE(unknown_holders_are_skipped)
 {
-    struct recording recording = recording_read("addjob-ackjob"); /* holders A, B and C */
+    struct recording recording = recording_read("addjob-ackjob"); /* the job is held by A, B and C */
     const struct buffer *bytes = &recording.messages[0].bytes;
     struct message *message = wire_read((struct bytes){bytes->data, bytes->size});
     struct nodes *reader = nodes_new(1, 1);
     struct bytes jobs = buffer_bytes(&message->data);
-    struct address nowhere = {.bus_index = -1};
+    struct address no_address = {.bus_index = -1};
     struct node_id id = {0};
     struct job *job;
 
-    for (size_t i = 1; i < ARRAY_LEN(node_ids); i++) { /* all but A */
+    for (size_t i = 1; i < ARRAY_LEN(node_ids); i++) { /* skip node A */
         memcpy(id.text, node_ids[i], NODE_ID_SIZE);
-        peer_add(reader->at[0], &id, &nowhere);
+        peer_add(reader->at[0], &id, &no_address);
     }
     job = wire_read_job(reader->at[0], &jobs, 0);
     assert_int_equal(node_set_size(&job->holders), 2);
@@ -284,9 +284,9 @@ TEST_NO_FIXTURE(holders_that_the_reader_does_not_know_are_left_out)
     recording_fini(&recording);
 }
 
-/* ---- What a node must not trust ---- */
+/* ---- Malformed messages ---- */
 
-TEST_NO_FIXTURE(only_a_start_of_a_message_has_a_size)
+TEST_NO_FIXTURE(size_requires_valid_header)
 {
     static const struct {
         char start[WIRE_START_SIZE + 1];
@@ -301,8 +301,8 @@ TEST_NO_FIXTURE(only_a_start_of_a_message_has_a_size)
         assert_int_equal(wire_size(rows[i].start), rows[i].size);
 }
 
-/* From memory of exactly this size, so that a sanitizer sees a read beyond it. */
-static struct message *read_exactly(const char *data, size_t size)
+/* Parses an exact-size heap copy of the message so that ASan detects out-of-bounds reads. */
+static struct message *parse_copy(const char *data, size_t size)
 {
     char *copy = xmemdup(data, size);
     struct message *message = wire_read((struct bytes){copy, size});
@@ -313,14 +313,14 @@ static struct message *read_exactly(const char *data, size_t size)
 
 static bool is_ignored(const char *data, size_t size)
 {
-    struct message *message = read_exactly(data, size);
+    struct message *message = parse_copy(data, size);
     bool is_ignored = message->type == MSG_IGNORED;
 
     message->base.free(&message->base);
     return is_ignored;
 }
 
-TEST_NO_FIXTURE(a_message_of_another_size_than_its_fields_say_is_ignored)
+TEST_NO_FIXTURE(truncated_or_padded_message_is_ignored)
 {
     for (size_t i = 0; i < ARRAY_LEN(recordings); i++) {
         struct recording recording = recording_read(recordings[i]);
@@ -337,7 +337,7 @@ TEST_NO_FIXTURE(a_message_of_another_size_than_its_fields_say_is_ignored)
     }
 }
 
-/* A number in a recorded message, where docs/bus.md says. */
+/* Location of a numeric field in a recorded message. See docs/bus.md for the offsets. */
 struct field {
     const char *name;
     const char *recording;
@@ -346,48 +346,48 @@ struct field {
     size_t size;
 };
 
-enum lie { ONE_LESS, ONE_MORE, GREATEST, LIE_COUNT };
+enum corruption { CORRUPT_DECREMENT, CORRUPT_INCREMENT, CORRUPT_MAX, CORRUPTION_COUNT };
 
-/* Reads the message with another number in the field. */
-static struct message *read_with(const struct field *field, enum lie lie)
+/* Parses the recorded message after corrupting the given field. */
+static struct message *parse_corrupted(const struct field *field, enum corruption corruption)
 {
     struct recording recording = recording_read(field->recording);
     const struct buffer *bytes = &recording.messages[field->message].bytes;
-    bool is_in_job = field->offset >= FIRST_JOB; /* where numbers are little-endian */
+    bool is_in_job = field->offset >= FIRST_JOB; /* job fields are little-endian */
     char *number = bytes->data + field->offset;
-    char *last_digit = is_in_job ? number : number + field->size - 1;
+    char *low_byte = is_in_job ? number : number + field->size - 1;
     struct message *message;
 
-    if (lie == GREATEST)
+    if (corruption == CORRUPT_MAX)
         memset(number, 0xff, field->size);
     else
-        *last_digit = (char)(*last_digit + (lie == ONE_MORE ? 1 : -1));
-    message = read_exactly(bytes->data, bytes->size);
+        *low_byte = (char)(*low_byte + (corruption == CORRUPT_INCREMENT ? 1 : -1));
+    message = parse_copy(bytes->data, bytes->size);
     recording_fini(&recording);
     return message;
 }
 
-TEST_NO_FIXTURE(a_message_with_an_invalid_number_is_ignored)
+TEST_NO_FIXTURE(message_with_corrupt_field_is_ignored)
 {
     static const struct field fields[] = {
         {"ver", "handshake", 0, 8, 2},
         {"type", "pause", 0, 12, 2},
         {"count", "gossip", 0, 14, 2},
-        {"name's length", "pause", 0, 148, 4},
+        {"name length", "pause", 0, 148, 4},
         {"jobs", "addjob-ackjob", 0, 144, 4},
         {"datasize", "addjob-ackjob", 0, 148, 4},
-        {"job's length", "addjob-ackjob", 0, 152, 4},
-        {"queue's length", "addjob-ackjob", 0, 224, 4},
-        {"body's length", "addjob-ackjob", 0, 232, 4},
+        {"job length", "addjob-ackjob", 0, 152, 4},
+        {"queue length", "addjob-ackjob", 0, 224, 4},
+        {"body length", "addjob-ackjob", 0, 232, 4},
         {"nodes", "addjob-ackjob", 0, 241, 4},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
-        for (enum lie lie = ONE_LESS; lie < LIE_COUNT; lie++) {
-            struct message *message = read_with(&fields[i], lie);
+        for (enum corruption corruption = CORRUPT_DECREMENT; corruption < CORRUPTION_COUNT; corruption++) {
+            struct message *message = parse_corrupted(&fields[i], corruption);
 
             if (message->type != MSG_IGNORED)
-                fail_msg("%s: lie %d was believed", fields[i].name, lie);
+                fail_msg("%s: corruption %d was not detected", fields[i].name, corruption);
             message->base.free(&message->base);
         }
     }
