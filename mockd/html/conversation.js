@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: MIT */
-/* Draws what was said around a fault: a lane for each connection at the left, the server at the right, time going down. Only
- * what matters is shown. Between it stand lines that say what is left out, and show it after a click. */
+/* Renders the transcript around a fault as a sequence diagram, with one lane per connection on the left and the server on the right.
+ * Requests that are not relevant to the fault are collapsed into summary rows, which expand when clicked. */
 
-const LANES_MAX = 4; // then connections take the lanes of those that have ended
-const SHOWN_AFTER = 3; // requests after the fault, if the one that it hit does not come again
+const LANES_MAX = 4; // above this limit, new connections reuse the lanes of finished ones
+const SHOWN_AFTER_FAULT = 3; // number of requests shown after the fault if the target request is not resent
 
-/* Reads the lines of verdict_add_excerpt. Returns {exchanges, left}: how many more requests there were, and
+/* Parses the output of verdict_add_excerpt. Returns {exchanges, omitted}, where `omitted` is the number of requests after the excerpt.
+ * Command names are normalized to their spelling in `commands`, because clients may use any case. Each exchange has these fields:
  *
- *     {client, request, reply,     "A.1", the words, the reply in one or more lines; the request is empty if its reply came later
- *      isHit, isAgain,             the fault strikes it; it is the same as the one that was hit
- *      pause}                      how much time has passed before it: "1.100 s"
- *
- * Clients may write "hello" or "HELLO"; `commands` has the names that the map uses. */
-function readConversation(text, commands, hitPrefix) {
-    const nameCommand = (word) => commands.find((name) => name.toUpperCase() === word.toUpperCase()) ?? word;
+ *     client, request, reply    the connection (e.g. "A.1"), the request (empty for a deferred reply) and the possibly multiline reply
+ *     isHit, isResend           true for the fault's target request and for a resend of that request, respectively
+ *     pause                     the time elapsed since the previous exchange, e.g. "1.100 s" */
+function parseTranscript(text, commands, hitPrefix) {
+    const normalizeCommand = (word) => commands.find((name) => name.toUpperCase() === word.toUpperCase()) ?? word;
     const exchanges = [];
-    let next = {}, left = 0;
+    let next = {}, omitted = 0;
 
     for (const line of text.split('\n')) {
         const [, client, sign, request = ''] = /^(\S+?)(>>|>|<)(?: (.*))?$/.exec(line) ?? [];
@@ -27,74 +26,74 @@ function readConversation(text, commands, hitPrefix) {
         else if (line.startsWith(hitPrefix))
             next.isHit = !exchanges.some((each) => each.isHit);
         else if (line === '# Again')
-            next.isAgain = true;
+            next.isResend = true;
         else if (pause !== undefined)
             next.pause = pause;
         else if (more !== undefined)
-            left = Number(more);
-        else if (client !== undefined && sign !== '>>') { // >> only connects
-            exchanges.push({client, request: request.replace(/^\S+/, nameCommand), reply: '', ...next});
+            omitted = Number(more);
+        else if (client !== undefined && sign !== '>>') { // a ">>" line only opens a connection
+            exchanges.push({client, request: request.replace(/^\S+/, normalizeCommand), reply: '', ...next});
             next = {};
         }
     }
-    for (const each of exchanges) // "lost: " and the like stand before a reply that a fault has met
-        [, each.margin, each.reply] = /^([a-z][a-z ]*: )?([^]*)$/.exec(each.reply);
-    return {exchanges, left};
+    for (const each of exchanges) // split off the prefix, such as "lost: ", that marks a reply affected by a fault
+        [, each.prefix, each.reply] = /^([a-z][a-z ]*: )?([^]*)$/.exec(each.reply);
+    return {exchanges, omitted};
 }
 
-/* "a b" is one word. */
-const wordsOf = (request) => request.match(/"(?:[^"\\]|\\.)*"|\S+/g) ?? [];
-const isError = (reply) => /^-[A-Z]/.test(reply); // not -2
+/* Splits a request into arguments. A quoted string counts as one argument. */
+const splitArguments = (request) => request.match(/"(?:[^"\\]|\\.)*"|\S+/g) ?? [];
+const isError = (reply) => /^-[A-Z]/.test(reply); // a negative integer such as -2 is not an error
 const commandOf = ({request}) => request.split(' ', 1)[0];
 
-/* What tells the job in the request that was hit from others, so that it can be found in replies: for Disque its body, for queues
- * on Redis a word that no other request of its kind and no earlier reply has. Undefined: there is none. */
-function findJob(exchanges, hit) {
-    const [name, ...words] = wordsOf(exchanges[hit].request);
+/* Returns a string that identifies the target request's job in replies, or undefined if there is none. For Disque, this is the job body.
+ * For Redis-based queues, it is the longest argument that is unique to this request and appears only in later replies. */
+function findJobMarker(exchanges, hit) {
+    const [name, ...args] = splitArguments(exchanges[hit].request);
     const others = exchanges.filter((each) => each.request !== exchanges[hit].request);
-    const usual = new Set(others.filter((each) => each.request.startsWith(`${name} `)).flatMap((each) => wordsOf(each.request)));
+    const common = new Set(others.filter((each) => each.request.startsWith(`${name} `)).flatMap((each) => splitArguments(each.request)));
     const earlier = exchanges.slice(0, hit).map((each) => each.reply).join('\n');
     const isDelivered = (word) => others.filter((each) => each.reply.includes(word)).length > 1;
 
     if (name.toUpperCase() === 'ADDJOB')
-        return words[1];
-    return words.filter((word) => word.length > 2 && !usual.has(word) && !earlier.includes(word) && isDelivered(word))
+        return args[1];
+    return args.filter((word) => word.length > 2 && !common.has(word) && !earlier.includes(word) && isDelivered(word))
         .sort((a, b) => b.length - a.length)[0];
 }
 
-/* What a trial has said, with what matters marked by isShown: the request that was hit, the one before it, the same one when it
- * comes again, and the replies that have its job; if it does not come again, what that connection and new ones say next. Requests
- * that the server has run are counted in `runs`: first of all the one that was hit. */
-function chooseExchanges({said = '', isSentAgain}, fault, {commands, greetings, hitPrefix}) {
-    const {exchanges, left} = readConversation(said, commands.map((command) => command.name), hitPrefix);
-    const isGreeting = (each) => greetings.split(',').includes(commandOf(each).toUpperCase());
-    const hit = exchanges.findIndex((each) => each.isHit), victim = exchanges[hit];
-    const older = new Set(exchanges.slice(0, Math.max(hit, 0)).map((each) => each.client).filter((client) => client !== victim?.client));
-    const job = isSentAgain && hit >= 0 ? findJob(exchanges, hit) : undefined;
-    const seen = new Set(); // a program that tries for ever says the same
-    let more = isSentAgain ? 0 : SHOWN_AFTER, runs = 0;
+/* Parses a trial's transcript and sets isShown on the target request, its predecessor, its resends and the replies that contain its job.
+ * If the target was not resent, the next few requests on the same connection or on new connections are shown instead.
+ * Also returns `executions`, the number of times that the server executed the target request. */
+function selectExchanges({said = '', isSentAgain}, fault, {commands, greetings, hitPrefix}) {
+    const {exchanges, omitted} = parseTranscript(said, commands.map((command) => command.name), hitPrefix);
+    const isSetupCommand = (each) => greetings.split(',').includes(commandOf(each).toUpperCase());
+    const hit = exchanges.findIndex((each) => each.isHit), target = exchanges[hit];
+    const earlierClients = new Set(exchanges.slice(0, Math.max(hit, 0)).map((each) => each.client).filter((client) => client !== target?.client));
+    const job = isSentAgain && hit >= 0 ? findJobMarker(exchanges, hit) : undefined;
+    const seen = new Set(); // used to hide repeats from a client that retries indefinitely
+    let remaining = isSentAgain ? 0 : SHOWN_AFTER_FAULT, executions = 0;
 
     exchanges.forEach((each, i) => {
-        const what = `${commandOf(each)} ${each.reply.slice(0, 12)}`;
-        const isNews = i > hit && !older.has(each.client) && !isGreeting(each) && !seen.has(what);
-        const isSame = each.isHit && !fault.isBefore || each.isAgain && isSentAgain;
+        const signature = `${commandOf(each)} ${each.reply.slice(0, 12)}`;
+        const isNew = i > hit && !earlierClients.has(each.client) && !isSetupCommand(each) && !seen.has(signature);
+        const isTargetOrResend = each.isHit && !fault.isBefore || each.isResend && isSentAgain;
 
-        if (job !== undefined && i > hit && !each.isAgain && each.reply.includes(job))
+        if (job !== undefined && i > hit && !each.isResend && each.reply.includes(job))
             each.job = job;
-        if (isSame && !isError(each.reply) && (each.isAgain || fault.hasEffect))
-            each.runs = ++runs;
-        each.isShown = isSame || each.isHit || each.job !== undefined || isNews && more-- > 0;
+        if (isTargetOrResend && !isError(each.reply) && (each.isResend || fault.hasEffect))
+            each.executions = ++executions;
+        each.isShown = isTargetOrResend || each.isHit || each.job !== undefined || isNew && remaining-- > 0;
         if (i >= hit)
-            seen.add(what);
+            seen.add(signature);
     });
-    const before = exchanges.findLast((each, i) => i < hit && each.client === victim.client && !isGreeting(each));
+    const before = exchanges.findLast((each, i) => i < hit && each.client === target.client && !isSetupCommand(each));
 
     if (before !== undefined)
         before.isShown = true;
-    return {exchanges, left, runs};
+    return {exchanges, omitted, executions};
 }
 
-/* "HELLO, 2 × CLIENT, INFO" */
+/* Summarizes exchanges by command name, e.g. "HELLO, 2 × CLIENT, INFO". */
 function summarize(exchanges) {
     const names = exchanges.filter((each) => each.request !== '').map(commandOf), parts = [...new Set(names)].map((name) => {
         const times = names.filter((each) => each === name).length;
@@ -105,8 +104,8 @@ function summarize(exchanges) {
     return parts.slice(0, 3).join(', ') + (parts.length > 3 ? ' …' : '');
 }
 
-/* Gives each client a lane: {lane, from, to}, the indexes of its first and last exchange. */
-function findLanes(exchanges) {
+/* Assigns a lane to each client. Each entry in `clients` is {lane, from, to}, where `from` and `to` index its first and last exchange. */
+function assignLanes(exchanges) {
     const clients = new Map(), lanes = [];
 
     exchanges.forEach(({client}, i) => clients.set(client, {from: i, ...clients.get(client), to: i}));
@@ -119,23 +118,23 @@ function findLanes(exchanges) {
     return {clients, count: lanes.length};
 }
 
-class Conversation {
-    /* `sweep` is the whole of what sweep.js describes. */
+class TranscriptView {
+    /* `sweep` is the report's JSON data, which is documented in sweep.js. */
     constructor(trial, fault, sweep) {
-        Object.assign(this, chooseExchanges(trial, fault, sweep), {fault});
+        Object.assign(this, selectExchanges(trial, fault, sweep), {fault});
         this.server = sweep.spawn === undefined ? 'cluster' : sweep.spawn.split(' ')[0].split('/').at(-1);
-        this.root = element('ol', {className: 'talk', onclick: ({target}) => target.closest('.label')?.classList.toggle('is-whole')});
+        this.root = element('ol', {className: 'transcript', onclick: ({target}) => target.closest('.label')?.classList.toggle('is-expanded')});
         this.draw(false);
     }
 
-    draw(isWhole) {
-        const shown = this.exchanges.filter((each) => isWhole || each.isShown);
+    draw(showAll) {
+        const shown = this.exchanges.filter((each) => showAll || each.isShown);
         let skipped = [];
 
-        this.lanes = findLanes(shown);
-        this.isOneNode = shown.every((each) => each.client.startsWith('A.'));
+        this.lanes = assignLanes(shown);
+        this.isSingleNode = shown.every((each) => each.client.startsWith('A.'));
         this.rows = [];
-        if (this.fault.isBefore && !this.exchanges.some((each) => each.isHit)) // before the first connection
+        if (this.fault.isBefore && !this.exchanges.some((each) => each.isHit)) // the fault started before the first connection
             this.addFault(-1);
         for (const each of this.exchanges) {
             const at = shown.indexOf(each);
@@ -149,15 +148,15 @@ class Conversation {
             this.addExchange(each, at);
         }
         this.addSkipped(skipped, shown.length);
-        if (this.left > 0)
-            this.add('gap', shown.length, `${count(this.left, 'later request')} left out`);
-        this.root.style = `--lanes: ${this.lanes.count}; --pitch: ${this.isOneNode ? 26 : 36}px`;
+        if (this.omitted > 0)
+            this.addRow('gap', shown.length, `${count(this.omitted, 'later request')} omitted`);
+        this.root.style = `--lanes: ${this.lanes.count}; --pitch: ${this.isSingleNode ? 26 : 36}px`;
         this.root.replaceChildren(element('li', {className: 'ends'}, element('span', {textContent: 'connections'}),
             element('span', {textContent: this.server})), ...this.rows);
     }
 
-    /* Adds a row. `at` is the index of its exchange among those that are shown; lanes are drawn while their clients talk. */
-    add(className, at, ...children) {
+    /* Adds a row, drawing a lane for each connection that is active at that point. `at` is an index into the visible exchanges. */
+    addRow(className, at, ...children) {
         const lanes = [...this.lanes.clients].filter(([, {from, to}]) => from <= at && at <= to)
             .map(([, {lane}]) => element('span', {className: 'lane', style: `--lane: ${lane}`}));
 
@@ -165,51 +164,51 @@ class Conversation {
     }
 
     addSkipped(skipped, at) {
-        const pause = skipped.find((each) => each.pause)?.pause, what = summarize(skipped);
+        const pause = skipped.find((each) => each.pause)?.pause, summary = summarize(skipped);
 
-        if (what !== '')
-            this.add('gap', at, element('button', {type: 'button', title: 'Show all', onclick: () => this.draw(true)},
-                ...pause ? [element('i', {textContent: `${formatPause(pause)} later: `})] : [], `${this.rows.length > 0 ? '' : 'before: '}${what}`));
+        if (summary !== '')
+            this.addRow('gap', at, element('button', {type: 'button', title: 'Show all requests', onclick: () => this.draw(true)},
+                ...pause ? [element('i', {textContent: `${formatPause(pause)} later: `})] : [], `${this.rows.length > 0 ? '' : 'earlier: '}${summary}`));
     }
 
     addFault(at) {
-        this.add('fault', at, element('span', {className: 'label'}, element('strong', {textContent: this.fault.name})));
+        this.addRow('fault', at, element('span', {className: 'label'}, element('strong', {textContent: this.fault.name})));
     }
 
-    /* Adds the request and its reply. A fault stops one of them on its way. */
+    /* Adds rows for a request and its reply. If the fault blocked either one, its arrow is drawn as interrupted. */
     addExchange(each, at) {
-        const {client, request, margin, reply, isHit, job, runs} = each, {from, lane} = this.lanes.clients.get(client);
+        const {client, request, prefix, reply, isHit, job, executions} = each, {from, lane} = this.lanes.clients.get(client);
         const fault = isHit && !this.fault.isBefore ? this.fault : {hasEffect: true, hasReply: true};
         const isStopped = !fault.hasEffect && !fault.hasReply;
         const arrow = () => element('span', {className: 'arrow', style: `--lane: ${lane}`});
         const name = from === at ? [element('span', {className: 'name', style: `--lane: ${lane}`, title: `connection ${client}`,
-            textContent: this.isOneNode ? client.slice(2) : client})] : [];
+            textContent: this.isSingleNode ? client.slice(2) : client})] : [];
 
         if (each.pause)
-            this.add('gap', at - 0.5, element('i', {textContent: `${formatPause(each.pause)} later`}));
+            this.addRow('gap', at - 0.5, element('i', {textContent: `${formatPause(each.pause)} later`}));
         if (request !== '')
-            this.add(`request ${isStopped ? 'stopped' : ''}`, at, ...name, element('span', {className: 'label', title: request},
-                ...each.isAgain && each.isShown ? [element('em', {textContent: 'again'})] : [],
+            this.addRow(`request ${isStopped ? 'stopped' : ''}`, at, ...name, element('span', {className: 'label', title: request},
+                ...each.isResend && each.isShown ? [element('em', {textContent: 'resent'})] : [],
                 element('b', {textContent: commandOf(each)}), request.slice(commandOf(each).length)), arrow(),
-                ...runs ? [element('span', {className: 'ran', textContent: runs, title: 'how often the server has run it'})] : []);
+                ...executions ? [element('span', {className: 'executions', textContent: executions, title: 'Number of times the server has executed this request'})] : []);
         if (isStopped)
             this.addFault(at);
         else if (reply !== 'later')
-            this.add(`reply ${fault.name ? 'fault' : ''} ${fault.hasReply ? '' : 'stopped'} ${isError(reply) ? 'error' : ''}`, at,
+            this.addRow(`reply ${fault.name ? 'fault' : ''} ${fault.hasReply ? '' : 'stopped'} ${isError(reply) ? 'error' : ''}`, at,
                 element('span', {className: 'label', title: reply}, ...fault.name ? [element('strong', {textContent: fault.name})] : [],
-                    element('span', {className: margin && !fault.hasReply ? 'lost' : ''}, ...markJob(reply || 'no reply', job))), arrow());
+                    element('span', {className: prefix && !fault.hasReply ? 'lost' : ''}, ...highlightJob(reply || 'no reply', job))), arrow());
         if (isHit && this.fault.isBefore)
             this.addFault(at);
     }
 }
 
-/* "1.1 s" of "1.100 s", "1.3 s" of "1300ms" */
+/* Truncates a duration to tenths of a second, e.g. "1.100 s" to "1.1 s" and "1300ms" to "1.3 s". */
 function formatPause(text) {
     return text.replace(/^(\d+)(\d)\d\dms/, '$1.$2 s').replace(/(\.\d)\d+/, '$1');
 }
 
-/* A long reply begins at its job. */
-function markJob(reply, job) {
+/* Highlights the job in a reply. Long text before the job is replaced with an ellipsis so that the job stays visible. */
+function highlightJob(reply, job) {
     const at = job === undefined ? -1 : reply.indexOf(job);
 
     return at < 0 ? [reply] : [at > 20 ? '… ' : reply.slice(0, at), element('mark', {textContent: job}), reply.slice(at + job.length)];

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* What all pages use. */
+/* Helpers shared by all HTML pages. */
 
-/* Makes an HTML element. Children that are strings are text, never markup. */
+/* Creates an HTML element. String children are inserted as text and are never parsed as markup. */
 function element(tag, properties, ...children) {
-    const made = document.createElement(tag);
+    const node = document.createElement(tag);
 
-    Object.assign(made, properties);
-    made.append(...children);
-    return made;
+    Object.assign(node, properties);
+    node.append(...children);
+    return node;
 }
 
-/* "1 job", "2 jobs" */
-const count = (number, what) => `${number} ${what}${number === 1 ? '' : 's'}`;
+/* Formats a number followed by a singular or plural noun, e.g. "1 job" or "2 jobs". */
+const count = (number, noun) => `${number} ${noun}${number === 1 ? '' : 's'}`;

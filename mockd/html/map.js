@@ -1,34 +1,34 @@
 /* SPDX-License-Identifier: MIT */
-/* A map of many results: a table whose cells have a colour, a sign and a word, and link to what they are about. */
+/* The result map: a table in which each cell shows a result as a color, a symbol and a label, and links to the corresponding run. */
 
-const FOLD_FROM = 24; // rows: from then on, neighbours that are clean are one, which opens
-const COLUMNS_MANY = 10; // from then on, their names are upright unless there is much room
+const COLLAPSE_MIN_ROWS = 24; // minimum number of rows at which consecutive passing rows are collapsed
+const ROTATE_MIN_COLUMNS = 10; // minimum number of columns at which headers are rotated on narrow screens
 
-/* Fills the table.
+/* Renders the result map into `table`.
  *
  *     columns    [{name, title}]
- *     rows       [{name, cells, note, isClean}]: a cell for each column, and a text after them
- *     notes      {name, title}: of the last column
- *     cell       undefined, or {result, sign, text, title, address, number}: the number of its failure in the list. All but `result`
- *                and `sign` may be missing
- *     onMove     is called with the link to which an arrow key has moved */
+ *     rows       [{name, cells, note, isClean}], with one cell per column; isClean is true if the row has no failures
+ *     notes      {name, title} of the last column, which shows each row's note
+ *     onMove     called with the newly focused link when the user presses an arrow key
+ *
+ * A cell is undefined or {result, sign, text, title, address, number}, where `number` is its failure number. Only `result` and `sign` are required. */
 function drawMap(table, columns, rows, notes, onMove = () => {}) {
-    const canFold = rows.length >= FOLD_FROM, groups = []; // of neighbours that are clean, or of a single row
+    const canCollapse = rows.length >= COLLAPSE_MIN_ROWS, groups = []; // each group is a single row or a sequence of passing rows
 
     for (const row of rows) {
-        if (canFold && row.isClean && groups.at(-1)?.[0].isClean)
+        if (canCollapse && row.isClean && groups.at(-1)?.[0].isClean)
             groups.at(-1).push(row);
         else
             groups.push([row]);
     }
     table.style = `--name: ${Math.max(...rows.map((row) => row.name.length))}ch; --columns: ${columns.length}`;
-    table.classList.toggle('has-many', columns.length >= COLUMNS_MANY);
+    table.classList.toggle('many-columns', columns.length >= ROTATE_MIN_COLUMNS);
     table.replaceChildren(
         element('thead', {}, element('tr', {}, element('th', {}), ...columns.map(({name, title}) =>
             element('th', {scope: 'col', title}, element('span', {textContent: name}))),
             element('th', {className: 'note', title: notes.title, textContent: notes.name}))),
-        element('tbody', {}, ...groups.flatMap((group) => group.length > 2 ? foldRows(group, columns.length) : group.map(drawRow))));
-    table.onkeydown = (event) => moveInMap(event, onMove);
+        element('tbody', {}, ...groups.flatMap((group) => group.length > 2 ? collapseRows(group, columns.length) : group.map(drawRow))));
+    table.onkeydown = (event) => handleMapKey(event, onMove);
 }
 
 function drawRow({name, cells, note}) {
@@ -41,14 +41,14 @@ function drawCell(cell) {
         return element('td', {});
     const {result, sign, text = '', title = '', address, number} = cell;
 
-    return element('td', {}, element('a', {className: `cell ${classOf(result)}`, title, ...address ? {href: address} : {}},
+    return element('td', {}, element('a', {className: `cell ${resultClass(result)}`, title, ...address ? {href: address} : {}},
         element('i', {textContent: sign}), element('span', {textContent: text}), ...number ? [element('b', {textContent: number})] : []));
 }
 
-/* "added twice" is two classes otherwise. */
-const classOf = (result) => result.replaceAll(' ', '-');
+/* Converts a result name to a single CSS class name, e.g. "added twice" to "added-twice". */
+const resultClass = (result) => result.replaceAll(' ', '-');
 
-function foldRows(group, width) {
+function collapseRows(group, width) {
     const rows = group.map(drawRow);
     const toggle = element('button', {type: 'button', ariaExpanded: 'false', onclick: () => {
         rows.forEach((row) => row.hidden = !row.hidden);
@@ -59,15 +59,15 @@ function foldRows(group, width) {
     return [element('tr', {className: 'folded'}, element('td', {colSpan: width + 1}, toggle)), ...rows];
 }
 
-/* Arrow keys go from cell to cell. */
-function moveInMap(event, onMove) {
-    const [down, right] = {ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1]}[event.key] ?? [];
+/* Moves the focus to the nearest linked cell in the direction of the arrow key. */
+function handleMapKey(event, onMove) {
+    const [dy, dx] = {ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1]}[event.key] ?? [];
     const cell = event.target.closest('.cell')?.parentNode, rows = [...event.currentTarget.tBodies[0].rows].filter((row) => !row.hidden);
 
-    if (cell === undefined || down === undefined)
+    if (cell === undefined || dy === undefined)
         return;
     event.preventDefault();
-    for (let y = rows.indexOf(cell.parentNode) + down, x = cell.cellIndex + right; rows[y]?.cells[x]; y += down, x += right) {
+    for (let y = rows.indexOf(cell.parentNode) + dy, x = cell.cellIndex + dx; rows[y]?.cells[x]; y += dy, x += dx) {
         const link = rows[y].cells[x].querySelector('.cell[href]');
 
         if (link !== null) {

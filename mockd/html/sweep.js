@@ -1,46 +1,46 @@
 /* SPDX-License-Identifier: MIT */
-/* The page of `scn sweep --html`: a map of all runs, the failures, and the run that was chosen. After the page stands a script
- * element, which the browser does not run: its type is application/json, its class is run-data, and it holds
+/* The HTML report written by `scn sweep --html`. It shows a map of all runs, a list of failures and the details of the selected run.
+ * The data comes from a <script type="application/json" class="run-data"> element that is appended to the page:
  *
- *     {test, spawn, only,          the command, and these options, if they were given
- *      took_us,
- *      omissions,                  sentences on what the sweep has left out, one a line
- *      greetings,                  what clients send when they connect: "HELLO,AUTH"
+ *     {test, spawn, only,          the test command, and the values of --spawn and --only if given
+ *      took_us,                    the duration of the sweep
+ *      omissions,                  notes on what the sweep skipped, one per line
+ *      greetings,                  comma-separated connection setup commands, e.g. "HELLO,AUTH"
  *      hitPrefix,                  the start of the transcript comment that precedes a faulted request
  *      target,                     the phrase in a fault's `what` that is replaced with the faulted command
- *      faults,                     {name, what, isBefore, isOpenEnded, hasEffect, hasReply}: see struct fault_kind
- *      results,                    {name, meaning}, the worst last
- *      commands,                   {name, sent, hit}: how often the test sends it, and how many of these were hit
- *      failures,                   the indexes of the trials that stand for others like them, the worst first
+ *      faults,                     {name, what, isBefore, isOpenEnded, hasEffect, hasReply}; see struct fault_kind
+ *      results,                    {name, meaning}, in order of increasing severity
+ *      commands,                   {name, sent, hit}: the number of requests sent and the number that had a fault injected
+ *      failures,                   the index of the first trial in each failure group, most severe first
  *      trials}                     {fault, command, number, victim, result, took_us,
- *                                   address,         of the run in this page: "#closed-at-ADDJOB-2"
- *                                   isKnown,         it is accepted
- *                                   isSentAgain,     the request that was hit came again
- *                                   group,           the index of the trial that stands for this one
- *                                   why, reasons,    what was wrong, and what happened to the jobs
- *                                   news, printed,   what the test printed only in this run, and the end of all that it printed
- *                                   said,            see verdict_add_excerpt
- *                                   repeat,          the command line that repeats it
- *                                   test}            the same as a test with a fixture
+ *                                   address,         the run's URL fragment, e.g. "#closed-at-ADDJOB-2"
+ *                                   isKnown,         true if the failure is on the allow list
+ *                                   isSentAgain,     true if the target request was resent
+ *                                   group,           the index of the first trial in this trial's failure group
+ *                                   why, reasons,    the failure summary and the job diagnoses
+ *                                   news, printed,   output lines that differ from the baseline, and the tail of the full output
+ *                                   said,            the transcript excerpt; see verdict_add_excerpt
+ *                                   repeat,          the command line that reproduces the run
+ *                                   test}            the source of an equivalent regression test
  *
- * All that comes from a test or a server is text: it is never made into HTML. */
+ * Data from a test or a server is always inserted as text and is never parsed as HTML. */
 
-const SIGNS = { // colour alone says nothing. Each has a word too: the name of the result, or a shorter one
+const SIGNS = { // each result's symbol and optional short label, so that the report does not rely on color alone
     __proto__: null, passed: ['✓', 'ok'], 'skipped': ['·'], 'cancelled': ['·'], flaky: ['~'], missed: ['○'], 'not restarted': ['○'], known: ['≈'],
     hung: ['∞'], race: ['≠'], failed: ['✗'], 'added twice': ['+', 'twice'], lost: ['−'],
 };
 
 const unique = (list) => [...new Set(list)];
 const find = (selector) => document.querySelector(selector);
-const say = (text) => text[0].toUpperCase() + text.slice(1);
-const minutes = (us) => `${Math.floor(us / 60e6)} min ${Math.floor(us % 60e6 / 1e6)} s`;
-const seconds = (us) => us < 100e6 ? `${(us / 1e6).toFixed(us < 10e6 ? 1 : 0)} s` : minutes(us);
+const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
+const formatMinutes = (us) => `${Math.floor(us / 60e6)} min ${Math.floor(us % 60e6 / 1e6)} s`;
+const formatSeconds = (us) => us < 100e6 ? `${(us / 1e6).toFixed(us < 10e6 ? 1 : 0)} s` : formatMinutes(us);
 const resultOf = (trial) => trial.isKnown ? 'known' : trial.result;
-const wordOf = (result) => SIGNS[result][1] ?? result;
+const cellLabel = (result) => SIGNS[result][1] ?? result;
 
-/* "reply-lost, reply-truncated at BRPOP; hang at HELLO, CLIENT and 9 more" */
-function listPlaces(trials) {
-    const faults = new Map(); // by their commands
+/* Lists the trials' injection points, e.g. "reply-lost, reply-truncated at BRPOP; hang at HELLO, CLIENT and 9 more". */
+function formatInjectionPoints(trials) {
+    const faults = new Map(); // fault names, keyed by the formatted command list
 
     for (const fault of unique(trials.map((trial) => trial.fault))) {
         const commands = unique(trials.filter((trial) => trial.fault === fault).map((trial) => trial.command));
@@ -56,17 +56,17 @@ class SweepPage {
         this.sweep = sweep;
         this.failures = sweep.failures.map((index, i) => ({number: i + 1, first: sweep.trials[index],
             trials: sweep.trials.filter((trial) => trial.group === index)}));
-        this.mapTop = 0; // on a phone: how far the map was scrolled
-        this.drawHead();
-        this.drawUnhit();
+        this.overviewScrollY = 0; // scroll position of the overview, restored when leaving the details on a small screen
+        this.drawHeader();
+        this.drawCoverageGaps();
         this.drawMap();
         this.drawFailures();
         document.onkeydown = ({key, ctrlKey, metaKey, altKey}) => {
             if (!ctrlKey && !metaKey && !altKey && (key === 'n' || key === 'p'))
-                this.showNext(key === 'n' ? 1 : -1);
+                this.showAdjacentFailure(key === 'n' ? 1 : -1);
         };
-        window.onhashchange = () => this.followAddress();
-        this.followAddress();
+        window.onhashchange = () => this.selectRunFromHash();
+        this.selectRunFromHash();
     }
 
     failureOf(trial) {
@@ -77,25 +77,25 @@ class SweepPage {
         return this.sweep.faults.find((fault) => fault.name === trial.fault);
     }
 
-    /* ---- All runs ---- */
+    /* ---- Overview ---- */
 
-    drawHead() {
-        const {trials, test, took_us} = this.sweep, notTried = trials.filter((trial) => trial.result === 'cancelled').length;
-        const ran = count(trials.filter((trial) => trial.result !== 'skipped').length - notTried, 'run');
+    drawHeader() {
+        const {trials, test, took_us} = this.sweep, cancelled = trials.filter((trial) => trial.result === 'cancelled').length;
+        const ran = count(trials.filter((trial) => trial.result !== 'skipped').length - cancelled, 'run');
         const failed = this.failures.reduce((sum, failure) => sum + failure.trials.length, 0);
 
         find('.top h1').append('scn sweep ', element('code', {textContent: test}));
-        find('#summary').textContent = `${ran} in ${seconds(took_us)}`;
-        find('.verdict').textContent = (failed === 0 ? `No new failure in ${ran}` :
-            `${count(this.failures.length, this.failures.length > 1 ? 'different failure' : 'failure')}, in ${failed} of ${ran}`) +
-            (notTried > 0 ? `; stopped with ${notTried} cancelled` : '');
+        find('#summary').textContent = `${ran} in ${formatSeconds(took_us)}`;
+        find('.verdict').textContent = (failed === 0 ? `No new failures in ${ran}` :
+            `${count(this.failures.length, 'distinct failure')} in ${failed} of ${ran}`) +
+            (cancelled > 0 ? `; stopped early, ${cancelled} cancelled` : '');
         document.title = `${find('.verdict').textContent} – ${test}`;
         for (const result of Object.keys(SIGNS).reverse()) {
             const number = trials.filter((trial) => resultOf(trial) === result).length;
 
             if (number > 0)
-                find('.results').append(element('li', {className: classOf(result)},
-                    element('i', {textContent: SIGNS[result][0]}), ` ${number} ${wordOf(result)}`));
+                find('.results').append(element('li', {className: resultClass(result)},
+                    element('i', {textContent: SIGNS[result][0]}), ` ${number} ${result}`));
         }
     }
 
@@ -103,28 +103,28 @@ class SweepPage {
         const {trials, faults, commands} = this.sweep;
         const columns = faults.filter(({name}) => trials.some((trial) => trial.fault === name));
         const rows = unique(trials.map((trial) => trial.command)).map((name) => {
-            const own = trials.filter((trial) => trial.command === name);
-            const {sent, hit} = commands.find((command) => command.name === name) ?? {}; // none for "connect"
+            const commandTrials = trials.filter((trial) => trial.command === name);
+            const {sent, hit} = commands.find((command) => command.name === name) ?? {}; // the "connect" row has no entry in `commands`
 
-            return {name, isClean: own.every((trial) => resultOf(trial) === 'passed'), note: sent > hit ? `${hit} of ${sent}` : '',
-                cells: columns.map((fault) => this.makeCell(own.filter((trial) => trial.fault === fault.name)))};
+            return {name, isClean: commandTrials.every((trial) => resultOf(trial) === 'passed'), note: sent > hit ? `${hit} of ${sent}` : '',
+                cells: columns.map((fault) => this.buildCell(commandTrials.filter((trial) => trial.fault === fault.name)))};
         });
 
         drawMap(find('.map'), columns.map(({name, what}) => ({name, title: what})), rows,
-            {name: 'hit', title: 'how many of these commands were hit'}, (link) => location.replace(link.hash));
+            {name: 'tested', title: 'Number of requests that had a fault injected'}, (link) => location.replace(link.hash));
     }
 
-    /* The worst result of a fault at a command. */
-    makeCell(trials) {
-        const badness = (trial) => Object.keys(SIGNS).indexOf(resultOf(trial));
-        const [worst] = trials.toSorted((a, b) => badness(b) - badness(a));
+    /* Builds the cell for one fault and command, showing the most severe result among `trials`. */
+    buildCell(trials) {
+        const severity = (trial) => Object.keys(SIGNS).indexOf(resultOf(trial));
+        const [worst] = trials.toSorted((a, b) => severity(b) - severity(a));
 
         if (worst === undefined)
             return undefined;
-        const result = resultOf(worst), alike = trials.filter((trial) => resultOf(trial) === result).length;
+        const result = resultOf(worst), related = trials.filter((trial) => resultOf(trial) === result).length;
         const number = this.failureOf(worst)?.number;
 
-        return {result, sign: SIGNS[result][0], text: alike < trials.length ? `${alike} of ${trials.length}` : wordOf(result),
+        return {result, sign: SIGNS[result][0], text: related < trials.length ? `${related} of ${trials.length}` : cellLabel(result),
             address: worst.address, number, title: `${worst.fault} at ${worst.command}: ${result}${number ? ` (failure ${number})` : ''}`};
     }
 
@@ -132,107 +132,107 @@ class SweepPage {
         if (this.failures.length === 0)
             return;
         const items = this.failures.map(({number, first, trials}) => element('li', {}, element('a', {href: first.address},
-            element('b', {className: `badge ${classOf(first.result)}`, textContent: number}),
-            element('span', {className: 'said', textContent: this.headline(first)}),
-            element('span', {className: 'places'}, `${SIGNS[first.result][0]} ${wordOf(first.result)} in `,
-                `${count(trials.length, 'run')}: ${listPlaces(trials)}`))));
+            element('b', {className: `badge ${resultClass(first.result)}`, textContent: number}),
+            element('span', {className: 'headline', textContent: this.headline(first)}),
+            element('span', {className: 'points'}, `${SIGNS[first.result][0]} ${first.result} in `,
+                `${count(trials.length, 'run')}: ${formatInjectionPoints(trials)}`))));
 
-        find('.failures').append(element('h3', {}, 'Failures ', element('small', {textContent: 'by the numbers in the table'})), element('ol', {}, ...items));
+        find('.failures').append(element('h3', {}, 'Failures ', element('small', {textContent: 'numbered as in the table'})), element('ol', {}, ...items));
     }
 
-    drawUnhit() {
+    drawCoverageGaps() {
         const {trials, results, omissions = '', commands, only} = this.sweep;
         const items = omissions.split('\n').filter((line) => line !== '');
-        const unhit = commands.filter((command) => command.hit < command.sent);
+        const untested = commands.filter((command) => command.hit < command.sent);
 
-        if (unhit.length > 0)
-            items.push(`Commands that were not hit: ${unhit.map(({name, sent, hit}) => `${sent - hit} × ${name}`).join(', ')}`);
+        if (untested.length > 0)
+            items.push(`Requests with no fault injected: ${untested.map(({name, sent, hit}) => `${sent - hit} × ${name}`).join(', ')}`);
         for (const {name, meaning} of results) {
-            const alike = trials.filter((trial) => trial.result === name);
+            const related = trials.filter((trial) => trial.result === name);
 
-            if (meaning !== undefined && alike.length > 0)
-                items.push(`${count(alike.length, 'run')} ${name}: ${listPlaces(alike)}. ${say(meaning)}.`);
+            if (meaning !== undefined && related.length > 0)
+                items.push(`${count(related.length, 'run')} ${name}: ${formatInjectionPoints(related)}. ${capitalize(meaning)}.`);
         }
         if (only !== undefined)
-            items.push(`Only what was asked for was tried: --only ${only}`);
+            items.push(`The sweep was limited by --only ${only}`);
         if (items.length > 0)
-            find('.unhit').append(element('h3', {textContent: 'What was not tried'}),
+            find('.untested').append(element('h3', {textContent: 'Coverage gaps'}),
                 element('ul', {}, ...items.map((textContent) => element('li', {textContent}))));
     }
 
-    /* ---- One run ---- */
+    /* ---- Run details ---- */
 
-    /* What the test says, or its jobs. */
+    /* Returns a one-line summary of the trial's outcome. */
     headline(trial) {
         const {isOpenEnded, hasReply} = this.findFault(trial);
 
         if (trial.result === 'hung')
-            return isOpenEnded && !hasReply ? 'The test never ended: no reply came' : 'The test never ended';
+            return isOpenEnded && !hasReply ? 'The test hung waiting for a reply' : 'The test hung';
         if (trial.result === 'passed')
             return 'The test passed';
-        return trial.why ?? say(this.sweep.results.find((result) => result.name === trial.result).meaning);
+        return trial.why ?? capitalize(this.sweep.results.find((result) => result.name === trial.result).meaning);
     }
 
-    /* The cause in one sentence or two. */
-    explain(trial, fault, runs) {
-        const what = say(fault.what).replace(new RegExp(this.sweep.target, 'i'), (phrase) => trial.victim ?? phrase);
-        const passed = trial.result === 'passed' ? ', and the test passes all the same' : '';
+    /* Describes the injected fault and how the client reacted to it. */
+    explain(trial, fault, executions) {
+        const description = capitalize(fault.what).replace(new RegExp(this.sweep.target, 'i'), (phrase) => trial.victim ?? phrase);
+        const passed = trial.result === 'passed' ? ', but the test still passes' : '';
 
         if (trial.isSentAgain)
-            return `${what}. The program sends it again${runs > 1 ? `, so it takes effect twice${passed}` : ''}.`;
-        return trial.result === 'hung' ? `${what}. The program still waits after ${seconds(trial.took_us)}.` : `${what}.`;
+            return `${description}. The client resends the command${executions > 1 ? `, so it is executed twice${passed}` : ''}.`;
+        return trial.result === 'hung' ? `${description}. The client is still waiting after ${formatSeconds(trial.took_us)}.` : `${description}.`;
     }
 
     showRun(trial) {
         const result = resultOf(trial), failure = this.failureOf(trial), fault = this.findFault(trial);
-        const conversation = new Conversation(trial, fault, this.sweep);
-        const part = (title, content) => [element('h3', {textContent: title}), content];
+        const transcript = new TranscriptView(trial, fault, this.sweep);
+        const section = (title, content) => [element('h3', {textContent: title}), content];
 
-        find('.one').replaceChildren(this.drawWays(failure),
-            element('p', {className: `result ${classOf(result)}`}, `${SIGNS[result][0]} ${wordOf(result)}`,
-                element('span', {textContent: ` · ${trial.fault} at ${trial.command} ${trial.number} · ${seconds(trial.took_us)}`})),
+        find('.detail').replaceChildren(this.drawNavigation(failure),
+            element('p', {className: `result ${resultClass(result)}`}, `${SIGNS[result][0]} ${result}`,
+                element('span', {textContent: ` · ${trial.fault} at ${trial.command} ${trial.number} · ${formatSeconds(trial.took_us)}`})),
             element('h2', {textContent: this.headline(trial)}),
-            element('p', {className: 'cause'}, ...this.explain(trial, fault, conversation.runs).split(trial.victim ?? '\n')
+            element('p', {className: 'cause'}, ...this.explain(trial, fault, transcript.executions).split(trial.victim ?? '\n')
                 .flatMap((text, i) => i > 0 ? [element('code', {textContent: trial.victim}), text] : [text])),
-            ...this.drawAlike(trial, failure),
-            ...trial.said ? part('What was said', conversation.root) : [],
-            ...trial.reasons ? part('What happened to the jobs', element('p', {className: 'reasons', textContent: trial.reasons})) : [],
-            ...part('What the test printed', this.drawPrinted(trial)),
-            ...part('Run it again, alone', this.drawCommand(trial.repeat)),
-            ...trial.test ? part('Keep it as a test', this.drawCommand(trial.test)) : []);
+            ...this.drawRelatedRuns(trial, failure),
+            ...trial.said ? section('Transcript', transcript.root) : [],
+            ...trial.reasons ? section('Job diagnoses', element('p', {className: 'reasons', textContent: trial.reasons})) : [],
+            ...section('Test output', this.drawOutput(trial)),
+            ...section('Reproduce this run', this.drawCommand(trial.repeat)),
+            ...trial.test ? section('Regression test', this.drawCommand(trial.test)) : []);
     }
 
-    drawWays(failure) {
-        const way = (textContent, title, by) => element('button', {type: 'button', textContent, title, onclick: () => this.showNext(by)});
+    drawNavigation(failure) {
+        const navButton = (textContent, title, offset) => element('button', {type: 'button', textContent, title, onclick: () => this.showAdjacentFailure(offset)});
 
-        return element('p', {className: 'ways'}, element('a', {className: 'back', href: '#', textContent: '← All runs'}),
+        return element('p', {className: 'navigation'}, element('a', {className: 'back', href: '#', textContent: '← All runs'}),
             ...failure && this.failures.length > 1 ? [`Failure ${failure.number} of ${this.failures.length}`,
-                way('‹', 'the one before (p)', -1), way('›', 'the next one (n)', 1)] : []);
+                navButton('‹', 'Previous failure (p)', -1), navButton('›', 'Next failure (n)', 1)] : []);
     }
 
-    /* Links to the other runs of a failure; or to those with the same fault and command. */
-    drawAlike(trial, failure) {
-        const alike = failure?.trials ?? this.sweep.trials.filter((each) => each.fault === trial.fault && each.command === trial.command);
-        const differs = (key) => alike.some((each) => each[key] !== trial[key]), keys = ['fault', 'command', 'number'].filter(differs);
+    /* Returns links to the other runs in the failure group or, if the run did not fail, to runs with the same fault and command. */
+    drawRelatedRuns(trial, failure) {
+        const related = failure?.trials ?? this.sweep.trials.filter((each) => each.fault === trial.fault && each.command === trial.command);
+        const differs = (key) => related.some((each) => each[key] !== trial[key]), keys = ['fault', 'command', 'number'].filter(differs);
 
-        return alike.length < 2 ? [] : [element('p', {className: 'alike'}, failure ? 'The same at ' : 'Also at ',
-            ...alike.map((each) => element('a', {href: each.address, className: each === trial ? 'chosen' : '',
+        return related.length < 2 ? [] : [element('p', {className: 'related'}, failure ? 'Runs with this failure: ' : 'Related runs: ',
+            ...related.map((each) => element('a', {href: each.address, className: each === trial ? 'chosen' : '',
                 title: `${each.fault} at ${each.command} ${each.number}`, textContent: keys.map((key) => each[key]).join(' ')})))];
     }
 
-    drawPrinted({printed, news = ''}) {
-        const isNew = new Set(news.split('\n'));
+    drawOutput({printed, news = ''}) {
+        const newLines = new Set(news.split('\n'));
 
         if (printed === undefined)
-            return element('p', {className: 'nothing', textContent: 'Nothing.'});
+            return element('p', {className: 'nothing', textContent: 'No output.'});
         return element('pre', {className: 'printed'}, ...printed.trimEnd().split('\n')
-            .map((line) => element('span', {className: isNew.has(line) ? 'new' : '', textContent: `${line}\n`})));
+            .map((line) => element('span', {className: newLines.has(line) ? 'new' : '', textContent: `${line}\n`})));
     }
 
     drawCommand(text) {
         const code = element('code', {textContent: text});
         const copy = element('button', {type: 'button', textContent: 'Copy', onclick: async () => {
-            getSelection().selectAllChildren(code); // not every browser lets a file write to the clipboard
+            getSelection().selectAllChildren(code); // a fallback, because some browsers deny clipboard access to local files
             await navigator.clipboard?.writeText(text);
             copy.textContent = navigator.clipboard ? 'Copied' : 'Selected';
         }});
@@ -240,39 +240,39 @@ class SweepPage {
         return element('div', {className: 'repeat'}, code, copy);
     }
 
-    /* ---- The address says which run is shown: Back works, and the address can be sent to somebody ---- */
+    /* ---- Navigation: the URL fragment selects the run, so links can be shared and the Back button works ---- */
 
-    /* Shows the failure that comes `by` places later. */
-    showNext(by) {
+    /* Shows the next failure if `offset` is 1, or the previous failure if it is -1. Wraps around at both ends. */
+    showAdjacentFailure(offset) {
         const {length} = this.failures, at = this.failures.indexOf(this.failureOf(this.findRun() ?? this.failures[0]?.first));
 
         if (length > 0)
-            location.hash = this.failures[(Math.max(at, 0) + by + length) % length].first.address;
+            location.hash = this.failures[(Math.max(at, 0) + offset + length) % length].first.address;
     }
 
-    /* The run that the address names, or undefined. */
+    /* Returns the run selected by the URL fragment, or undefined. */
     findRun() {
         return this.sweep.trials.find((trial) => trial.address === decodeURIComponent(location.hash));
     }
 
-    followAddress() {
+    selectRunFromHash() {
         const chosen = this.findRun(), trial = chosen ?? this.failures[0]?.first ?? this.sweep.trials[0];
-        const alike = this.failureOf(trial)?.trials ?? [trial];
+        const related = this.failureOf(trial)?.trials ?? [trial];
 
-        if (!document.body.classList.contains('is-one'))
-            this.mapTop = scrollY;
-        document.body.classList.toggle('is-one', chosen !== undefined); // on a phone it has the whole screen
-        scrollTo(0, chosen === undefined ? this.mapTop : 0);
+        if (!document.body.classList.contains('shows-detail'))
+            this.overviewScrollY = scrollY;
+        document.body.classList.toggle('shows-detail', chosen !== undefined); // on small screens, the details replace the overview
+        scrollTo(0, chosen === undefined ? this.overviewScrollY : 0);
         this.showRun(trial);
         for (const link of document.querySelectorAll('.cell, .failures a')) {
             const address = link.getAttribute('href');
 
-            link.classList.toggle('alike', alike.some((each) => each.address === address));
+            link.classList.toggle('related', related.some((each) => each.address === address));
             link.ariaCurrent = String(address === trial.address);
             link.tabIndex = link.matches('.cell') && address !== trial.address ? -1 : 0;
         }
-        find('.one').scrollTop = 0;
-        find('.printed')?.scrollTo(0, 1e9); // a test says at its end what is wrong
+        find('.detail').scrollTop = 0;
+        find('.printed')?.scrollTo(0, 1e9); // scroll to the end, where tests usually report errors
     }
 }
 

@@ -152,13 +152,13 @@ class PlaygroundTest(BrowserTest):
 
     def test_a_damaged_link_is_told_plainly(self):
         self.browser.run("location.hash = 'scenario=!'")
-        self.browser.wait("playground.find('.status').textContent.includes('damaged')")
+        self.browser.wait("playground.find('.status').textContent.includes('Invalid link')")
 
     def test_a_saved_page_opens_with_its_result(self):
         self.run_scenario("# </script><b>Saved</b>\ncluster 1\nA> PING\n  +PANG\n")
         with tempfile.TemporaryDirectory() as folder:
             with open(f"{folder}/saved.html", "w", encoding="utf-8") as file:
-                file.write(self.browser.run("playground.makePage()"))
+                file.write(self.browser.run("playground.buildPage()"))
             self.open(f"{folder}/saved.html")
 
             self.assertIn("failed", self.text(".story .result"))
@@ -170,7 +170,7 @@ class PlaygroundTest(BrowserTest):
         self.browser.run("delete window.WebAssembly")
         self.click(".start")
 
-        self.assertIn("no WebAssembly", self.text(".status"))
+        self.assertIn("WebAssembly", self.text(".status"))
 
     def test_nothing_is_wider_than_the_screen(self):
         for width, is_dark in ((400, True), (1400, False)):

@@ -68,18 +68,18 @@ class SweepTest(BrowserTest):
 
     def assert_fits(self):
         self.assertEqual(self.browser.run("document.documentElement.scrollWidth"), self.browser.run("innerWidth"))
-        self.assertEqual(self.browser.run("""[...document.querySelectorAll('.cell, .badge, .ran, h2, button')].filter((each) =>
+        self.assertEqual(self.browser.run("""[...document.querySelectorAll('.cell, .badge, .executions, h2, button')].filter((each) =>
             each.getBoundingClientRect().right > innerWidth).length"""), 0)
 
     def test_a_failure_explains_itself(self):
         self.browser.open(self.report)
 
-        self.assertEqual(self.text(".verdict"), "1 failure, in 1 of 4 runs")
-        self.assertEqual(self.text(".one h2"), "jobs added to queue orders: 4 instead of 3")
+        self.assertEqual(self.text(".verdict"), "1 distinct failure in 1 of 4 runs")
+        self.assertEqual(self.text(".detail h2"), "jobs added to queue orders: 4 instead of 3")
         self.assertEqual(self.text(".cause"), "ADDJOB is executed, but the connection is reset before the reply. "
-                                              "The program sends it again, so it takes effect twice.")
-        self.assertEqual(self.texts(".ran"), ["1", "2"])
-        self.assertEqual(self.texts(".talk mark"), ["tea", "tea"])
+                                              "The client resends the command, so it is executed twice.")
+        self.assertEqual(self.texts(".executions"), ["1", "2"])
+        self.assertEqual(self.texts(".transcript mark"), ["tea", "tea"])
         self.assertIn("--fault 'fault any on ADDJOB : execute-then reset'", self.text(".repeat code"))
 
     def test_what_the_server_has_refused_did_not_run(self):
@@ -89,25 +89,25 @@ class SweepTest(BrowserTest):
         self.assertEqual(count, 1)
         self.open_sweep(sweep)
 
-        self.assertEqual(self.texts(".ran"), ["1"])
-        self.assertIn("-NOREPL not enough nodes", self.texts(".talk .lost"))
+        self.assertEqual(self.texts(".executions"), ["1"])
+        self.assertIn("-NOREPL not enough nodes", self.texts(".transcript .lost"))
 
     def test_green_cells_open_and_back_returns(self):
         self.browser.open(self.report)
         self.browser.click('.cell[href="#closed-at-ADDJOB-1"]')
-        self.browser.wait("document.querySelector('.one h2').innerText === 'The test passed'")
-        self.assertEqual(self.texts(".ran"), ["1"])
-        self.assertEqual(self.text(".cause"), "The connection closes before ADDJOB is executed. The program sends it again.")
+        self.browser.wait("document.querySelector('.detail h2').innerText === 'The test passed'")
+        self.assertEqual(self.texts(".executions"), ["1"])
+        self.assertEqual(self.text(".cause"), "The connection closes before ADDJOB is executed. The client resends the command.")
 
         self.browser.run("history.back()")
-        self.browser.wait("document.querySelector('.one h2').innerText.startsWith('jobs added')")
+        self.browser.wait("document.querySelector('.detail h2').innerText.startsWith('jobs added')")
 
     def test_what_is_left_out_of_a_conversation_opens(self):
         self.browser.open(self.report)
-        shown = len(self.texts(".talk .request"))
-        self.browser.click(".talk .gap button")
-        self.assertGreater(len(self.texts(".talk .request")), shown)
-        self.assertEqual(self.texts(".talk .gap button"), [])
+        shown = len(self.texts(".transcript .request"))
+        self.browser.click(".transcript .gap button")
+        self.assertGreater(len(self.texts(".transcript .request")), shown)
+        self.assertEqual(self.texts(".transcript .gap button"), [])
         self.assert_fits()
 
     def test_keys_go_through_failures_and_through_the_map(self):
@@ -129,14 +129,14 @@ class SweepTest(BrowserTest):
         self.browser.look(390, 844, True)
         self.browser.open(self.report)
         self.assert_fits()
-        self.assertFalse(self.browser.run(can_be_seen.format(".one")))
+        self.assertFalse(self.browser.run(can_be_seen.format(".detail")))
 
         self.browser.click(".failures a")
-        self.browser.wait(can_be_seen.format(".one"))
+        self.browser.wait(can_be_seen.format(".detail"))
         self.assert_fits()
-        self.assertFalse(self.browser.run(can_be_seen.format(".whole")))
+        self.assertFalse(self.browser.run(can_be_seen.format(".overview")))
         self.browser.click(".back")
-        self.browser.wait(can_be_seen.format(".whole"))
+        self.browser.wait(can_be_seen.format(".overview"))
 
     def test_sixty_commands_are_no_problem(self):
         names = [f"COMMAND{i}" for i in range(60)]
@@ -151,17 +151,17 @@ class SweepTest(BrowserTest):
 
     def test_without_a_failure_the_page_says_so(self):
         self.open_sweep(self.make_trials(["SET", "GET"]))
-        self.assertRegex(self.text(".verdict"), "^No new failure in [0-9]+ runs$")
+        self.assertRegex(self.text(".verdict"), "^No new failures in [0-9]+ runs$")
         self.assertEqual(self.text(".failures"), "")
-        self.assertEqual(self.text(".one h2"), "The test passed")
+        self.assertEqual(self.text(".detail h2"), "The test passed")
 
     def test_the_first_line_says_that_a_sweep_was_stopped(self):
         sweep = self.make_trials(["SET"])
         for trial in sweep["trials"]:
             trial["result"] = "cancelled"
         self.open_sweep(sweep)
-        self.assertEqual(self.text(".verdict"), f"No new failure in 0 runs; stopped with {len(sweep['trials'])} cancelled")
-        self.assertIn("The sweep was stopped", self.text(".unhit"))
+        self.assertEqual(self.text(".verdict"), f"No new failures in 0 runs; stopped early, {len(sweep['trials'])} cancelled")
+        self.assertIn("The sweep was stopped", self.text(".untested"))
 
     def test_markup_stays_text_wherever_it_comes_from(self):
         sweep = self.make_trials([HOSTILE], lambda command, fault: fault == "crash-restart")
@@ -170,7 +170,7 @@ class SweepTest(BrowserTest):
         self.open_sweep({**sweep, "test": HOSTILE, "omissions": HOSTILE})
         self.assertNotEqual(self.browser.run("document.title"), "owned")
         self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)
-        self.assertEqual(self.text(".one h2"), HOSTILE)
+        self.assertEqual(self.text(".detail h2"), HOSTILE)
 
 
 if __name__ == "__main__":

@@ -53,7 +53,7 @@ class WebTest(BrowserTest):
         self.wait_for_text(".nodes li:nth-child(2)", "down")
         self.assertEqual(self.browser.run("document.querySelectorAll('.chart .incident.down').length"), 1)
         self.assertEqual(self.browser.run("[...document.querySelectorAll('.nodes li:nth-child(2) button:enabled')]"
-                                          ".map((each) => each.textContent)"), ["Restart", "Cut off"])
+                                          ".map((each) => each.textContent)"), ["Restart", "Isolate"])
         self.click(".nodes li:nth-child(2)", "Restart")
         self.wait_for_text(".nodes li:nth-child(2)", "no jobs")
         self.wait_for_text(".nodes li:nth-child(2)", "Crash")
@@ -89,7 +89,7 @@ class WebTest(BrowserTest):
     def test_a_manual_clock_moves_when_told(self):
         self.start("--clock", "manual")
         self.browser.wait("!document.querySelector('.clock').hidden")
-        self.click("#steps .clock", "Let time pass")
+        self.click("#steps .clock", "Advance clock")
 
         self.wait_for_text("#steps output", "advance 10s: OK")
 
@@ -108,7 +108,7 @@ class WebTest(BrowserTest):
         self.wait_for_text("#steps output", "crash A: OK")
         self.assertNotIn("A goes down.", self.browser.run("document.querySelector('.rows').innerText"))
 
-        self.click(".top", "Go on")
+        self.click(".top", "Resume")
         self.wait_for_text(".rows", "A goes down.")
 
     def test_a_chosen_event_stays_where_it_is(self):
@@ -193,9 +193,9 @@ class WebTest(BrowserTest):
     def test_the_page_says_when_mockd_has_ended(self):
         self.start()
         self.mockd.terminate()
-        self.wait_for_text("#summary", "The connection to mockd is lost.")
+        self.wait_for_text("#summary", "Lost the connection")
         self.enter("heal")
-        self.wait_for_text("#steps .failed", "mockd does not answer.")
+        self.wait_for_text("#steps .failed", "Cannot connect")
 
         self.browser.open_address("about:blank")
         self.browser.errors.clear()  # Chromium reports each refused connection

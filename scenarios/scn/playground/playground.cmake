@@ -1,24 +1,24 @@
-# What page.cmake adds to the page for the playground: the editor, the program in PROGRAM, and the scenarios as examples.
-set(playground_folder ${CMAKE_CURRENT_LIST_DIR})
+# Included by page.cmake to build the playground. Adds the editor, the scn program (PROGRAM) and the example scenarios.
+set(playground_dir ${CMAKE_CURRENT_LIST_DIR})
 set(title "Disque playground")
 set(policy " 'wasm-unsafe-eval' blob:; worker-src blob:; connect-src data:")
-list(APPEND scripts ${playground_folder}/playground.js)
-file(READ ${playground_folder}/playground.css text)
+list(APPEND scripts ${playground_dir}/playground.js)
+file(READ ${playground_dir}/playground.css text)
 string(APPEND style "${text}")
 
-# Text that a browser neither runs nor shows.
-function(add_text attributes file)
+# Embeds a file in the page as plain text that the browser neither executes nor displays.
+function(embed_file attributes file)
     file(READ ${file} text)
     if(text MATCHES "</script|<!--")
-        message(FATAL_ERROR "${file}: ${CMAKE_MATCH_0} would end its element in the page, or begin a comment")
+        message(FATAL_ERROR "cannot embed ${file}: ${CMAKE_MATCH_0} would close the script element or open an HTML comment")
     endif()
     set(controls "${controls}<script type=\"text/plain\" ${attributes}>${text}</script>\n" PARENT_SCOPE)
 endfunction()
 
-file(READ ${playground_folder}/playground.html controls)
-add_text("id=\"program\"" ${PROGRAM})
-file(GLOB_RECURSE examples RELATIVE ${playground_folder}/../.. ${playground_folder}/../../*.scn)
+file(READ ${playground_dir}/playground.html controls)
+embed_file("id=\"program\"" ${PROGRAM})
+file(GLOB_RECURSE examples RELATIVE ${playground_dir}/../.. ${playground_dir}/../../*.scn)
 list(FILTER examples EXCLUDE REGEX "^(conformance|scn)/")
 foreach(example ${examples})
-    add_text("class=\"example\" data-path=\"${example}\"" ${playground_folder}/../../${example})
+    embed_file("class=\"example\" data-path=\"${example}\"" ${playground_dir}/../../${example})
 endforeach()

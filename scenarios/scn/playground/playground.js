@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: MIT */
-/* The playground (`make playground`): an editor beside the diagram of page.js, and the runner as WebAssembly.
+/* The playground (`make playground`) combines a scenario editor, the diagram from page.js and a WebAssembly build of scn.
  *
- * The page holds the runner's program in the element #program, and an element .example for each scenario. Each run has a
- * worker of its own, so that a scenario without an end cannot stop the page: Stop ends the worker. */
+ * The page embeds scn in the #program element and each example scenario in an .example element. Every run uses a new Web Worker,
+ * so an endless scenario cannot freeze the page and the Stop button can terminate it. */
 
-/* tests/browser/test_playground.py performs each lesson and checks what its text promises. */
+/* The guided tour, as [scenario, title, text]. tests/browser/test_playground.py runs each lesson and verifies the behavior it describes. */
 const TOUR = [
-    ['replication/addjob-replies-after-replication.scn', 'Replication', 'A producer gets its answer once three nodes hold the job. ' +
-        'Look for REPLJOB, the copy, and GOTJOB, its receipt. Then change REPLICATE 3 to REPLICATE 1 and press Run: ' +
+    ['replication/addjob-replies-after-replication.scn', 'Replication', 'ADDJOB replies only after three nodes hold the job. ' +
+        'Node A sends each replica in a REPLJOB message, and B and C confirm with GOTJOB. Change REPLICATE 3 to REPLICATE 1 and click Run: ' +
         'A sends no REPLJOB and replies immediately.'],
-    ['requeue/replica-requeues-after-origin-crash.scn', 'Requeue', 'Node A takes a job and crashes. ' +
-        'B has a copy: when the retry time of 10 seconds is over, B queues the job and a worker gets it.'],
-    ['federation/last-job-is-exported.scn', 'Federation', 'The job is on A, its consumer on B. ' +
-        'B asks the other nodes with NEEDJOBS, and A hands the job over with YOURJOBS.'],
-    ['requeue/partition-requeues-on-both-sides.scn', 'A partition', 'A and B no longer hear each other. ' +
-        'Neither knows whether the other still works on the job, so both queue it. Delivery is at least once: a worker on each side could now get the job.'],
-    ['leaving/leaving-node-serves-existing-jobs.scn', 'A leaving node', 'Node A is about to leave the cluster, ' +
+    ['requeue/replica-requeues-after-origin-crash.scn', 'Requeue', 'Node A accepts a job and then crashes. ' +
+        'B holds a replica, so it queues the job when the 10-second retry time elapses, and a worker receives it.'],
+    ['federation/last-job-is-exported.scn', 'Federation', 'The job is queued on A, but the worker is connected to B. ' +
+        'B requests jobs from the other nodes with NEEDJOBS, and A transfers the job with YOURJOBS.'],
+    ['requeue/partition-requeues-on-both-sides.scn', 'Network partition', 'A partition separates A from B. ' +
+        'Neither node can tell whether the other has the job queued, so both queue it. Delivery is at least once: a worker on each side could now receive the job.'],
+    ['leaving/leaving-node-serves-existing-jobs.scn', 'Leaving node', 'Node A is about to leave the cluster, ' +
         'but it still requeues, delivers and acknowledges the job that it already holds.'],
-    ['acks/lost-setack-is-resent.scn', 'An ack that is lost', 'A worker has acknowledged a job, but the message that tells B is lost. ' +
-        'A keeps the job and tells B again a second later. Then both forget it.'],
+    ['acks/lost-setack-is-resent.scn', 'Lost acknowledgment', 'A worker acknowledges a job on A, but the SETACK message to B is lost. ' +
+        'A keeps the job and resends SETACK one second later. Both nodes then delete the job.'],
 ];
 
-/* Runs in the worker, behind the program. Answers with the run as the report of scn has it. */
+/* The worker's entry point, appended to the scn program. Runs each scenario it receives and posts back the JSON from the HTML report. */
 function serveRuns() {
     onmessage = async ({data: {path, text}}) => {
         const program = await scn({print: () => {}, printErr: () => {}});
@@ -33,26 +33,26 @@ function serveRuns() {
     };
 }
 
-/* ---- Texts in addresses: compressed, then in Base64 with the letters that addresses may have ---- */
+/* ---- Encoding scenarios in URLs (deflate, then URL-safe Base64) ---- */
 
-async function convertBytes(bytes, stream) {
+async function transformBytes(bytes, stream) {
     return new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(stream)).arrayBuffer());
 }
 
-async function packText(text) {
-    const bytes = await convertBytes(new TextEncoder().encode(text), new CompressionStream('deflate-raw'));
+async function encodeScenario(text) {
+    const bytes = await transformBytes(new TextEncoder().encode(text), new CompressionStream('deflate-raw'));
 
     return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')).replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
 }
 
-async function unpackText(packed) {
-    const bytes = Uint8Array.from(atob(packed.replaceAll('-', '+').replaceAll('_', '/')), (letter) => letter.charCodeAt(0));
+async function decodeScenario(encoded) {
+    const bytes = Uint8Array.from(atob(encoded.replaceAll('-', '+').replaceAll('_', '/')), (char) => char.charCodeAt(0));
 
-    return new TextDecoder().decode(await convertBytes(bytes, new DecompressionStream('deflate-raw')));
+    return new TextDecoder().decode(await transformBytes(bytes, new DecompressionStream('deflate-raw')));
 }
 
 class Playground {
-    /* `file` is this page as it was loaded, without runs. */
+    /* `file` is the page's original HTML, without any run data. */
     constructor(file) {
         this.file = file;
         this.root = document.getElementById('playground');
@@ -61,7 +61,7 @@ class Playground {
         this.examples = new Map([...document.querySelectorAll('script.example')].map((each) => [each.dataset.path, each.textContent]));
         this.fillExamples();
 
-        this.text.oninput = () => this.mark([]);
+        this.text.oninput = () => this.showErrors([]);
         this.text.onkeydown = (event) => {
             if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) {
                 event.preventDefault();
@@ -73,31 +73,31 @@ class Playground {
         this.find('.share').onclick = () => this.share();
         this.find('.save-page').onclick = () => this.savePage();
         this.find('.examples').onchange = (event) => this.open(event.target.value);
-        this.find('.next').onclick = () => this.open(TOUR[(this.stage() + 1) % TOUR.length][0]);
-        window.addEventListener('hashchange', () => this.openAddress());
+        this.find('.next').onclick = () => this.open(TOUR[(this.tourIndex() + 1) % TOUR.length][0]);
+        window.addEventListener('hashchange', () => this.openFromHash());
     }
 
     find(selector) {
         return this.root.querySelector(selector);
     }
 
-    say(text) {
+    setStatus(text) {
         this.find('.status').textContent = text;
     }
 
     /* ---- Scenarios ---- */
 
     fillExamples() {
-        const paths = [...this.examples.keys()], folders = [...new Set(paths.map((path) => path.split('/')[0]))];
+        const paths = [...this.examples.keys()], dirs = [...new Set(paths.map((path) => path.split('/')[0]))];
         const group = (label, options) => element('optgroup', {label}, ...options);
         const name = (path) => path.replace(/.*\//, '').replace('.scn', '').replaceAll('-', ' ');
 
-        this.find('.examples').append(group('The tour', TOUR.map(([path, title], i) => option(path, `${i + 1}. ${title}`))),
-            ...folders.map((folder) => group(folder, paths.filter((path) => path.startsWith(`${folder}/`)).map((path) => option(path, name(path))))));
+        this.find('.examples').append(group('Guided tour', TOUR.map(([path, title], i) => option(path, `${i + 1}. ${title}`))),
+            ...dirs.map((dir) => group(dir, paths.filter((path) => path.startsWith(`${dir}/`)).map((path) => option(path, name(path))))));
     }
 
-    /* The index of the scenario in the tour, or -1. */
-    stage() {
+    /* Returns the current scenario's index in the tour, or -1 if it is not part of the tour. */
+    tourIndex() {
         return TOUR.findIndex(([path]) => path === this.path);
     }
 
@@ -111,13 +111,13 @@ class Playground {
         this.path = path;
         this.text.value = text;
         this.find('.editor').scrollTop = 0;
-        this.mark([]);
+        this.showErrors([]);
 
-        const stage = this.stage();
+        const tourIndex = this.tourIndex();
 
         this.find('.examples').value = this.examples.has(path) ? path : '';
-        this.find('.lesson').textContent = stage < 0 ? '' : TOUR[stage][2];
-        this.find('.next').textContent = stage < 0 ? 'Take the tour' : stage + 1 < TOUR.length ? `Next: ${TOUR[stage + 1][1]}` : 'Begin again';
+        this.find('.lesson').textContent = tourIndex < 0 ? '' : TOUR[tourIndex][2];
+        this.find('.next').textContent = tourIndex < 0 ? 'Take the tour' : tourIndex + 1 < TOUR.length ? `Next: ${TOUR[tourIndex + 1][1]}` : 'Restart the tour';
     }
 
     /* ---- Running ---- */
@@ -125,43 +125,43 @@ class Playground {
     start() {
         this.stop('');
         if (typeof WebAssembly !== 'object') {
-            this.say('This browser has no WebAssembly, so it cannot run scenarios. On your machine, `scn run FILE` can.');
+            this.setStatus('This browser does not support WebAssembly. Use `scn run FILE` to run the scenario locally.');
             return;
         }
         const program = document.getElementById('program').textContent;
-        const path = this.text.value === this.examples.get(this.path) ? this.path : 'scenario.scn'; // not what the example is any more
+        const path = this.text.value === this.examples.get(this.path) ? this.path : 'scenario.scn'; // an edited example gets a generic name
         const url = URL.createObjectURL(new Blob([program, `;(${serveRuns})()`], {type: 'text/javascript'}));
 
         this.worker = new Worker(url);
         this.worker.onmessage = ({data}) => this.finish(JSON.parse(data));
         this.worker.onerror = (event) => {
             event.preventDefault();
-            this.stop(`The runner has ended: ${event.message}`);
+            this.stop(`The scenario runner failed: ${event.message}`);
         };
         this.worker.postMessage({path: `scenarios/${path}`, text: this.text.value});
         this.url = url;
-        this.root.classList.add('runs');
-        this.say('Running…');
+        this.root.classList.add('running');
+        this.setStatus('Running…');
     }
 
-    stop(why) {
+    stop(status) {
         this.worker?.terminate();
         this.worker = undefined;
         if (this.url !== undefined)
             URL.revokeObjectURL(this.url);
         this.url = undefined;
-        this.root.classList.remove('runs');
-        this.say(why);
+        this.root.classList.remove('running');
+        this.setStatus(status);
     }
 
     finish(run) {
-        const isInvalid = run.seed === undefined; // then there was no cluster
+        const isInvalid = run.seed === undefined; // no seed means that the cluster never started
 
         this.stop('');
         this.root.classList.toggle('outdated', isInvalid);
         if (isInvalid) {
-            this.mark([readError(run.why.trim())]);
-            this.say('The scenario did not run.');
+            this.showErrors([parseError(run.why.trim())]);
+            this.setStatus('The scenario could not be run.');
             return;
         }
         this.show(run);
@@ -170,20 +170,20 @@ class Playground {
     show(run) {
         this.run = run;
         page.showRun(run);
-        if (this.stage() >= 0 && run.result === 'passed')
+        if (this.tourIndex() >= 0 && run.result === 'passed')
             page.view.chart.follow(undefined); // a lesson describes the whole run, not just the cause of a redelivery
         page.selectEventFromHash();
-        this.mark(run.result === 'failed' && run.line !== undefined ? [{line: run.line, what: failureMessage(run)}] : []);
+        this.showErrors(run.result === 'failed' && run.line !== undefined ? [{line: run.line, message: failureMessage(run)}] : []);
     }
 
-    /* ---- The editor: the text lies over a copy of itself, which has the colours and the lines' numbers ---- */
+    /* ---- Editor: the textarea overlays a mirror of its text, which shows line numbers and error highlights ---- */
 
-    mark(errors) {
+    showErrors(errors) {
         const byLine = new Map(errors.map((error) => [error.line, error]));
 
-        this.find('.copy-of-text').replaceChildren(...this.text.value.split('\n').map((line, i) => copyLine(line, byLine.get(i + 1))));
+        this.find('.mirror').replaceChildren(...this.text.value.split('\n').map((line, i) => renderLine(line, byLine.get(i + 1))));
         this.find('.errors').replaceChildren(...errors.map((error) => element('li', {}, button(
-            `${error.line === undefined ? '' : `line ${error.line}${error.column === undefined ? '' : `, column ${error.column}`}: `}${error.what}`,
+            `${error.line === undefined ? '' : `line ${error.line}${error.column === undefined ? '' : `, column ${error.column}`}: `}${error.message}`,
             () => this.goTo(error)))));
         this.find('.editor .failed')?.scrollIntoView({block: 'nearest'});
     }
@@ -193,42 +193,42 @@ class Playground {
 
         this.text.focus();
         this.text.setSelectionRange(at, at);
-        this.find('.copy-of-text').children[line - 1]?.scrollIntoView({block: 'nearest'});
+        this.find('.mirror').children[line - 1]?.scrollIntoView({block: 'nearest'});
     }
 
     /* ---- Sharing ---- */
 
     async share() {
-        location.hash = `scenario=${await packText(this.text.value)}${/\/[\d.]+$/.exec(location.hash) ?? ''}`; // with the event that was chosen
+        location.hash = `scenario=${await encodeScenario(this.text.value)}${/\/[\d.]+$/.exec(location.hash) ?? ''}`; // preserve the selected event
         try {
             await navigator.clipboard.writeText(location.href);
-            this.say('The link is copied. It holds the scenario.');
+            this.setStatus('Copied a link to this scenario.');
         } catch {
-            this.say('The address of this page is now the link. It holds the scenario.');
+            this.setStatus('Copy the URL from the address bar to share this scenario.');
         }
     }
 
-    /* Opens the scenario in the address. False if there is none. */
-    async openAddress() {
-        const packed = /^#scenario=([^/]*)/.exec(location.hash)?.[1];
+    /* Loads and runs the scenario in the URL fragment. Returns false if the fragment does not contain a scenario. */
+    async openFromHash() {
+        const encoded = /^#scenario=([^/]*)/.exec(location.hash)?.[1];
 
-        if (packed === undefined)
+        if (encoded === undefined)
             return false;
         try {
-            const text = await unpackText(packed);
+            const text = await decodeScenario(encoded);
 
             if (text !== this.text.value) {
                 this.edit('scenario.scn', text);
                 this.start();
             }
         } catch {
-            this.say('The link is damaged: its scenario could not be read.');
+            this.setStatus('Invalid link: cannot decode the scenario.');
         }
         return true;
     }
 
-    /* This page, with the scenario and its result. */
-    makePage() {
+    /* Returns a standalone copy of this page that includes the current scenario and its result. */
+    buildPage() {
         const run = this.run?.source === this.text.value ? this.run : {path: `scenarios/${this.path}`, source: this.text.value};
         const data = [run, {end: true}].map((each) =>
             `<script type="application/json" class="run-data">${JSON.stringify(each).replaceAll('<', '\\u003c')}<\/script>\n`);
@@ -237,28 +237,28 @@ class Playground {
     }
 
     savePage() {
-        const url = URL.createObjectURL(new Blob([this.makePage()], {type: 'text/html'}));
+        const url = URL.createObjectURL(new Blob([this.buildPage()], {type: 'text/html'}));
 
         element('a', {href: url, download: `${this.path.replace(/.*\//, '').replace('.scn', '')}.html`}).click();
         setTimeout(() => URL.revokeObjectURL(url), 10000);
     }
 }
 
-/* A message of scn: FILE:LINE:COLUMN: WHAT. */
-function readError(message) {
-    const [, line, column, what] = /^[^:]*:(\d+):(\d+): (.*)/s.exec(message) ?? [];
+/* Parses an scn error of the form "FILE:LINE:COLUMN: MESSAGE". Other text is returned as a message without a location. */
+function parseError(text) {
+    const [, line, column, message] = /^[^:]*:(\d+):(\d+): (.*)/s.exec(text) ?? [];
 
-    return line === undefined ? {what: message} : {line: Number(line), column: Number(column), what};
+    return line === undefined ? {message: text} : {line: Number(line), column: Number(column), message};
 }
 
-function copyLine(line, error) {
+function renderLine(line, error) {
     const at = (error?.column ?? 1) - 1, end = error?.column === undefined ? 0 : line.length;
 
     return element('span', {className: `line ${error === undefined ? '' : 'failed'}`}, line.slice(0, at),
         ...end > 0 ? [element('mark', {textContent: line.slice(at, end) || ' '})] : [line.slice(at)], '\n');
 }
 
-/* While this script runs, the document ends with it. */
+/* Capture the page's HTML now, while this script is the last element parsed and no run data has been added. */
 const playground = new Playground(`<!doctype html>\n${document.documentElement.outerHTML.replace(/<\/body>\s*<\/html>$/, '')}\n`);
 
 document.addEventListener('DOMContentLoaded', async () => {
@@ -267,7 +267,7 @@ document.addEventListener('DOMContentLoaded', async () => {
     if (saved?.source !== undefined) {
         playground.edit(saved.path.replace(/^scenarios\//, ''), saved.source);
         playground.show(saved);
-    } else if (!await playground.openAddress()) {
+    } else if (!await playground.openFromHash()) {
         playground.open(TOUR[0][0]);
     }
 });

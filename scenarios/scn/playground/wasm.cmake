@@ -1,5 +1,5 @@
-# The runner as WebAssembly, for `make playground`. Of hiredis, whose source is in HIREDIS_SOURCE, only the reader of replies is needed.
-add_compile_options(-w) # gcc has warned already
+# Builds scn as WebAssembly for `make playground`. Only the hiredis reply parser is needed; it is compiled from HIREDIS_SOURCE.
+add_compile_options(-w) # the native build already reports warnings
 add_library(PkgConfig::EVENT INTERFACE IMPORTED)
 
 add_library(hiredis_reader STATIC)
@@ -9,8 +9,8 @@ endforeach()
 target_include_directories(hiredis_reader SYSTEM PUBLIC ${HIREDIS_SOURCE})
 add_library(PkgConfig::HIREDIS ALIAS hiredis_reader)
 
-# What needs sockets and processes is left out. The page does not ask for it; the program would stop.
-# -O1: from -O2 on, Debian's Emscripten 3.1.6 needs further packages to shorten its JavaScript.
+# Socket and process functions are left undefined. Calling one would abort the program, but the playground never does.
+# Use -O1 because at -O2 and above, Debian's Emscripten 3.1.6 requires extra packages to minify its JavaScript.
 add_link_options(-O1 -sERROR_ON_UNDEFINED_SYMBOLS=0 -sWARN_ON_UNDEFINED_SYMBOLS=0 -sMODULARIZE=1 -sEXPORT_NAME=scn -sSINGLE_FILE=1 -sALLOW_MEMORY_GROWTH=1 -sINVOKE_RUN=0
                  -sENVIRONMENT=worker -sEXPORTED_RUNTIME_METHODS=FS,callMain)
 
