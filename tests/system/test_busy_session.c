@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A daemon records a busy session, and the recording is replayed. */
+/* Tests that a session recorded under heavy load can be replayed. */
 #include "mockd/base/reply.h"
 #include "tests/support/daemon.h"
 
@@ -13,19 +13,19 @@
 
 enum { WORKERS = 24 };
 
-/* A worker sends its next request when it has the reply to the last one. */
+/* A client that keeps one request in flight at a time. */
 struct worker {
     int fd;
-    char got[1 << 16];
+    char reply[1 << 16];
     size_t size;
 };
 
 static void send_next(struct worker *worker, int number)
 {
-    const char *job = strstr(worker->got, "\r\nD-");
+    const char *job = strstr(worker->reply, "\r\nD-");
     char line[128];
 
-    if (job != NULL && number % 8 != 0) /* the others come again */
+    if (job != NULL && number % 8 != 0) /* unacknowledged jobs are redelivered */
         snprintf(line, sizeof(line), "ACKJOB %.40s\r\n", job + 2);
     else if (number % 5 == 0)
         snprintf(line, sizeof(line), "QLEN mail\r\n");
@@ -39,59 +39,60 @@ static void send_next(struct worker *worker, int number)
 
 static bool has_reply(struct worker *worker)
 {
-    ssize_t size = recv(worker->fd, worker->got + worker->size, sizeof(worker->got) - worker->size - 1, 0);
+    ssize_t size =
+        recv(worker->fd, worker->reply + worker->size, sizeof(worker->reply) - worker->size - 1, 0);
 
     assert_true(size > 0);
     worker->size += (size_t)size;
-    worker->got[worker->size] = '\0';
-    return reply_size((struct bytes){worker->got, worker->size}) > 0;
+    worker->reply[worker->size] = '\0';
+    return reply_size((struct bytes){worker->reply, worker->size}) > 0;
 }
 
-/* Each worker connects when it is its turn to begin, while others are at work. */
-static void work(struct daemon_fixture *world, int workers, int requests)
+/* Sends about `requests` requests. Workers connect one at a time while the earlier ones are already busy. */
+static void run_workers(struct daemon_fixture *f, int workers, int requests)
 {
-    static struct worker all[WORKERS];
-    struct pollfd ready[WORKERS];
+    static struct worker pool[WORKERS];
+    struct pollfd pollfds[WORKERS];
     int sent = 0;
 
-    for (int open = 0; sent < requests;) {
-        if (open < workers && sent >= open * 20) {
-            all[open] = (struct worker){.fd = new_client(world, open % 3)};
-            ready[open] = (struct pollfd){.fd = all[open].fd, .events = POLLIN};
-            send_next(&all[open++], ++sent);
+    for (int connected = 0; sent < requests;) {
+        if (connected < workers && sent >= connected * 20) {
+            pool[connected] = (struct worker){.fd = new_client(f, connected % 3)};
+            pollfds[connected] = (struct pollfd){.fd = pool[connected].fd, .events = POLLIN};
+            send_next(&pool[connected++], ++sent);
         }
-        assert_true(poll(ready, (nfds_t)open, 60000) > 0);
-        for (int i = 0; i < open; i++)
-            if (ready[i].revents != 0 && has_reply(&all[i]))
-                send_next(&all[i], ++sent);
+        assert_true(poll(pollfds, (nfds_t)connected, 60000) > 0);
+        for (int i = 0; i < connected; i++)
+            if (pollfds[i].revents != 0 && has_reply(&pool[i]))
+                send_next(&pool[i], ++sent);
     }
 }
 
-static void record_and_replay(struct daemon_fixture *world, int workers, int requests, const char *clock)
+static void record_and_replay(struct daemon_fixture *f, int workers, int requests, const char *clock)
 {
     char path[96], command[256];
 
-    START(world, "--nodes", "3", "--port", "0", "--clock", clock, "--record",
-          path_in(world, "session.scn", path, sizeof(path)));
-    work(world, workers, requests);
-    assert_clean_shutdown(world, SIGTERM);
+    START(f, "--nodes", "3", "--port", "0", "--clock", clock, "--record",
+          path_in(f, "session.scn", path, sizeof(path)));
+    run_workers(f, workers, requests);
+    assert_clean_shutdown(f, SIGTERM);
     snprintf(command, sizeof(command), SCN " run --timeout 0s %s >&2", path);
     assert_int_equal(system(command), 0);
 }
 
-static void a_session_of_three_workers_is_replayed(void **state)
+static void replays_session_with_three_workers(void **state)
 {
     record_and_replay(*state, 3, 10000, "wall");
 }
 
-/* The clients of a node take turns to time out if it has more than five. */
-static void a_session_of_many_workers_is_replayed(void **state)
+/* A node with more than five clients checks only some of them for timeouts on each tick. */
+static void replays_session_with_many_workers(void **state)
 {
     record_and_replay(*state, WORKERS, 10000, "wall");
 }
 
-/* Messages between nodes take no time, and many requests come at the same instant. */
-static void a_session_in_which_time_jumps_is_replayed(void **state)
+/* With the automatic clock, messages between nodes have no latency, so many requests share a timestamp. */
+static void replays_session_with_auto_clock(void **state)
 {
     record_and_replay(*state, WORKERS, 2000, "auto");
 }
@@ -99,9 +100,9 @@ static void a_session_in_which_time_jumps_is_replayed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(a_session_of_three_workers_is_replayed),
-        DAEMON_TEST(a_session_of_many_workers_is_replayed),
-        DAEMON_TEST(a_session_in_which_time_jumps_is_replayed),
+        DAEMON_TEST(replays_session_with_three_workers),
+        DAEMON_TEST(replays_session_with_many_workers),
+        DAEMON_TEST(replays_session_with_auto_clock),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

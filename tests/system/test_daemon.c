@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* mockd as a process: ports, signals, output and exit codes. */
+/* Tests for the mockd process: ports, signals, output and exit codes. */
 #include "mockd/base/bytes.h"
 #include "tests/support/daemon.h"
 
@@ -12,85 +12,85 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* A node shows the first of these addresses as its own. At the others too, it is known as a node of this
- * cluster: the partition strikes its link. */
-static void nodes_can_meet_at_each_address_they_listen_at(void **state)
+/* A node advertises only its first bind address. If a peer connects to another one, the link must still be
+ * simulated, so that a partition affects it. */
+static void nodes_meet_on_any_bound_address(void **state)
 {
     static const char *const binds[] = {"127.0.0.1,127.0.0.2", "0.0.0.0"};
-    struct daemon_fixture *world = *state;
-    char meet[64], answer[1024];
+    struct daemon_fixture *f = *state;
+    char meet[64], reply[1024];
 
     for (size_t i = 0; i < ARRAY_LEN(binds); i++) {
         int client;
 
-        START(world, "--nodes", "2", "--port", "0", "--joined", "no", "--control", "0", "--bind", binds[i]);
-        client = new_client(world, 0);
-        snprintf(meet, sizeof(meet), "CLUSTER MEET 127.0.0.2 %d", world->ports[1]);
+        START(f, "--nodes", "2", "--port", "0", "--joined", "no", "--control", "0", "--bind", binds[i]);
+        client = new_client(f, 0);
+        snprintf(meet, sizeof(meet), "CLUSTER MEET 127.0.0.2 %d", f->ports[1]);
         assert_roundtrip(client, meet, "+OK\r\n");
         do {
             say(client, "ADDJOB q body 0 REPLICATE 2\r\n");
-            read_until(client, "\r\n", answer, sizeof(answer));
-        } while (answer[0] == '-');
-        assert_memory_equal(answer, "+D-", 3);
-        assert_roundtrip(connect_port(world, world->control), "partition A | B", "+OK\r\n");
+            read_until(client, "\r\n", reply, sizeof(reply));
+        } while (reply[0] == '-');
+        assert_memory_equal(reply, "+D-", 3);
+        assert_roundtrip(connect_port(f, f->control), "partition A | B", "+OK\r\n");
         assert_error(client, "ADDJOB q body 100 REPLICATE 2", "NOREPL", "");
-        close_clients(world);
-        assert_clean_shutdown(world, SIGTERM);
+        close_clients(f);
+        assert_clean_shutdown(f, SIGTERM);
     }
 }
 
-static void sigint_ends_the_daemon(void **state)
+static void sigint_stops_daemon(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
-    START(world, "--port", "0");
-    say(new_client(world, 0), "GETJOB FROM q\r\n");
+    START(f, "--port", "0");
+    say(new_client(f, 0), "GETJOB FROM q\r\n");
 
-    assert_clean_shutdown(world, SIGINT);
+    assert_clean_shutdown(f, SIGINT);
 }
 
-static void sighup_ends_the_daemon(void **state)
+static void sighup_stops_daemon(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
-    signal(SIGHUP, SIG_DFL); /* nohup may run this test */
-    START(world, "--port", "0");
+    signal(SIGHUP, SIG_DFL); /* SIGHUP is ignored if the test runs under nohup */
+    START(f, "--port", "0");
 
-    assert_clean_shutdown(world, SIGHUP);
+    assert_clean_shutdown(f, SIGHUP);
 }
 
-static void nohup_protects_the_daemon_from_sighup(void **state)
+static void daemon_ignores_sighup_under_nohup(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
     signal(SIGHUP, SIG_IGN);
-    START(world, "--port", "0");
+    START(f, "--port", "0");
     signal(SIGHUP, SIG_DFL);
-    kill(world->pid, SIGHUP);
+    kill(f->pid, SIGHUP);
 
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* The seed may come from the command line or from the step `new`. */
-static void the_same_seed_gives_the_same_ids(void **state)
+/* The seed can be set either on the command line or by the `new` command. */
+static void same_seed_produces_same_node_ids(void **state)
 {
     static const char *const seeds[] = {"18446744073709551615", "7"};
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char ids[4][40], line[64];
 
     for (int i = 0; i < 4; i++) {
         if (i < 2)
-            START(world, "--port", "0", "--control", "0", "--seed", seeds[i]);
+            START(f, "--port", "0", "--control", "0", "--seed", seeds[i]);
         else
-            START(world, "--port", "0", "--control", "0");
+            START(f, "--port", "0", "--control", "0");
         snprintf(line, sizeof(line), "new 1 seed=%s", seeds[i % 2]);
         if (i >= 2)
-            assert_roundtrip(connect_port(world, world->control), line, "+OK\r\n");
-        assert_roundtrip(new_client(world, 0), "CLUSTER MYID", "$40\r\n");
-        read_bytes(world->clients[world->client_count - 1], ids[i], sizeof(ids[i]));
-        close_clients(world);
-        assert_clean_shutdown(world, SIGTERM);
+            assert_roundtrip(connect_port(f, f->control), line, "+OK\r\n");
+        assert_roundtrip(new_client(f, 0), "CLUSTER MYID", "$40\r\n");
+        read_bytes(f->clients[f->client_count - 1], ids[i], sizeof(ids[i]));
+        close_clients(f);
+        assert_clean_shutdown(f, SIGTERM);
     }
 
     assert_memory_equal(ids[0], ids[2], sizeof(ids[0]));
@@ -98,39 +98,39 @@ static void the_same_seed_gives_the_same_ids(void **state)
     assert_memory_not_equal(ids[0], ids[1], sizeof(ids[0]));
 }
 
-/* Without a seed, nodes that other processes can join have random IDs. */
-static void the_seed_is_reported_if_it_repeats_the_run(void **state)
+/* Without --seed, nodes that can join other processes get random IDs, so the run is not reproducible. */
+static void reports_seed_only_for_reproducible_runs(void **state)
 {
     static const struct {
-        const char *words[5], *seed;
+        const char *args[5], *seed;
     } cases[] = {
         {{"--port", "0", "--seed", "7"}, "\"seed\": 7}"},
         {{"--port", "0", "--clock", "auto"}, "\"seed\": 1}"},
         {{"--port", "0"}, "\"seed\": null}"},
     };
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char ready[256];
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        start_process(world, cases[i].words);
-        read_until(world->out, "}\n", ready, sizeof(ready));
+        start_process(f, cases[i].args);
+        read_until(f->out, "}\n", ready, sizeof(ready));
         assert_non_null(strstr(ready, cases[i].seed));
-        assert_clean_shutdown(world, SIGTERM);
+        assert_clean_shutdown(f, SIGTERM);
     }
 }
 
-static void the_line_of_json_names_every_address(void **state)
+static void ready_line_lists_all_addresses(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char ready[4096], ids[2][41];
     struct buffer expected = {0};
 
-    start_process(world, (const char *const[]){"--nodes", "2", "--port", "0", "--control", "0", "--web", "0",
-                                               "--seed", "18446744073709551615", NULL});
-    read_until(world->out, "\n", ready, sizeof(ready));
-    read_ports(world, ready);
+    start_process(f, (const char *const[]){"--nodes", "2", "--port", "0", "--control", "0", "--web", "0",
+                                           "--seed", "18446744073709551615", NULL});
+    read_until(f->out, "\n", ready, sizeof(ready));
+    read_ports(f, ready);
     for (int i = 0; i < 2; i++) {
-        int client = new_client(world, i);
+        int client = new_client(f, i);
 
         assert_roundtrip(client, "CLUSTER MYID", "$40\r\n");
         read_bytes(client, ids[i], 40);
@@ -140,126 +140,126 @@ static void the_line_of_json_names_every_address(void **state)
     for (int i = 0; i < 2; i++)
         buffer_printf(&expected,
                       "%s{\"name\": \"%c\", \"id\": \"%s\", \"host\": \"127.0.0.1\", \"port\": %d}",
-                      i > 0 ? ", " : "", 'A' + i, ids[i], world->ports[i]);
-    buffer_printf(&expected, "], \"control\": %d, \"web\": %d, \"seed\": 18446744073709551615}\n",
-                  world->control, world->web);
+                      i > 0 ? ", " : "", 'A' + i, ids[i], f->ports[i]);
+    buffer_printf(&expected, "], \"control\": %d, \"web\": %d, \"seed\": 18446744073709551615}\n", f->control,
+                  f->web);
     assert_string_equal(ready, expected.data);
     buffer_fini(&expected);
-    connect_port(world, world->web);
-    assert_roundtrip(connect_port(world, world->control), "heal", "+OK\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    connect_port(f, f->web);
+    assert_roundtrip(connect_port(f, f->control), "heal", "+OK\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* "localhost" can mean either address. */
-static void every_port_is_at_ipv6_too(void **state)
+/* The daemon listens on both IPv4 and IPv6 because "localhost" can resolve to either address. */
+static void all_ports_listen_on_ipv6(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char list[256];
     int client;
 
     if (!has_v6())
         skip();
-    START(world, "--nodes", "2", "--port", own_ports(), "--control", "0", "--web", "0");
-    connect_v6_port(world, world->web);
-    client = connect_v6_port(world, world->ports[1]);
+    START(f, "--nodes", "2", "--port", own_ports(), "--control", "0", "--web", "0");
+    connect_v6_port(f, f->web);
+    client = connect_v6_port(f, f->ports[1]);
     assert_roundtrip(client, "PING", "+PONG\r\n");
     say(client, "CLIENT LIST\r\n");
     read_until(client, "cmd=client\n", list, sizeof(list));
     assert_non_null(strstr(list, "addr=[::1]:"));
 
-    assert_roundtrip(connect_v6_port(world, world->control), "stop B", "+OK\r\n");
+    assert_roundtrip(connect_v6_port(f, f->control), "stop B", "+OK\r\n");
     assert_end(client);
-    assert_refused(world->ports[1]);
-    assert_roundtrip(connect_v6_port(world, world->control), "restart B", "+OK\r\n");
-    assert_roundtrip(connect_v6_port(world, world->ports[1]), "PING", "+PONG\r\n");
-    assert_roundtrip(new_client(world, 1), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_refused(f->ports[1]);
+    assert_roundtrip(connect_v6_port(f, f->control), "restart B", "+OK\r\n");
+    assert_roundtrip(connect_v6_port(f, f->ports[1]), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(f, 1), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* A minus before an address means that the machine need not have it. */
-static void an_optional_address_may_come_first(void **state)
+/* A leading "-" marks a bind address as optional. The daemon skips the address if it is unavailable. */
+static void bind_accepts_optional_address_first(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
     if (!has_v6())
         skip();
-    START(world, "--port", "0", "--bind", "-::1 -192.0.2.1 127.0.0.1");
-    assert_roundtrip(connect_v6_port(world, world->ports[0]), "PING", "+PONG\r\n");
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    START(f, "--port", "0", "--bind", "-::1 -192.0.2.1 127.0.0.1");
+    assert_roundtrip(connect_v6_port(f, f->ports[0]), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void the_daemon_listens_only_at_the_addresses_of_bind(void **state)
+static void listens_only_on_bound_addresses(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char ready[1024];
 
     if (!has_v6())
         skip();
-    start_process(world, (const char *const[]){"--port", own_ports(), "--bind", "::1", NULL});
-    read_until(world->out, "\n", ready, sizeof(ready));
-    read_ports(world, ready);
+    start_process(f, (const char *const[]){"--port", own_ports(), "--bind", "::1", NULL});
+    read_until(f->out, "\n", ready, sizeof(ready));
+    read_ports(f, ready);
 
     assert_non_null(strstr(ready, "\"host\": \"::1\""));
-    assert_refused(world->ports[0]);
-    assert_roundtrip(connect_v6_port(world, world->ports[0]), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_refused(f->ports[0]);
+    assert_roundtrip(connect_v6_port(f, f->ports[0]), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* They have no password, and a cluster may be open to a network. */
-static void the_control_port_and_the_page_have_addresses_of_their_own(void **state)
+/* The control port and web UI have no authentication, so --bind must not expose them to the network. */
+static void control_and_web_ports_bind_separately(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char control[8], web[8];
 
-    START(world, "--port", own_ports(), "--bind", "127.0.0.2", "--control", "0", "--web", "0");
-    assert_refused(world->ports[0]);
-    assert_roundtrip(connect_port(world, world->control), "heal", "+OK\r\n");
-    connect_port(world, world->web);
-    assert_clean_shutdown(world, SIGTERM);
+    START(f, "--port", own_ports(), "--bind", "127.0.0.2", "--control", "0", "--web", "0");
+    assert_refused(f->ports[0]);
+    assert_roundtrip(connect_port(f, f->control), "heal", "+OK\r\n");
+    connect_port(f, f->web);
+    assert_clean_shutdown(f, SIGTERM);
 
     snprintf(control, sizeof(control), "%s", own_ports());
     snprintf(web, sizeof(web), "%s", own_ports());
-    START(world, "--port", "0", "--control-bind", "127.0.0.2", "--control", control, "--web", web);
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_refused(world->control);
-    assert_refused(world->web);
-    assert_clean_shutdown(world, SIGTERM);
+    START(f, "--port", "0", "--control-bind", "127.0.0.2", "--control", control, "--web", web);
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_refused(f->control);
+    assert_refused(f->web);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void speed_makes_time_pass_faster(void **state)
+static void speed_option_accelerates_clock(void **state)
 {
-    struct daemon_fixture *world = *state;
-    char answer[256];
+    struct daemon_fixture *f = *state;
+    char reply[256];
     int client;
 
-    START(world, "--port", "0", "--speed", "1000");
-    client = new_client(world, 0);
+    START(f, "--port", "0", "--speed", "1000");
+    client = new_client(f, 0);
     say(client, "ADDJOB q body 0 RETRY 600\r\nGETJOB FROM q\r\n");
-    read_until(client, "body\r\n", answer, sizeof(answer));
+    read_until(client, "body\r\n", reply, sizeof(reply));
     say(client, "GETJOB FROM q\r\n");
 
-    read_until(client, "body\r\n", answer, sizeof(answer));
-    assert_clean_shutdown(world, SIGTERM);
+    read_until(client, "body\r\n", reply, sizeof(reply));
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void the_event_log_of_each_cluster_ends_with_what_is_left(void **state)
+static void event_log_reports_leftover_jobs_per_cluster(void **state)
 {
-    struct daemon_fixture *world = *state;
-    char path[96], log[8192], expected[2][128], answer[64], *at = log;
+    struct daemon_fixture *f = *state;
+    char path[96], log[8192], expected[2][128], reply[64], *at = log;
 
-    START(world, "--port", "0", "--control", "0", "--log", path_in(world, "log", path, sizeof(path)));
+    START(f, "--port", "0", "--control", "0", "--log", path_in(f, "log", path, sizeof(path)));
     for (int i = 0; i < 2; i++) {
-        int client = new_client(world, 0);
+        int client = new_client(f, 0);
 
         say(client, i == 0 ? "ADDJOB one body 0\r\n" : "ADDJOB two body 0\r\n");
-        read_until(client, "\r\n", answer, sizeof(answer));
+        read_until(client, "\r\n", reply, sizeof(reply));
         snprintf(expected[i], sizeof(expected[i]), " why leftover %.40s: the job is queued on A, ",
-                 answer + 1);
+                 reply + 1);
         if (i == 0)
-            assert_roundtrip(connect_port(world, world->control), "new", "+OK\r\n");
+            assert_roundtrip(connect_port(f, f->control), "new", "+OK\r\n");
     }
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 
     assert_true(read_file(path, log, sizeof(log)));
     for (int i = 0; i < 2; i++) {
@@ -272,81 +272,81 @@ static void the_event_log_of_each_cluster_ends_with_what_is_left(void **state)
     }
 }
 
-static void the_ready_line_is_written_to_ready_fd(void **state)
+static void writes_ready_line_to_ready_fd(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char number[16], ready[4096], rest[16];
-    int ends[2];
+    int pipe_fds[2];
 
-    assert_int_equal(pipe(ends), 0);
-    fcntl(ends[0], F_SETFD, FD_CLOEXEC);
-    snprintf(number, sizeof(number), "%d", ends[1]);
-    start_process(world, (const char *const[]){"--port", "0", "--ready-fd", number, NULL});
-    close(ends[1]);
+    assert_int_equal(pipe(pipe_fds), 0);
+    fcntl(pipe_fds[0], F_SETFD, FD_CLOEXEC);
+    snprintf(number, sizeof(number), "%d", pipe_fds[1]);
+    start_process(f, (const char *const[]){"--port", "0", "--ready-fd", number, NULL});
+    close(pipe_fds[1]);
 
-    read_until(ends[0], NULL, ready, sizeof(ready));
+    read_until(pipe_fds[0], NULL, ready, sizeof(ready));
     assert_memory_equal(ready, "{\"nodes\": [", 11);
     assert_string_equal(strchr(ready, '\n'), "\n");
-    kill(world->pid, SIGTERM);
-    read_until(world->out, NULL, rest, sizeof(rest));
+    kill(f->pid, SIGTERM);
+    read_until(f->out, NULL, rest, sizeof(rest));
     assert_string_equal(rest, "");
-    close(ends[0]);
+    close(pipe_fds[0]);
 }
 
-static void the_pidfile_exists_while_the_daemon_runs(void **state)
+static void pidfile_exists_while_daemon_runs(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96], number[32], expected[32];
-    FILE *older = fopen(path_in(world, "pid", path, sizeof(path)), "w");
+    FILE *stale = fopen(path_in(f, "pid", path, sizeof(path)), "w");
 
-    fputs("4194303\n", older); /* of a daemon that was killed; no number is longer */
-    fclose(older);
-    START(world, "--port", "0", "--pidfile", path);
-    snprintf(expected, sizeof(expected), "%d\n", (int)world->pid);
+    fputs("4194303\n", stale); /* stale PID file with the longest possible PID */
+    fclose(stale);
+    START(f, "--port", "0", "--pidfile", path);
+    snprintf(expected, sizeof(expected), "%d\n", (int)f->pid);
     assert_true(read_file(path, number, sizeof(number)));
     assert_string_equal(number, expected);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 
     assert_int_not_equal(access(path, F_OK), 0);
 }
 
-/* With --exit-with-parent the daemon ends even if this test fails. */
-static void daemonize_returns_when_the_nodes_are_ready(void **state)
+/* --exit-with-parent ensures that the daemon exits even if this test fails. */
+static void daemonize_returns_when_nodes_are_ready(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96], number[32], ready[4096], err[4096];
 
-    path_in(world, "pid", path, sizeof(path));
-    start_process(world, (const char *const[]){"--port", "0", "--daemonize", "--pidfile", path,
-                                               "--exit-with-parent", NULL});
-    read_until(world->out, NULL, ready, sizeof(ready));
-    read_ports(world, ready);
-    assert_int_equal(end_of(world, err, sizeof(err)), 0);
+    path_in(f, "pid", path, sizeof(path));
+    start_process(f, (const char *const[]){"--port", "0", "--daemonize", "--pidfile", path,
+                                           "--exit-with-parent", NULL});
+    read_until(f->out, NULL, ready, sizeof(ready));
+    read_ports(f, ready);
+    assert_int_equal(end_of(f, err, sizeof(err)), 0);
     assert_string_equal(err, "");
-    say(new_client(world, 0), "PING\r\n");
-    assert_reply(world->clients[0], "+PONG\r\n");
+    say(new_client(f, 0), "PING\r\n");
+    assert_reply(f->clients[0], "+PONG\r\n");
 
     assert_true(read_file(path, number, sizeof(number)));
-    assert_int_equal(getsid(atoi(number)), atoi(number)); /* so it outlives the terminal */
+    assert_int_equal(getsid(atoi(number)), atoi(number)); /* session leader, so it outlives the terminal */
     kill(atoi(number), SIGTERM);
-    assert_end(world->clients[0]);
+    assert_end(f->clients[0]);
     assert_int_not_equal(access(path, F_OK), 0);
 }
 
-static void daemonize_reports_an_error_at_the_start(void **state)
+static void daemonize_reports_startup_error(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96], err[4096];
 
-    path_in(world, "no/such", path, sizeof(path));
-    start_process(world, (const char *const[]){"--port", "0", "--daemonize", "--log", path, NULL});
+    path_in(f, "no/such", path, sizeof(path));
+    start_process(f, (const char *const[]){"--port", "0", "--daemonize", "--log", path, NULL});
 
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, path));
 }
 
-/* Starts a daemon from a child process, which is its parent. */
-static pid_t start_by_another(int out)
+/* Forks an intermediate process that starts the daemon. Returns the PID of the intermediate process. */
+static pid_t spawn_via_parent(int out)
 {
     pid_t parent = fork();
 
@@ -360,121 +360,121 @@ static pid_t start_by_another(int out)
     _exit(0);
 }
 
-static void with_parent_ends_the_daemon_with_its_parent(void **state)
+static void daemon_exits_with_parent(void **state)
 {
     char ready[4096], rest[16];
-    int ends[2];
+    int pipe_fds[2];
     pid_t parent;
 
-    assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
-    parent = start_by_another(ends[1]);
-    close(ends[1]);
-    read_until(ends[0], "\n", ready, sizeof(ready));
+    assert_int_equal(pipe2(pipe_fds, O_CLOEXEC), 0);
+    parent = spawn_via_parent(pipe_fds[1]);
+    close(pipe_fds[1]);
+    read_until(pipe_fds[0], "\n", ready, sizeof(ready));
     kill(parent, SIGKILL);
     waitpid(parent, NULL, 0);
 
-    read_until(ends[0], NULL, rest, sizeof(rest));
+    read_until(pipe_fds[0], NULL, rest, sizeof(rest));
     assert_string_equal(rest, "");
-    close(ends[0]);
+    close(pipe_fds[0]);
 }
 
-/* Ctrl-C signals the tests and the daemon that they have started. */
-static void with_parent_leaves_ctrl_c_to_the_parent(void **state)
+/* Ctrl-C also signals the test runner that started the daemon, and its teardown may still need the daemon. */
+static void exit_with_parent_ignores_sigint(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
-    START(world, "--port", "0", "--exit-with-parent");
-    kill(world->pid, SIGINT);
+    START(f, "--port", "0", "--exit-with-parent");
+    kill(f->pid, SIGINT);
 
-    say(new_client(world, 0), "PING\r\n");
-    assert_reply(world->clients[0], "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    say(new_client(f, 0), "PING\r\n");
+    assert_reply(f->clients[0], "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* The parent may have ended before the daemon could look for it. */
-static void with_parent_ends_the_daemon_if_nobody_reads_its_ports(void **state)
+/* A closed output pipe can mean that the parent exited before the daemon started monitoring it. */
+static void exit_with_parent_detects_closed_pipe(void **state)
 {
-    int ends[2], status;
+    int pipe_fds[2], status;
     pid_t daemon;
 
-    assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
-    close(ends[0]);
+    assert_int_equal(pipe2(pipe_fds, O_CLOEXEC), 0);
+    close(pipe_fds[0]);
     daemon = fork();
     if (daemon == 0) {
-        dup2(ends[1], STDOUT_FILENO);
+        dup2(pipe_fds[1], STDOUT_FILENO);
         execl(MOCKD, MOCKD, "--port", "0", "--exit-with-parent", NULL);
         _exit(127);
     }
-    close(ends[1]);
+    close(pipe_fds[1]);
 
     assert_int_equal(waitpid(daemon, &status, 0), daemon);
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 1);
 }
 
-/* Only --exit-with-parent would end it. The command returns when the daemon is in the background. */
-static void a_daemon_serves_though_nobody_reads_its_ports(void **state)
+/* A closed --ready-fd pipe is fatal only with --exit-with-parent. */
+static void daemon_survives_closed_ready_pipe(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char port[16], path[96], fd[16], pid[32], err[4096];
-    int ends[2], client;
+    int pipe_fds[2], client;
 
-    assert_int_equal(pipe(ends), 0);
-    close(ends[0]);
-    snprintf(fd, sizeof(fd), "%d", ends[1]);
+    assert_int_equal(pipe(pipe_fds), 0);
+    close(pipe_fds[0]);
+    snprintf(fd, sizeof(fd), "%d", pipe_fds[1]);
     snprintf(port, sizeof(port), "%s", own_ports());
-    start_process(world, (const char *const[]){"--port", port, "--daemonize", "--ready-fd", fd, "--pidfile",
-                                               path_in(world, "pid", path, sizeof(path)), NULL});
-    close(ends[1]);
-    assert_int_equal(end_of(world, err, sizeof(err)), 0);
+    start_process(f, (const char *const[]){"--port", port, "--daemonize", "--ready-fd", fd, "--pidfile",
+                                           path_in(f, "pid", path, sizeof(path)), NULL});
+    close(pipe_fds[1]);
+    assert_int_equal(end_of(f, err, sizeof(err)), 0);
     assert_string_equal(err, "");
-    client = connect_port(world, atoi(port));
+    client = connect_port(f, atoi(port));
     assert_true(read_file(path, pid, sizeof(pid)));
     assert_roundtrip(client, "PING", "+PONG\r\n");
     kill(atoi(pid), SIGTERM);
     assert_end(client);
 }
 
-/* Each client needs a descriptor. */
-static void a_daemon_opens_as_many_files_as_it_may(void **state)
+/* The daemon raises its soft limit on open files because each client needs a file descriptor. */
+static void daemon_raises_open_file_limit(void **state)
 {
-    struct daemon_fixture *world = *state;
-    struct rlimit before, few, own;
+    struct daemon_fixture *f = *state;
+    struct rlimit before, lowered, actual;
 
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
-    few = (struct rlimit){before.rlim_max / 2, before.rlim_max};
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);
-    START(world, "--port", "0");
+    lowered = (struct rlimit){before.rlim_max / 2, before.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &lowered), 0);
+    START(f, "--port", "0");
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
-    assert_int_equal(prlimit(world->pid, RLIMIT_NOFILE, NULL, &own), 0);
-    assert_int_equal(own.rlim_cur, before.rlim_max);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_int_equal(prlimit(f->pid, RLIMIT_NOFILE, NULL, &actual), 0);
+    assert_int_equal(actual.rlim_cur, before.rlim_max);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(nodes_can_meet_at_each_address_they_listen_at),
-        DAEMON_TEST(sigint_ends_the_daemon),
-        DAEMON_TEST(sighup_ends_the_daemon),
-        DAEMON_TEST(nohup_protects_the_daemon_from_sighup),
-        DAEMON_TEST(the_same_seed_gives_the_same_ids),
-        DAEMON_TEST(the_seed_is_reported_if_it_repeats_the_run),
-        DAEMON_TEST(the_line_of_json_names_every_address),
-        DAEMON_TEST(every_port_is_at_ipv6_too),
-        DAEMON_TEST(an_optional_address_may_come_first),
-        DAEMON_TEST(the_daemon_listens_only_at_the_addresses_of_bind),
-        DAEMON_TEST(the_control_port_and_the_page_have_addresses_of_their_own),
-        DAEMON_TEST(speed_makes_time_pass_faster),
-        DAEMON_TEST(the_event_log_of_each_cluster_ends_with_what_is_left),
-        DAEMON_TEST(the_ready_line_is_written_to_ready_fd),
-        DAEMON_TEST(the_pidfile_exists_while_the_daemon_runs),
-        DAEMON_TEST(daemonize_returns_when_the_nodes_are_ready),
-        DAEMON_TEST(daemonize_reports_an_error_at_the_start),
-        DAEMON_TEST(with_parent_ends_the_daemon_with_its_parent),
-        DAEMON_TEST(with_parent_leaves_ctrl_c_to_the_parent),
-        DAEMON_TEST(a_daemon_serves_though_nobody_reads_its_ports),
-        DAEMON_TEST(a_daemon_opens_as_many_files_as_it_may),
-        DAEMON_TEST(with_parent_ends_the_daemon_if_nobody_reads_its_ports),
+        DAEMON_TEST(nodes_meet_on_any_bound_address),
+        DAEMON_TEST(sigint_stops_daemon),
+        DAEMON_TEST(sighup_stops_daemon),
+        DAEMON_TEST(daemon_ignores_sighup_under_nohup),
+        DAEMON_TEST(same_seed_produces_same_node_ids),
+        DAEMON_TEST(reports_seed_only_for_reproducible_runs),
+        DAEMON_TEST(ready_line_lists_all_addresses),
+        DAEMON_TEST(all_ports_listen_on_ipv6),
+        DAEMON_TEST(bind_accepts_optional_address_first),
+        DAEMON_TEST(listens_only_on_bound_addresses),
+        DAEMON_TEST(control_and_web_ports_bind_separately),
+        DAEMON_TEST(speed_option_accelerates_clock),
+        DAEMON_TEST(event_log_reports_leftover_jobs_per_cluster),
+        DAEMON_TEST(writes_ready_line_to_ready_fd),
+        DAEMON_TEST(pidfile_exists_while_daemon_runs),
+        DAEMON_TEST(daemonize_returns_when_nodes_are_ready),
+        DAEMON_TEST(daemonize_reports_startup_error),
+        DAEMON_TEST(daemon_exits_with_parent),
+        DAEMON_TEST(exit_with_parent_ignores_sigint),
+        DAEMON_TEST(daemon_survives_closed_ready_pipe),
+        DAEMON_TEST(daemon_raises_open_file_limit),
+        DAEMON_TEST(exit_with_parent_detects_closed_pipe),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Clients that disconnect at any time. */
+/* Tests for how the daemon handles client disconnects. */
 #include "mockd/base/bytes.h"
 #include "tests/support/daemon.h"
 
@@ -13,35 +13,35 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static void a_client_that_shuts_down_writing_still_gets_replies(void **state)
+static void half_closed_client_receives_replies(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     int client;
 
-    START(world, "--port", "0");
-    client = new_client(world, 0);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
     say(client, "PING\r\nPING two\r\n");
     shutdown(client, SHUT_WR);
 
     assert_reply(client, "+PONG\r\n$3\r\ntwo\r\n");
     assert_end(client);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Most of the reply waits when the client's end arrives. */
-static void a_long_reply_is_sent_after_the_end_of_the_requests(void **state)
+/* Most of the reply is still buffered when the daemon reads EOF from the client. */
+static void large_reply_is_flushed_after_half_close(void **state)
 {
     enum { SIZE = 16 << 20 };
-    struct daemon_fixture *world = *state;
-    char *text = xmalloc(SIZE + 1), head[64];
+    struct daemon_fixture *f = *state;
+    char *text = xmalloc(SIZE + 1), header[64];
     int client;
 
     memset(text, 'x', SIZE);
     text[SIZE] = '\0';
-    START(world, "--port", "0");
-    client = new_client(world, 0);
-    snprintf(head, sizeof(head), "*2\r\n$4\r\nPING\r\n$%d\r\n", SIZE);
-    say(client, head);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
+    snprintf(header, sizeof(header), "*2\r\n$4\r\nPING\r\n$%d\r\n", SIZE);
+    say(client, header);
     say(client, text);
     say(client, "\r\nPING\r\n");
     shutdown(client, SHUT_WR);
@@ -50,132 +50,132 @@ static void a_long_reply_is_sent_after_the_end_of_the_requests(void **state)
     read_bytes(client, text, SIZE);
     assert_reply(client, "\r\n+PONG\r\n");
     assert_end(client);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
     free(text);
 }
 
-static void a_client_is_known_by_its_own_address(void **state)
+static void client_kill_matches_peer_address(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     struct sockaddr_in address;
     socklen_t size = sizeof(address);
     char line[64];
     int client;
 
-    START(world, "--port", "0");
-    client = new_client(world, 0);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
     assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_int_equal(getsockname(client, (struct sockaddr *)&address, &size), 0);
     snprintf(line, sizeof(line), "CLIENT KILL 127.0.0.1:%d", ntohs(address.sin_port));
 
-    assert_roundtrip(new_client(world, 0), line, "+OK\r\n");
+    assert_roundtrip(new_client(f, 0), line, "+OK\r\n");
     assert_end(client);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* SHUTDOWN ends one node. The others of the process stay. */
-static void the_process_ends_with_its_last_node(void **state)
+/* SHUTDOWN stops only the node that receives it. The other nodes in the process keep running. */
+static void process_exits_after_last_node_stops(void **state)
 {
     static const int nodes[] = {0, 2, 1};
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char err[256];
 
-    START(world, "--port", "0", "--nodes", "3");
+    START(f, "--port", "0", "--nodes", "3");
     for (int i = 0; i < 3; i++) {
-        assert_roundtrip(new_client(world, nodes[i]), "PING", "+PONG\r\n");
-        say(world->clients[world->client_count - 1], "SHUTDOWN\r\n");
-        assert_end(world->clients[world->client_count - 1]);
+        assert_roundtrip(new_client(f, nodes[i]), "PING", "+PONG\r\n");
+        say(f->clients[f->client_count - 1], "SHUTDOWN\r\n");
+        assert_end(f->clients[f->client_count - 1]);
     }
-    assert_int_equal(end_of(world, err, sizeof(err)), 0);
+    assert_int_equal(end_of(f, err, sizeof(err)), 0);
     assert_string_equal(err, "");
 }
 
-static void a_protocol_error_arrives_while_the_client_still_sends(void **state)
+static void reports_protocol_error_while_client_sends(void **state)
 {
     static char junk[1 << 20];
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     int client;
 
-    START(world, "--port", "0");
-    client = new_client(world, 0);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
     memset(junk, 'x', sizeof(junk));
     send(client, junk, sizeof(junk), MSG_NOSIGNAL | MSG_DONTWAIT);
 
     assert_reply(client, "-ERR Protocol error: too big inline request\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 static void clients_can_disconnect_at_any_byte(void **state)
 {
     static const char request[] = "PING\r\n*3\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n$1\r\nq\r\nPING\r\n";
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     int client;
 
-    START(world, "--port", "0");
+    START(f, "--port", "0");
     for (size_t size = 0; size < sizeof(request); size++) {
-        int goer = new_client(world, 0);
+        int fd = new_client(f, 0);
 
-        assert_int_equal(send(goer, request, size, MSG_NOSIGNAL), size);
-        reset_newest(world);
+        assert_int_equal(send(fd, request, size, MSG_NOSIGNAL), size);
+        reset_newest(f);
     }
 
-    client = new_client(world, 0);
+    client = new_client(f, 0);
     say(client, "PING\r\n");
     assert_reply(client, "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* The reset may arrive after the next question. */
-static void a_client_that_resets_its_connection_is_forgotten(void **state)
+/* The test polls CLIENT LIST because the daemon may see the reset after the next request. */
+static void reset_connection_is_removed_from_client_list(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char list[1024];
     int client;
 
-    START(world, "--port", "0");
-    client = new_client(world, 0);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
     for (int i = 0; i < 2; i++) {
-        assert_roundtrip(new_client(world, 0), i == 0 ? "PING" : "CLIENT SETNAME goer",
+        assert_roundtrip(new_client(f, 0), i == 0 ? "PING" : "CLIENT SETNAME goer",
                          i == 0 ? "+PONG\r\n" : "+OK\r\n");
-        reset_newest(world);
+        reset_newest(f);
     }
     do {
         say(client, "CLIENT LIST\r\n");
         read_until(client, "\n\r\n", list, sizeof(list));
     } while (strstr(strstr(list, " cmd=") + 1, " cmd=") != NULL);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_blocked_client_that_disconnects_gets_no_job(void **state)
+static void disconnect_unblocks_client(void **state)
 {
-    struct daemon_fixture *world = *state;
-    char answer[4096];
+    struct daemon_fixture *f = *state;
+    char reply[4096];
     int watcher;
 
-    START(world, "--port", "0");
-    watcher = new_client(world, 0);
-    say(new_client(world, 0), "PING\r\nGETJOB FROM q\r\n");
-    assert_reply(world->clients[1], "+PONG\r\n");
-    shutdown(world->clients[1], SHUT_WR);
-    assert_end(world->clients[1]);
+    START(f, "--port", "0");
+    watcher = new_client(f, 0);
+    say(new_client(f, 0), "PING\r\nGETJOB FROM q\r\n");
+    assert_reply(f->clients[1], "+PONG\r\n");
+    shutdown(f->clients[1], SHUT_WR);
+    assert_end(f->clients[1]);
 
     say(watcher, "QSTAT q\r\n");
-    read_until(watcher, "$5\r\npause", answer, sizeof(answer));
-    assert_null(strstr(answer, "$7\r\nblocked\r\n:1"));
-    assert_clean_shutdown(world, SIGTERM);
+    read_until(watcher, "$5\r\npause", reply, sizeof(reply));
+    assert_null(strstr(reply, "$7\r\nblocked\r\n:1"));
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(a_client_that_shuts_down_writing_still_gets_replies),
-        DAEMON_TEST(a_long_reply_is_sent_after_the_end_of_the_requests),
-        DAEMON_TEST(a_client_is_known_by_its_own_address),
-        DAEMON_TEST(the_process_ends_with_its_last_node),
-        DAEMON_TEST(a_protocol_error_arrives_while_the_client_still_sends),
+        DAEMON_TEST(half_closed_client_receives_replies),
+        DAEMON_TEST(large_reply_is_flushed_after_half_close),
+        DAEMON_TEST(client_kill_matches_peer_address),
+        DAEMON_TEST(process_exits_after_last_node_stops),
+        DAEMON_TEST(reports_protocol_error_while_client_sends),
         DAEMON_TEST(clients_can_disconnect_at_any_byte),
-        DAEMON_TEST(a_client_that_resets_its_connection_is_forgotten),
-        DAEMON_TEST(a_blocked_client_that_disconnects_gets_no_job),
+        DAEMON_TEST(reset_connection_is_removed_from_client_list),
+        DAEMON_TEST(disconnect_unblocks_client),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The clocks of the daemon, and steps that take time. */
+/* Tests for the daemon's clock modes and for steps that block. */
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
 #include "tests/support/daemon.h"
@@ -9,156 +9,156 @@
 #include <stdlib.h>
 #include <string.h>
 
-static int start_clock(struct daemon_fixture *world, const char *clock)
+static int start_with_clock(struct daemon_fixture *f, const char *clock)
 {
-    START(world, "--nodes", "3", "--port", "0", "--control", "0", "--clock", clock);
-    return connect_port(world, world->control);
+    START(f, "--nodes", "3", "--port", "0", "--control", "0", "--clock", clock);
+    return connect_port(f, f->control);
 }
 
-static void manual_time_stands_still_until_advance(void **state)
+static void manual_clock_moves_only_on_advance(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "manual");
-    int client = new_client(world, 0);
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "manual");
+    int client = new_client(f, 0);
 
     say(client, "GETJOB TIMEOUT 60000 FROM q\r\n");
     assert_roundtrip(control, "advance 59s", "+OK\r\n");
     assert_roundtrip(control, "advance 2s", "+OK\r\n");
 
     assert_reply(client, "*-1\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void replication_needs_no_time(void **state)
+static void replication_completes_while_clock_is_paused(void **state)
 {
-    struct daemon_fixture *world = *state;
-    char answer[256];
+    struct daemon_fixture *f = *state;
+    char reply[256];
     int client;
 
-    start_clock(world, "manual");
-    client = new_client(world, 0);
+    start_with_clock(f, "manual");
+    client = new_client(f, 0);
     say(client, "ADDJOB q body 0 REPLICATE 3\r\n");
-    read_until(client, "\r\n", answer, sizeof(answer));
+    read_until(client, "\r\n", reply, sizeof(reply));
 
-    assert_memory_equal(answer, "+D-", 3);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_memory_equal(reply, "+D-", 3);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void the_shorter_of_two_advances_ends_first(void **state)
+static void concurrent_advances_both_complete(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "manual");
-    int other = connect_port(world, world->control);
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "manual");
+    int other = connect_port(f, f->control);
 
     say(control, "advance 10m\r\n");
     assert_roundtrip(other, "advance 1s", "+OK\r\n");
 
     assert_reply(control, "+OK\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Also while it is recorded, as always with --control. */
-static void the_time_of_day_is_right_from_the_start(void **state)
+/* TIME must be accurate even while the session is being recorded, which --control always enables. */
+static void wall_clock_is_accurate_at_startup(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     int64_t before_us = host_time(1).since_1970_us;
-    char answer[64], seconds[16], micros[16];
+    char reply[64], seconds[16], micros[16];
     int client;
 
-    start_clock(world, "wall");
-    client = new_client(world, 0);
+    start_with_clock(f, "wall");
+    client = new_client(f, 0);
     say(client, "TIME\r\nQUIT\r\n");
-    read_until(client, NULL, answer, sizeof(answer));
+    read_until(client, NULL, reply, sizeof(reply));
 
-    assert_int_equal(sscanf(answer, "*2\r\n$%*d\r\n%15[0-9]\r\n$%*d\r\n%15[0-9]", seconds, micros), 2);
+    assert_int_equal(sscanf(reply, "*2\r\n$%*d\r\n%15[0-9]\r\n$%*d\r\n%15[0-9]", seconds, micros), 2);
     assert_true(atoll(seconds) * 1000000 + atoll(micros) >= before_us - before_us % 1000);
     assert_true(atoll(seconds) * 1000000 + atoll(micros) <= host_time(1).since_1970_us);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void no_timeout_ends_early(void **state)
+static void timeouts_never_expire_early(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int64_t began_us;
+    struct daemon_fixture *f = *state;
+    int64_t start_us;
     int client;
 
-    start_clock(world, "wall");
-    client = new_client(world, 0);
+    start_with_clock(f, "wall");
+    client = new_client(f, 0);
     for (int timeout_ms = 1; timeout_ms < 300; timeout_ms += 70) {
         char command[64];
 
-        began_us = host_time(1).real_us;
+        start_us = host_time(1).real_us;
         snprintf(command, sizeof(command), "GETJOB TIMEOUT %d FROM q", timeout_ms);
         assert_roundtrip(client, command, "*-1\r\n");
-        assert_true(host_time(1).real_us - began_us >= timeout_ms * 1000);
+        assert_true(host_time(1).real_us - start_us >= timeout_ms * 1000);
     }
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void wall_time_cannot_be_advanced(void **state)
+static void wall_clock_rejects_advance(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "wall");
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "wall");
 
     assert_error(control, "advance 1s", "ERR", "--clock");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_new_cluster_can_have_another_clock(void **state)
+static void new_can_change_clock_mode(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "auto");
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "auto");
 
     assert_roundtrip(control, "new 3 clock=wall", "+OK\r\n");
     assert_error(control, "advance 1s", "ERR", "wall");
     assert_roundtrip(control, "new 3", "+OK\r\n");
     assert_roundtrip(control, "advance 1s", "+OK\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void nodes_of_other_processes_need_the_wall_clock(void **state)
+static void cluster_bus_requires_wall_clock(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "wall");
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "wall");
 
     assert_error(control, "new 3 clock=auto", "ERR", "--bus no");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_job_comes_back_to_a_client_that_waits(void **state)
+static void auto_clock_redelivers_to_blocked_client(void **state)
 {
-    struct daemon_fixture *world = *state;
-    char answer[4096];
+    struct daemon_fixture *f = *state;
+    char reply[4096];
     int client;
 
-    start_clock(world, "auto");
-    client = new_client(world, 0);
+    start_with_clock(f, "auto");
+    client = new_client(f, 0);
     say(client, "ADDJOB q body 0 RETRY 60\r\nGETJOB FROM q\r\n");
-    read_until(client, "body\r\n", answer, sizeof(answer));
+    read_until(client, "body\r\n", reply, sizeof(reply));
     say(client, "GETJOB FROM q\r\n");
 
-    read_until(client, "body\r\n", answer, sizeof(answer));
-    assert_clean_shutdown(world, SIGTERM);
+    read_until(client, "body\r\n", reply, sizeof(reply));
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* The time that a node tells, in microseconds. */
-static int64_t time_of(int client)
+/* Returns the node's current time in microseconds, as reported by TIME. */
+static int64_t node_time_us(int client)
 {
-    char answer[128];
+    char reply[128];
     char *seconds, *micros;
 
     say(client, "TIME\r\nPING\r\n");
-    read_until(client, "+PONG\r\n", answer, sizeof(answer));
-    seconds = strchr(strchr(answer, '$'), '\n') + 1;
+    read_until(client, "+PONG\r\n", reply, sizeof(reply));
+    seconds = strchr(strchr(reply, '$'), '\n') + 1;
     micros = strchr(strchr(seconds, '$'), '\n') + 1;
     return strtoll(seconds, NULL, 10) * 1000000 + strtoll(micros, NULL, 10);
 }
 
-static void time_passes_for_a_client_of_a_node_after_a_frozen_one(void **state)
+static void auto_clock_advances_despite_frozen_node(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "auto");
-    int client = new_client(world, 1);
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "auto");
+    int client = new_client(f, 1);
     char reply[128];
 
     assert_roundtrip(control, "freeze A", "+OK\r\n");
@@ -166,55 +166,56 @@ static void time_passes_for_a_client_of_a_node_after_a_frozen_one(void **state)
     read_until(client, "\r\n", reply, sizeof(reply));
     say(client, "GETJOB FROM q\r\n");
     read_until(client, "$4\r\nbody\r\n", reply, sizeof(reply));
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* `expect` first gives clients real time, in which the clock could jump, and then lets a second pass. */
-static void no_time_passes_for_a_client_that_time_cannot_answer(void **state)
+/* The clock must not jump while `expect` waits for clients in real time. Only the step's one-second timeout
+ * advances it. */
+static void auto_clock_ignores_indefinitely_blocked_client(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "auto");
-    int client = new_client(world, 0);
-    char answer[256];
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "auto");
+    int client = new_client(f, 0);
+    char reply[256];
     int64_t before_us;
 
     say(client, "ADDJOB other body 0 RETRY 60\r\nGETJOB FROM other\r\n");
-    read_until(client, "body\r\n", answer, sizeof(answer));
-    say(new_client(world, 0), "GETJOB FROM q\r\n");
-    before_us = time_of(client);
+    read_until(client, "body\r\n", reply, sizeof(reply));
+    say(new_client(f, 0), "GETJOB FROM q\r\n");
+    before_us = node_time_us(client);
     assert_error(control, "expect B PING within 1s", "FAILED", "ping");
 
-    assert_int_equal(time_of(client), before_us + 1000000);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_int_equal(node_time_us(client), before_us + 1000000);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void time_passes_for_a_delayed_reply(void **state)
+static void auto_clock_advances_for_delayed_reply(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "auto");
-    int client = new_client(world, 0);
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "auto");
+    int client = new_client(f, 0);
 
     assert_roundtrip(control, "fault A on PING : delay 300ms", "+OK\r\n");
     assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_roundtrip(client, "DEBUG SLEEP 30", "+OK\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_step_that_waits_lets_time_pass(void **state)
+static void blocking_step_advances_manual_clock(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "manual");
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "manual");
 
     assert_roundtrip(control, "hold *->*", "+OK\r\n");
     assert_roundtrip(control, "crash A", "+OK\r\n");
     assert_error(control, "check converged within 10s", "FAILED", "");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Long enough for the clock to jump if it wrongly could. */
-static void say_much(struct daemon_fixture *world, int node)
+/* Sends enough PINGs that an incorrect clock jump would have time to occur. */
+static void send_many_pings(struct daemon_fixture *f, int node)
 {
-    int client = new_client(world, node);
+    int client = new_client(f, node);
 
     for (int i = 0; i < 500; i++) {
         say(client, "PING\r\n");
@@ -222,49 +223,49 @@ static void say_much(struct daemon_fixture *world, int node)
     }
 }
 
-static void a_step_waits_for_clients_in_real_time(void **state)
+static void step_waits_for_clients_in_real_time(void **state)
 {
     static const char *const clocks[] = {"manual", "auto"};
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     int control;
 
     for (int i = 0; i < 2; i++) {
-        control = start_clock(world, clocks[i]);
-        say(new_client(world, 2), "GETJOB FROM q\r\n"); /* lets the time of auto pass */
+        control = start_with_clock(f, clocks[i]);
+        say(new_client(f, 2), "GETJOB FROM q\r\n"); /* a blocked client lets the automatic clock advance */
         assert_roundtrip(control, "fault late = A on QLEN : error -LATE", "+OK\r\n");
         say(control, "expect B GETJOB within 10s\r\nhits late 1 within 10s\r\n");
-        say_much(world, 0);
-        say(new_client(world, 1), "GETJOB NOHANG FROM q\r\n");
+        send_many_pings(f, 0);
+        say(new_client(f, 1), "GETJOB NOHANG FROM q\r\n");
         assert_reply(control, "+OK\r\n");
-        say_much(world, 0);
-        assert_roundtrip(new_client(world, 0), "QLEN q", "-LATE\r\n");
+        send_many_pings(f, 0);
+        assert_roundtrip(new_client(f, 0), "QLEN q", "-LATE\r\n");
         assert_reply(control, "+OK\r\n");
-        assert_clean_shutdown(world, SIGTERM);
+        assert_clean_shutdown(f, SIGTERM);
     }
 }
 
-static void time_stands_while_a_step_waits_for_clients(void **state)
+static void clock_pauses_while_step_awaits_clients(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "manual");
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "manual");
     char before[256], after[256];
 
-    say(new_client(world, 0), "TIME\r\n");
-    read_until(world->clients[1], "\r\n", before, sizeof(before));
+    say(new_client(f, 0), "TIME\r\n");
+    read_until(f->clients[1], "\r\n", before, sizeof(before));
     say(control, "expect A PING within 10s\r\n");
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_reply(control, "+OK\r\n");
-    say(new_client(world, 0), "TIME\r\n");
-    read_until(world->clients[3], "\r\n", after, sizeof(after));
+    say(new_client(f, 0), "TIME\r\n");
+    read_until(f->clients[3], "\r\n", after, sizeof(after));
 
     assert_string_equal(before, after);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 static void drain_waits_for_workers_in_real_time(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "manual"), worker = new_client(world, 0);
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "manual"), worker = new_client(f, 0);
     char reply[256], ack[64];
 
     assert_error(control, "drain within 1h", "FAILED", "expected an earlier ADDJOB");
@@ -280,68 +281,68 @@ static void drain_waits_for_workers_in_real_time(void **state)
     say(control, "drain q within 1h\r\n");
     say(worker, ack);
     assert_reply(control, "+OK\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void time_passes_while_drain_waits_for_a_delayed_job(void **state)
+static void drain_advances_auto_clock_for_delayed_job(void **state)
 {
     static const struct {
         const char *clock;
         const char *length;
     } rows[] = {{"manual", ":0\r\n"}, {"auto", ":1\r\n"}};
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
     for (size_t i = 0; i < 2; i++) {
-        int control = start_clock(world, rows[i].clock), client = new_client(world, 0);
+        int control = start_with_clock(f, rows[i].clock), client = new_client(f, 0);
         char reply[64];
 
         say(client, "ADDJOB q body 0 DELAY 300\r\n");
         read_until(client, "\r\n", reply, sizeof(reply));
-        /* Half a second may pass before a busy machine runs the daemon. */
+        /* Retry, because a loaded machine may not schedule the daemon within 500 ms. */
         for (int tries = 0; tries < 20 && (tries == 0 || strcmp(reply, rows[i].length) != 0); tries++) {
             assert_error(control, "drain within 500ms", "FAILED", "queued by A");
             say(client, "QLEN q\r\n");
             read_until(client, "\r\n", reply, sizeof(reply));
         }
         assert_string_equal(reply, rows[i].length);
-        assert_clean_shutdown(world, SIGTERM);
-        close_clients(world);
+        assert_clean_shutdown(f, SIGTERM);
+        close_clients(f);
     }
 }
 
-static void the_daemon_ends_while_a_step_waits(void **state)
+static void daemon_exits_while_step_is_blocked(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_clock(world, "wall");
+    struct daemon_fixture *f = *state;
+    int control = start_with_clock(f, "wall");
 
     assert_roundtrip(control, "fault late = A on PING : error \"-LATE\"", "+OK\r\n");
     say(control, "hits late 1 within 1h\r\n");
-    assert_roundtrip(connect_port(world, world->control), "heal", "+OK\r\n");
+    assert_roundtrip(connect_port(f, f->control), "heal", "+OK\r\n");
 
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(manual_time_stands_still_until_advance),
-        DAEMON_TEST(replication_needs_no_time),
-        DAEMON_TEST(the_shorter_of_two_advances_ends_first),
-        DAEMON_TEST(the_time_of_day_is_right_from_the_start),
-        DAEMON_TEST(no_timeout_ends_early),
-        DAEMON_TEST(wall_time_cannot_be_advanced),
-        DAEMON_TEST(a_new_cluster_can_have_another_clock),
-        DAEMON_TEST(nodes_of_other_processes_need_the_wall_clock),
-        DAEMON_TEST(a_job_comes_back_to_a_client_that_waits),
-        DAEMON_TEST(time_passes_for_a_client_of_a_node_after_a_frozen_one),
-        DAEMON_TEST(no_time_passes_for_a_client_that_time_cannot_answer),
-        DAEMON_TEST(time_passes_for_a_delayed_reply),
-        DAEMON_TEST(a_step_that_waits_lets_time_pass),
-        DAEMON_TEST(a_step_waits_for_clients_in_real_time),
-        DAEMON_TEST(time_stands_while_a_step_waits_for_clients),
+        DAEMON_TEST(manual_clock_moves_only_on_advance),
+        DAEMON_TEST(replication_completes_while_clock_is_paused),
+        DAEMON_TEST(concurrent_advances_both_complete),
+        DAEMON_TEST(wall_clock_is_accurate_at_startup),
+        DAEMON_TEST(timeouts_never_expire_early),
+        DAEMON_TEST(wall_clock_rejects_advance),
+        DAEMON_TEST(new_can_change_clock_mode),
+        DAEMON_TEST(cluster_bus_requires_wall_clock),
+        DAEMON_TEST(auto_clock_redelivers_to_blocked_client),
+        DAEMON_TEST(auto_clock_advances_despite_frozen_node),
+        DAEMON_TEST(auto_clock_ignores_indefinitely_blocked_client),
+        DAEMON_TEST(auto_clock_advances_for_delayed_reply),
+        DAEMON_TEST(blocking_step_advances_manual_clock),
+        DAEMON_TEST(step_waits_for_clients_in_real_time),
+        DAEMON_TEST(clock_pauses_while_step_awaits_clients),
         DAEMON_TEST(drain_waits_for_workers_in_real_time),
-        DAEMON_TEST(time_passes_while_drain_waits_for_a_delayed_job),
-        DAEMON_TEST(the_daemon_ends_while_a_step_waits),
+        DAEMON_TEST(drain_advances_auto_clock_for_delayed_job),
+        DAEMON_TEST(daemon_exits_while_step_is_blocked),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Many clients, long replies, and clients that do not read. */
+/* Load tests for the daemon: many clients, large replies and slow readers. */
 #include "mockd/base/bytes.h"
 #include "tests/support/daemon.h"
 
@@ -14,26 +14,25 @@
 
 enum { ECHOES = 40, ECHO_SIZE = 1 << 20 };
 
-/* Sends until that would block, then reads what has arrived. This reaches the daemon's limits in both
- * directions. */
-static void a_client_that_reads_late_gets_all_replies(void **state)
+/* The client reads only when sending would block, which fills the daemon's buffers in both directions. */
+static void slow_reader_receives_all_replies(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     struct buffer request = {0};
-    static char answer[1 << 16];
-    size_t sent = 0, got = 0, to_send, to_get;
+    static char reply[1 << 16];
+    size_t sent = 0, received = 0, to_send, to_receive;
     int client;
 
-    START(world, "--port", "0");
-    client = new_client(world, 0);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
     buffer_printf(&request, "*2\r\n$4\r\nPING\r\n$%d\r\n", ECHO_SIZE);
     memset(buffer_reserve(&request, ECHO_SIZE), 'x', ECHO_SIZE);
     request.size += ECHO_SIZE;
     buffer_add_text(&request, "\r\n");
     to_send = ECHOES * request.size;
-    to_get = ECHOES * (ECHO_SIZE + strlen("$1048576\r\n\r\n"));
+    to_receive = ECHOES * (ECHO_SIZE + strlen("$1048576\r\n\r\n"));
 
-    while (got < to_get) {
+    while (received < to_receive) {
         size_t at = sent % request.size;
         ssize_t size = 0;
 
@@ -44,19 +43,19 @@ static void a_client_that_reads_late_gets_all_replies(void **state)
             continue;
         }
         wait_for(client, sent < to_send ? POLLIN | POLLOUT : POLLIN);
-        size = recv(client, answer, sizeof(answer), MSG_DONTWAIT);
+        size = recv(client, reply, sizeof(reply), MSG_DONTWAIT);
         assert_int_not_equal(size, 0);
-        got += size > 0 ? (size_t)size : 0;
+        received += size > 0 ? (size_t)size : 0;
     }
 
-    assert_int_equal(got, to_get);
-    assert_memory_equal(answer, "xxxx", 4);
+    assert_int_equal(received, to_receive);
+    assert_memory_equal(reply, "xxxx", 4);
     buffer_fini(&request);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Writes all bytes before it reads any. */
-static void say_all(int fd, const struct buffer *text)
+/* Sends all of `text` without reading any replies. */
+static void send_all(int fd, const struct buffer *text)
 {
     for (size_t sent = 0; sent < text->size;) {
         ssize_t size = send(fd, text->data + sent, text->size - sent, MSG_NOSIGNAL);
@@ -66,18 +65,18 @@ static void say_all(int fd, const struct buffer *text)
     }
 }
 
-/* Reads this many replies, each of which ends with the text. */
+/* Reads `count` replies, each of which ends with the string `end`. */
 static void read_replies(int fd, const char *end, int count)
 {
-    static char got[1 << 16];
+    static char received[1 << 16];
     size_t matched = 0, length = strlen(end);
 
     while (count > 0) {
-        ssize_t size = recv(fd, got, sizeof(got), 0);
+        ssize_t size = recv(fd, received, sizeof(received), 0);
 
         assert_true(size > 0);
         for (ssize_t i = 0; i < size; i++) {
-            matched = got[i] == end[matched] ? matched + 1 : got[i] == end[0];
+            matched = received[i] == end[matched] ? matched + 1 : received[i] == end[0];
             if (matched < length)
                 continue;
             matched = 0;
@@ -86,51 +85,51 @@ static void read_replies(int fd, const char *end, int count)
     }
 }
 
-/* Adds a job with a body of 100 KB, stores its ID, and returns the request. */
+/* Adds a job with a 100 KB body, stores the ADDJOB reply in `id` and returns the request. */
 static struct buffer add_large_job(int client, char id[64])
 {
     enum { SIZE = 100000 };
     struct buffer request = {0};
 
     buffer_printf(&request, "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n%0*d\r\n$1\r\n0\r\n", SIZE, SIZE, 0);
-    say_all(client, &request);
+    send_all(client, &request);
     read_until(client, "\r\n", id, 64);
     return request;
 }
 
-static void a_pipeline_can_be_sent_before_any_reply_is_read(void **state)
+static void accepts_large_pipeline_before_client_reads(void **state)
 {
     enum { JOBS = 300, PEEKS = 400000 };
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     struct buffer request = {0}, add;
     char id[64];
     int client;
 
-    START(world, "--port", "0");
-    client = new_client(world, 0);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
     add = add_large_job(client, id);
     for (int i = 0; i < JOBS; i++) {
         buffer_printf(&request, "SHOW %.40s\r\n", id + 1);
         buffer_add_bytes(&request, buffer_bytes(&add));
     }
     buffer_add_text(&request, "PING over\r\n");
-    say_all(client, &request);
+    send_all(client, &request);
     read_replies(client, "over\r\n", 1);
 
     request.size = 0;
     buffer_add_text(&request, "ADDJOB small over 0\r\n");
     for (int i = 0; i < PEEKS; i++)
         buffer_add_text(&request, "*3\r\n$5\r\nQPEEK\r\n$5\r\nsmall\r\n$1\r\n1\r\n");
-    say_all(client, &request);
+    send_all(client, &request);
     read_replies(client, "over\r\n", PEEKS);
     buffer_fini(&request);
     buffer_fini(&add);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-enum { FLOOD_SIZE = 256 << 20 }; /* more than any system keeps for a connection */
+enum { FLOOD_SIZE = 256 << 20 }; /* larger than any kernel socket buffer */
 
-/* Sends empty requests until the daemon stops reading. Returns how many bytes were sent. */
+/* Sends up to `size` newlines, stopping if the socket stays full. Returns the number of bytes sent. */
 static size_t flood(int fd, size_t size)
 {
     static char lines[1 << 20];
@@ -147,8 +146,8 @@ static size_t flood(int fd, size_t size)
     return sent;
 }
 
-/* Sends requests until there is no reply any more. */
-static void wait_until_it_sleeps(int client)
+/* Sends PINGs until the node fails to reply within 500 ms. */
+static void wait_until_unresponsive(int client)
 {
     struct pollfd poller = {.fd = client, .events = POLLIN};
 
@@ -156,59 +155,60 @@ static void wait_until_it_sleeps(int client)
         assert_reply(client, "+PONG\r\n");
 }
 
-/* The socket buffers of the system fill up, and then the client cannot send. */
-static void a_frozen_node_reads_nothing(void **state)
+/* Because the node stops reading, the kernel's socket buffers fill up and the client can no longer send. */
+static void frozen_node_stops_reading(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     int client;
 
-    START(world, "--port", "0");
-    client = new_client(world, 0);
-    say(new_client(world, 0), "DEBUG SLEEP 1000\r\n");
-    wait_until_it_sleeps(client);
+    START(f, "--port", "0");
+    client = new_client(f, 0);
+    say(new_client(f, 0), "DEBUG SLEEP 1000\r\n");
+    wait_until_unresponsive(client);
 
     assert_true(flood(client, FLOOD_SIZE) < FLOOD_SIZE);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-enum { CROWD = 10000 };
+enum { CLIENT_COUNT = 10000 };
 
-/* Some clients have sent a part of a request, some are blocked, some have a reply. All disconnect at once. */
-static void ten_thousand_clients_come_and_go(void **state)
+/* Resets all connections at once while the clients are in different states: idle, blocked, partway through a
+ * request, or with an unread reply. */
+static void survives_ten_thousand_client_resets(void **state)
 {
     static const char *const requests[] = {"PING\r\n", "*2\r\n$4\r\nPI", "GETJOB FROM q\r\n", ""};
     struct rlimit limit;
-    struct daemon_fixture *world = *state;
-    static int crowd[CROWD];
+    struct daemon_fixture *f = *state;
+    static int fds[CLIENT_COUNT];
 
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
-    if (limit.rlim_max < CROWD + 100)
+    if (limit.rlim_max < CLIENT_COUNT + 100)
         skip();
     limit.rlim_cur = limit.rlim_max;
     setrlimit(RLIMIT_NOFILE, &limit);
-    START(world, "--port", "0");
-    for (int i = 0; i < CROWD; i++) {
-        crowd[i] = new_client(world, 0);
-        world->client_count--;
-        say(crowd[i], requests[(size_t)i % ARRAY_LEN(requests)]);
+    START(f, "--port", "0");
+    for (int i = 0; i < CLIENT_COUNT; i++) {
+        fds[i] = new_client(f, 0);
+        f->client_count--;
+        say(fds[i], requests[(size_t)i % ARRAY_LEN(requests)]);
     }
-    assert_roundtrip(crowd[CROWD - 1], "PING", "+PONG\r\n");
-    for (int i = 0; i < CROWD; i++) {
-        setsockopt(crowd[i], SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
-        close(crowd[i]);
+    assert_roundtrip(fds[CLIENT_COUNT - 1], "PING", "+PONG\r\n");
+    for (int i = 0; i < CLIENT_COUNT; i++) {
+        setsockopt(fds[i], SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+        close(fds[i]);
     }
 
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(a_client_that_reads_late_gets_all_replies),
-        DAEMON_TEST(a_pipeline_can_be_sent_before_any_reply_is_read),
-        DAEMON_TEST(a_frozen_node_reads_nothing),
-        DAEMON_TEST(ten_thousand_clients_come_and_go),
+        DAEMON_TEST(slow_reader_receives_all_replies),
+        DAEMON_TEST(accepts_large_pipeline_before_client_reads),
+        DAEMON_TEST(frozen_node_stops_reading),
+        DAEMON_TEST(survives_ten_thousand_client_resets),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

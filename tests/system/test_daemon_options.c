@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The command line of mockd, and its error messages. */
+/* Tests for mockd's command-line options and error messages. */
 #include "mockd/base/bytes.h"
 #include "tests/support/daemon.h"
 
@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Returns a free port that a node can have; the system also chooses higher ones. */
-static int take_a_port(struct daemon_fixture *world)
+/* Listens on an ephemeral port and returns its number. Retries if the port is too high for a node. */
+static int occupy_port(struct daemon_fixture *f)
 {
     struct sockaddr_in address;
     socklen_t size = sizeof(address);
@@ -23,7 +23,7 @@ static int take_a_port(struct daemon_fixture *world)
         int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
         address = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-        world->clients[world->client_count++] = fd;
+        f->clients[f->client_count++] = fd;
         assert_int_equal(bind(fd, (struct sockaddr *)&address, size), 0);
         assert_int_equal(listen(fd, 1), 0);
         assert_int_equal(getsockname(fd, (struct sockaddr *)&address, &size), 0);
@@ -31,21 +31,21 @@ static int take_a_port(struct daemon_fixture *world)
     return ntohs(address.sin_port);
 }
 
-static void a_port_in_use_is_named(void **state)
+static void reports_node_port_in_use(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char port[16], expected[64], err[4096];
 
-    snprintf(port, sizeof(port), "%d", take_a_port(world));
+    snprintf(port, sizeof(port), "%d", occupy_port(f));
     snprintf(expected, sizeof(expected), "127.0.0.1 port %s", port);
-    start_process(world, (const char *const[]){"--port", port, NULL});
+    start_process(f, (const char *const[]){"--port", port, NULL});
 
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, expected));
     assert_non_null(strstr(err, "in use"));
 }
 
-/* Returns a free port above those that a node with a cluster bus can have. */
+/* Returns a free port that is too high for a node with a cluster bus. */
 static int find_high_port(void)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -63,152 +63,152 @@ static int find_high_port(void)
     return 0;
 }
 
-static void a_node_without_a_cluster_bus_may_have_any_port(void **state)
+static void high_port_requires_disabled_bus(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     int number = find_high_port();
     char port[16], err[4096];
 
     snprintf(port, sizeof(port), "%d", number);
-    START(world, "--port", port, "--bus", "no", "--joined", "no");
-    assert_int_equal(world->ports[0], number);
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    START(f, "--port", port, "--bus", "no", "--joined", "no");
+    assert_int_equal(f->ports[0], number);
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 
-    start_process(world, (const char *const[]){"--port", port, "--bus", "yes", NULL});
-    assert_int_equal(end_of(world, err, sizeof(err)), 2);
+    start_process(f, (const char *const[]){"--port", port, "--bus", "yes", NULL});
+    assert_int_equal(end_of(f, err, sizeof(err)), 2);
     assert_non_null(strstr(err, "--bus no"));
 }
 
-/* No machine has the address 192.0.2.1 (RFC 5737). */
-static void an_address_of_another_machine_is_named(void **state)
+/* 192.0.2.1 is reserved for documentation (RFC 5737), so it is never a local address. */
+static void reports_unavailable_bind_address(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char err[4096];
 
-    start_process(world, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,192.0.2.1", NULL});
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    start_process(f, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,192.0.2.1", NULL});
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot listen on 192.0.2.1 port"));
-    start_process(world, (const char *const[]){"--port", "0", "--bind", "-192.0.2.1", NULL});
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    start_process(f, (const char *const[]){"--port", "0", "--bind", "-192.0.2.1", NULL});
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot listen on 192.0.2.1 port 0: address not available"));
 
-    start_process(world, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,no:where", NULL});
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    start_process(f, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,no:where", NULL});
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot listen on no:where port 0: "));
 
-    START(world, "--port", "0", "--bind", "localhost,-192.0.2.1");
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    START(f, "--port", "0", "--bind", "localhost,-192.0.2.1");
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void the_announced_host_is_what_clients_are_told(void **state)
+static void clients_see_announced_host(void **state)
 {
-    struct daemon_fixture *world = *state;
-    static const char *const wrong[] = {"two words", "localhost:7711", "[::1]:7711"};
-    char expected[64], got[1024], err[4096];
+    struct daemon_fixture *f = *state;
+    static const char *const invalid[] = {"two words", "localhost:7711", "[::1]:7711"};
+    char expected[64], reply[1024], err[4096];
     int client;
 
-    START(world, "--port", "0", "--bind", "0.0.0.0", "--announce", "cluster.example", "--nodes", "2");
-    snprintf(expected, sizeof(expected), "$15\r\ncluster.example\r\n$5\r\n%d\r\n", world->ports[1]);
-    say(new_client(world, 0), "HELLO\r\n");
-    read_until(world->clients[0], expected, got, sizeof(got));
-    snprintf(expected, sizeof(expected), " cluster.example:%d ", world->ports[1]);
-    say(world->clients[0], "CLUSTER NODES\r\n");
-    read_until(world->clients[0], expected, got, sizeof(got));
-    assert_clean_shutdown(world, SIGTERM);
+    START(f, "--port", "0", "--bind", "0.0.0.0", "--announce", "cluster.example", "--nodes", "2");
+    snprintf(expected, sizeof(expected), "$15\r\ncluster.example\r\n$5\r\n%d\r\n", f->ports[1]);
+    say(new_client(f, 0), "HELLO\r\n");
+    read_until(f->clients[0], expected, reply, sizeof(reply));
+    snprintf(expected, sizeof(expected), " cluster.example:%d ", f->ports[1]);
+    say(f->clients[0], "CLUSTER NODES\r\n");
+    read_until(f->clients[0], expected, reply, sizeof(reply));
+    assert_clean_shutdown(f, SIGTERM);
 
-    START(world, "--port", "0", "--announce", "::1", "--nodes", "2");
-    snprintf(expected, sizeof(expected), "$3\r\n::1\r\n$5\r\n%d\r\n", world->ports[1]);
-    client = new_client(world, 0);
+    START(f, "--port", "0", "--announce", "::1", "--nodes", "2");
+    snprintf(expected, sizeof(expected), "$3\r\n::1\r\n$5\r\n%d\r\n", f->ports[1]);
+    client = new_client(f, 0);
     say(client, "HELLO\r\n");
-    read_until(client, expected, got, sizeof(got));
-    assert_clean_shutdown(world, SIGTERM);
+    read_until(client, expected, reply, sizeof(reply));
+    assert_clean_shutdown(f, SIGTERM);
 
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-        start_process(world, (const char *const[]){"--announce", wrong[i], NULL});
-        assert_int_equal(end_of(world, err, sizeof(err)), 2);
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        start_process(f, (const char *const[]){"--announce", invalid[i], NULL});
+        assert_int_equal(end_of(f, err, sizeof(err)), 2);
         assert_non_null(strstr(err, "without a port"));
     }
 }
 
-static void files_that_cannot_be_written_are_named(void **state)
+static void reports_unwritable_output_files(void **state)
 {
     static const char *const options[] = {"--log", "--pidfile"};
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         char path[96], err[4096];
 
-        path_in(world, "no/such", path, sizeof(path));
-        start_process(world, (const char *const[]){"--port", "0", options[i], path, NULL});
-        assert_int_equal(end_of(world, err, sizeof(err)), 1);
+        path_in(f, "no/such", path, sizeof(path));
+        start_process(f, (const char *const[]){"--port", "0", options[i], path, NULL});
+        assert_int_equal(end_of(f, err, sizeof(err)), 1);
         assert_non_null(strstr(err, path));
         assert_non_null(strstr(err, "No such file or directory"));
     }
 }
 
-static void an_output_replaces_no_other_file(void **state)
+static void outputs_never_overwrite_unrelated_files(void **state)
 {
     static const char *const options[] = {"--log", "--pidfile", "--record"};
     static const struct bytes files[] = {{"12 eggs\n", 8}, {"\0\0\0 ftypisom", 12}, {"0.1 1.0\n", 8}};
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96], text[4096];
-    path_in(world, "mine", path, sizeof(path));
+    path_in(f, "mine", path, sizeof(path));
     for (size_t i = 0; i < ARRAY_LEN(options) * ARRAY_LEN(files); i++) {
         struct bytes content = files[i % ARRAY_LEN(files)];
         FILE *file = fopen(path, "w");
 
         fwrite(content.data, 1, content.size, file);
         fclose(file);
-        start_process(world, (const char *const[]){"--port", "0", options[i / ARRAY_LEN(files)], path, NULL});
-        assert_int_equal(end_of(world, text, sizeof(text)), 1);
+        start_process(f, (const char *const[]){"--port", "0", options[i / ARRAY_LEN(files)], path, NULL});
+        assert_int_equal(end_of(f, text, sizeof(text)), 1);
         assert_non_null(strstr(text, path));
         assert_true(read_file(path, text, sizeof(text)));
         assert_memory_equal(text, content.data, content.size);
     }
 }
 
-/* Somebody has put another file there since the start. The error comes after the line of JSON, which may go
- * to standard error. */
-static void a_recording_that_cannot_be_saved_is_an_error(void **state)
+/* An unrelated file appears at the --record path after startup. The error must still be reported when
+ * --ready-fd points to stderr. */
+static void reports_failure_to_save_recording(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96], expected[256], err[4096];
     FILE *file;
 
-    start_process(world, (const char *const[]){"--port", "0", "--ready-fd", "2", "--record",
-                                               path_in(world, "mine.scn", path, sizeof(path)), NULL});
-    read_until(world->err, "}\n", err, sizeof(err));
-    read_ports(world, err);
+    start_process(f, (const char *const[]){"--port", "0", "--ready-fd", "2", "--record",
+                                           path_in(f, "mine.scn", path, sizeof(path)), NULL});
+    read_until(f->err, "}\n", err, sizeof(err));
+    read_ports(f, err);
     file = fopen(path, "w");
     fputs("mine\n", file);
     fclose(file);
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    kill(world->pid, SIGTERM);
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    kill(f->pid, SIGTERM);
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     snprintf(expected, sizeof(expected), "--record: cannot save %s: file exists", path);
     assert_non_null(strstr(err, expected));
 }
 
-static void an_event_log_that_is_not_whole_is_an_error(void **state)
+static void reports_event_log_write_failure(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char err[4096];
 
-    START(world, "--port", "0", "--log", "/dev/full", "--pidfile", "/dev/null");
-    kill(world->pid, SIGTERM);
+    START(f, "--port", "0", "--log", "/dev/full", "--pidfile", "/dev/null");
+    kill(f->pid, SIGTERM);
 
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot write /dev/full"));
     assert_int_equal(access("/dev/null", W_OK), 0);
 }
 
-static void bad_options_are_named(void **state)
+static void rejects_invalid_options(void **state)
 {
     static const struct {
-        const char *words[5];
-        const char *named;
+        const char *args[5];
+        const char *expected;
     } rows[] = {
         {{"--nodes"}, "--nodes: missing value"},
         {{"--nodes", "0"}, "--nodes: expected"},
@@ -236,58 +236,58 @@ static void bad_options_are_named(void **state)
         {{"--wat"}, "--wat"},
         {{"7711"}, "7711"},
     };
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char err[4096];
 
-        start_process(world, rows[i].words);
-        assert_int_equal(end_of(world, err, sizeof(err)), 2);
-        assert_non_null(strstr(err, rows[i].named));
+        start_process(f, rows[i].args);
+        assert_int_equal(end_of(f, err, sizeof(err)), 2);
+        assert_non_null(strstr(err, rows[i].expected));
     }
 }
 
-static void an_option_whose_port_is_in_use_is_named(void **state)
+static void port_conflict_error_names_option(void **state)
 {
     static const char *const options[] = {"--control", "--web"};
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char port[16], expected[64], err[4096];
 
-    snprintf(port, sizeof(port), "%d", take_a_port(world));
+    snprintf(port, sizeof(port), "%d", occupy_port(f));
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         snprintf(expected, sizeof(expected), "%s: cannot listen on 127.0.0.1 port %s", options[i], port);
-        start_process(world, (const char *const[]){"--port", "0", options[i], port, NULL});
-        assert_int_equal(end_of(world, err, sizeof(err)), 1);
+        start_process(f, (const char *const[]){"--port", "0", options[i], port, NULL});
+        assert_int_equal(end_of(f, err, sizeof(err)), 1);
         assert_non_null(strstr(err, expected));
     }
 }
 
-static void version_names_the_program_and_disque(void **state)
+static void version_prints_program_name(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char version[4096], err[4096];
 
-    start_process(world, (const char *const[]){"--version", NULL});
-    read_until(world->out, NULL, version, sizeof(version));
+    start_process(f, (const char *const[]){"--version", NULL});
+    read_until(f->out, NULL, version, sizeof(version));
 
     assert_memory_equal(version, "mockd ", 6);
-    assert_int_equal(end_of(world, err, sizeof(err)), 0);
+    assert_int_equal(end_of(f, err, sizeof(err)), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(a_port_in_use_is_named),
-        DAEMON_TEST(a_node_without_a_cluster_bus_may_have_any_port),
-        DAEMON_TEST(an_option_whose_port_is_in_use_is_named),
-        DAEMON_TEST(an_address_of_another_machine_is_named),
-        DAEMON_TEST(the_announced_host_is_what_clients_are_told),
-        DAEMON_TEST(files_that_cannot_be_written_are_named),
-        DAEMON_TEST(an_output_replaces_no_other_file),
-        DAEMON_TEST(a_recording_that_cannot_be_saved_is_an_error),
-        DAEMON_TEST(an_event_log_that_is_not_whole_is_an_error),
-        DAEMON_TEST(bad_options_are_named),
-        DAEMON_TEST(version_names_the_program_and_disque),
+        DAEMON_TEST(reports_node_port_in_use),
+        DAEMON_TEST(high_port_requires_disabled_bus),
+        DAEMON_TEST(port_conflict_error_names_option),
+        DAEMON_TEST(reports_unavailable_bind_address),
+        DAEMON_TEST(clients_see_announced_host),
+        DAEMON_TEST(reports_unwritable_output_files),
+        DAEMON_TEST(outputs_never_overwrite_unrelated_files),
+        DAEMON_TEST(reports_failure_to_save_recording),
+        DAEMON_TEST(reports_event_log_write_failure),
+        DAEMON_TEST(rejects_invalid_options),
+        DAEMON_TEST(version_prints_program_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
