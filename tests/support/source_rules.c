@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Architecture erodes one include at a time. This reads sources the way a reviewer would grep them: no
- * compiler, only lines, words and the tables below. */
+/* Enforces the project's layering rules by scanning source text for forbidden includes and identifiers. */
 #include "tests/support/source_rules.h"
 
 #include <assert.h>
@@ -13,7 +12,7 @@
 
 #define ARRAY_LEN(array) (sizeof(array) / sizeof(array)[0])
 
-/* The layers of mockd, lowest first: a file includes headers of its own layer and of those above it here. */
+/* The layers of mockd, lowest first. A file may include headers only from its own or a lower layer. */
 static const char *const layers[][2] = {
     {"mockd/base/"},
     {"mockd/sim/"},
@@ -26,43 +25,43 @@ static const char *const layers[][2] = {
     {"mockd/server/"},
 };
 
-/* Files whose path starts with `in`, unless it starts with `but`, do not include what starts with
- * `header`, unless `face` has the start of its name. */
+/* Forbidden includes. Files under `path` must not include headers under `header`, unless the file is listed
+ * in `exempt` or the header is listed in `allowed`. All entries are matched as path prefixes. */
 static const struct {
-    const char *in;
-    const char *but[2];
+    const char *path;
+    const char *exempt[2];
     const char *header;
-    const char *face[5];
-    const char *why;
-} bans[] = {
-    {"mockd/", {"mockd/server/"}, "event2/", {0}, "in mockd only mockd/server/ knows libevent"},
-    {"client/", {"client/adapters/"}, "event2/", {0}, "in the client only an adapter knows libevent"},
-    {"scenarios/", {0}, "event2/", {0}, "scenarios do not know libevent"},
-    {"", {"client/"}, "hiredis/", {0}, "only client/ knows hiredis"},
-    {"client/disq.h", {0}, "hiredis/", {0}, "no hiredis in the client's face"},
-    {"mockd/", {0}, "client/", {0}, "mockd does not know the client"},
-    {"client/", {"client/examples/", "client/lab/"}, "mockd/", {0}, "the client does not depend on mockd"},
-    {"client/lab/", {0}, "mockd/", {"mockd/mockd.h", "mockd/serve.h"}, "lab uses only public headers"},
-    {"client/lab/", {0}, "client/", {"client/disq.h", "client/lab/"}, "lab uses only public headers"},
-    {"client/", {"client/examples/", "client/lab/"}, "client/lab/", {0}, "the client does not depend on lab"},
-    {"mockd/", {0}, "scenarios/", {0}, "scenarios build on mockd, not the other way round"},
-    {"client/", {0}, "scenarios/", {0}, "scenarios build on the client, not the other way round"},
+    const char *allowed[5];
+    const char *reason;
+} include_rules[] = {
+    {"mockd/", {"mockd/server/"}, "event2/", {0}, "in mockd, only mockd/server/ may use libevent"},
+    {"client/", {"client/adapters/"}, "event2/", {0}, "in the client, only adapters may use libevent"},
+    {"scenarios/", {0}, "event2/", {0}, "scenarios/ must not use libevent"},
+    {"", {"client/"}, "hiredis/", {0}, "only client/ may use hiredis"},
+    {"client/disq.h", {0}, "hiredis/", {0}, "the public client header must not expose hiredis"},
+    {"mockd/", {0}, "client/", {0}, "mockd must not depend on the client"},
+    {"client/", {"client/examples/", "client/lab/"}, "mockd/", {0}, "the client must not depend on mockd"},
+    {"client/lab/", {0}, "mockd/", {"mockd/mockd.h", "mockd/serve.h"}, "lab may use only public headers"},
+    {"client/lab/", {0}, "client/", {"client/disq.h", "client/lab/"}, "lab may use only public headers"},
+    {"client/", {"client/examples/", "client/lab/"}, "client/lab/", {0}, "the client must not depend on lab"},
+    {"mockd/", {0}, "scenarios/", {0}, "mockd must not depend on scenarios/"},
+    {"client/", {0}, "scenarios/", {0}, "the client must not depend on scenarios/"},
     {"scenarios/",
      {0},
      "mockd/",
      {"mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/cli.h", "mockd/server/output_file.h"},
-     "mockd is used through mockd/mockd.h"},
+     "header is internal to mockd; use mockd/mockd.h"},
     {"scenarios/",
      {0},
      "client/",
      {"client/disq.h", "client/lab/lab.h"},
-     "the client is used through client/disq.h"},
+     "header is internal to the client; use client/disq.h"},
     {"scenarios/scn/proxy/",
      {0},
      "scenarios/",
      {"scenarios/scn/proxy/", "scenarios/scn/runner/"},
-     "the sweep builds on scenarios/scn/proxy/, not the other way round"},
-    {"", {0}, "tests/", {0}, "nothing but tests includes tests"},
+     "within scenarios/, the proxy may depend only on the runner"},
+    {"", {0}, "tests/", {0}, "only tests may include test headers"},
 };
 
 #define CLOCK_READERS                                                                                        \
@@ -71,48 +70,48 @@ static const struct {
             "tests/unit/test_clock_interpose.c"                                                              \
     }
 
-/* Words that only the files of `at` may use; a word that ends in ( is one only as a call.
- * mockd/clock_interpose.c replaces these functions in tests. */
+/* Identifiers that only the files in `exempt` may use. An entry that ends in "(" matches only function calls.
+ * mockd/clock_interpose.c is exempt because it overrides the clock and entropy functions for tests. */
 static const struct {
     const char *word;
-    const char *at[5];
-    const char *why;
-} words[] = {
-    {"time(", CLOCK_READERS, "wall time"},
-    {"clock(", CLOCK_READERS, "wall time"},
-    {"gettimeofday(", CLOCK_READERS, "wall time"},
-    {"clock_gettime(", CLOCK_READERS, "wall time"},
-    {"timespec_get(", CLOCK_READERS, "wall time"},
-    {"CLOCK_REALTIME", CLOCK_READERS, "wall time"},
-    {"CLOCK_REALTIME_COARSE", CLOCK_READERS, "wall time"},
-    {"CLOCK_MONOTONIC", CLOCK_READERS, "wall time"},
-    {"CLOCK_MONOTONIC_COARSE", CLOCK_READERS, "wall time"},
-    {"CLOCK_BOOTTIME", CLOCK_READERS, "wall time"},
-    {"rand(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
-    {"srand(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
-    {"random(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
-    {"srandom(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
-    {"drand48(", {0}, "chance comes from mockd/sim/rng.c or a disq_env"},
+    const char *exempt[5];
+    const char *reason;
+} identifier_rules[] = {
+    {"time(", CLOCK_READERS, "reads the system clock"},
+    {"clock(", CLOCK_READERS, "reads the system clock"},
+    {"gettimeofday(", CLOCK_READERS, "reads the system clock"},
+    {"clock_gettime(", CLOCK_READERS, "reads the system clock"},
+    {"timespec_get(", CLOCK_READERS, "reads the system clock"},
+    {"CLOCK_REALTIME", CLOCK_READERS, "reads the system clock"},
+    {"CLOCK_REALTIME_COARSE", CLOCK_READERS, "reads the system clock"},
+    {"CLOCK_MONOTONIC", CLOCK_READERS, "reads the system clock"},
+    {"CLOCK_MONOTONIC_COARSE", CLOCK_READERS, "reads the system clock"},
+    {"CLOCK_BOOTTIME", CLOCK_READERS, "reads the system clock"},
+    {"rand(", {0}, "use mockd/sim/rng.c or a disq_env for randomness"},
+    {"srand(", {0}, "use mockd/sim/rng.c or a disq_env for randomness"},
+    {"random(", {0}, "use mockd/sim/rng.c or a disq_env for randomness"},
+    {"srandom(", {0}, "use mockd/sim/rng.c or a disq_env for randomness"},
+    {"drand48(", {0}, "use mockd/sim/rng.c or a disq_env for randomness"},
     {"getrandom(",
      {"client/base/env.c", "mockd/server/service.c", "mockd/clock_interpose.c",
       "tests/unit/test_clock_interpose.c"},
-     "chance comes from mockd/sim/rng.c or a disq_env"},
+     "use mockd/sim/rng.c or a disq_env for randomness"},
     {"getentropy(",
      {"client/base/env.c", "mockd/clock_interpose.c", "tests/unit/test_clock_interpose.c"},
-     "chance comes from mockd/sim/rng.c or a disq_env"},
-    {"arc4random(", {"client/base/env.c"}, "chance comes from mockd/sim/rng.c or a disq_env"},
-    {"sleep(", {0}, "nothing sleeps"},
-    {"usleep(", {0}, "nothing sleeps"},
-    {"nanosleep(", {0}, "nothing sleeps"},
-    {"clock_nanosleep(", {0}, "nothing sleeps"},
-    {"getenv(", {"tests/", "scenarios/scn/runner/main.c"}, "what is to be is said by options"},
+     "use mockd/sim/rng.c or a disq_env for randomness"},
+    {"arc4random(", {"client/base/env.c"}, "use mockd/sim/rng.c or a disq_env for randomness"},
+    {"sleep(", {0}, "sleeping is not allowed"},
+    {"usleep(", {0}, "sleeping is not allowed"},
+    {"nanosleep(", {0}, "sleeping is not allowed"},
+    {"clock_nanosleep(", {0}, "sleeping is not allowed"},
+    {"getenv(", {"tests/", "scenarios/scn/runner/main.c"}, "use options instead of environment variables"},
 };
 
-/* A file that is being read. */
+/* State of the scan of one source file. */
 struct source {
     const char *path;
     int line;
-    source_violation_fn *complain;
+    source_violation_fn *on_violation;
     void *ctx;
 };
 
@@ -132,18 +131,18 @@ int source_layer(const char *path)
     return -1;
 }
 
-static void complain(const struct source *source, const char *found, const char *why)
+static void report_violation(const struct source *source, const char *found, const char *reason)
 {
-    char what[300];
+    char message[300];
 
-    snprintf(what, sizeof(what), "%s: %s", found, why);
-    source->complain(source->ctx, source->path, source->line, what);
+    snprintf(message, sizeof(message), "%s: %s", found, reason);
+    source->on_violation(source->ctx, source->path, source->line, message);
 }
 
-static bool is_one_of(const char *path, const char *const *at, size_t count)
+static bool matches_any_prefix(const char *path, const char *const *prefixes, size_t count)
 {
-    for (size_t i = 0; i < count && at[i] != NULL; i++) {
-        if (starts_with(path, at[i]))
+    for (size_t i = 0; i < count && prefixes[i] != NULL; i++) {
+        if (starts_with(path, prefixes[i]))
             return true;
     }
     return false;
@@ -154,30 +153,33 @@ static void check_include(const struct source *source, const char *header)
     if (starts_with(source->path, "tests/"))
         return;
     if (source_layer(header) > source_layer(source->path) && source_layer(source->path) >= 0)
-        complain(source, header,
-                 "a layer includes only those below it: server, steps, why, cluster, conn, command, node, "
-                 "sim, base");
-    for (size_t i = 0; i < ARRAY_LEN(bans); i++) {
-        if (!starts_with(source->path, bans[i].in) || !starts_with(header, bans[i].header))
+        report_violation(
+            source, header,
+            "must not include a higher layer (from highest to lowest: server, steps, why, cluster, conn, "
+            "command, node, sim, base)");
+    for (size_t i = 0; i < ARRAY_LEN(include_rules); i++) {
+        if (!starts_with(source->path, include_rules[i].path) ||
+            !starts_with(header, include_rules[i].header))
             continue;
-        if (is_one_of(source->path, bans[i].but, ARRAY_LEN(bans[i].but)))
+        if (matches_any_prefix(source->path, include_rules[i].exempt, ARRAY_LEN(include_rules[i].exempt)))
             continue;
-        if (!is_one_of(header, bans[i].face, ARRAY_LEN(bans[i].face)))
-            complain(source, header, bans[i].why);
+        if (!matches_any_prefix(header, include_rules[i].allowed, ARRAY_LEN(include_rules[i].allowed)))
+            report_violation(source, header, include_rules[i].reason);
     }
 }
 
 static void check_word(const struct source *source, const char *word, size_t size, bool is_call)
 {
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
-        const char *banned = words[i].word;
+    for (size_t i = 0; i < ARRAY_LEN(identifier_rules); i++) {
+        const char *banned = identifier_rules[i].word;
         size_t banned_size = strcspn(banned, "(");
 
         if (banned_size != size || memcmp(banned, word, size) != 0)
             continue;
         if ((is_call || banned[banned_size] == '\0') &&
-            !is_one_of(source->path, words[i].at, ARRAY_LEN(words[i].at)))
-            complain(source, banned, words[i].why);
+            !matches_any_prefix(source->path, identifier_rules[i].exempt,
+                                ARRAY_LEN(identifier_rules[i].exempt)))
+            report_violation(source, banned, identifier_rules[i].reason);
     }
 }
 
@@ -186,7 +188,7 @@ static bool is_word_char(char c)
     return isalnum((unsigned char)c) || c == '_';
 }
 
-/* A member called `random` is not the function: env->random(ctx). */
+/* Returns true if `word` is a struct member, as in env->random(ctx), and therefore not a libc function. */
 static bool is_member(const char *line, const char *word)
 {
     return word > line && (word[-1] == '.' || (word[-1] == '>' && word - 1 > line && word[-2] == '-'));
@@ -208,7 +210,7 @@ static void check_words(const struct source *source, const char *line)
     }
 }
 
-/* line: as it is written; code: the same with its comments and literals blanked. */
+/* Checks one source line. `code` is a copy of `line` with comments and literals replaced by spaces. */
 static void check_line(const struct source *source, const char *line, const char *code)
 {
     char open;
@@ -219,14 +221,14 @@ static void check_line(const struct source *source, const char *line, const char
         return;
     }
     if (sscanf(line, "#include %c%199[^\">]", &open, header) != 2)
-        complain(source, line, "an include that cannot be read");
+        report_violation(source, line, "cannot parse #include directive");
     else if (open == '"' && strchr(header, '/') == NULL)
-        complain(source, header, "an include names the whole path");
+        report_violation(source, header, "include path must be relative to the project root");
     else
         check_include(source, header);
 }
 
-/* The end of the comment or literal that starts here, or NULL if none does. */
+/* Returns a pointer just past the comment or literal that starts at `at`, or NULL if none starts there. */
 static char *skip_literal(char *at)
 {
     char quote = *at;
@@ -258,8 +260,8 @@ static void blank_literals(char *text)
     }
 }
 
-/* Ends the line at `text` with a NUL, and returns where the next one starts. */
-static char *cut_line(char *text)
+/* NUL-terminates the first line of `text` and returns a pointer to the next line. */
+static char *split_line(char *text)
 {
     char *end = strchr(text, '\n');
 
@@ -269,17 +271,17 @@ static char *cut_line(char *text)
     return end + 1;
 }
 
-void source_check(const char *path, const char *text, source_violation_fn *complain_to, void *ctx)
+void source_check(const char *path, const char *text, source_violation_fn *on_violation, void *ctx)
 {
-    struct source source = {.path = path, .complain = complain_to, .ctx = ctx};
+    struct source source = {.path = path, .on_violation = on_violation, .ctx = ctx};
     char *lines = strdup(text), *line = lines;
     char *codes = strdup(text), *code = codes;
 
     assert(lines != NULL && codes != NULL);
     blank_literals(codes);
     while (*line != '\0') {
-        char *next_line = cut_line(line);
-        char *next_code = cut_line(code);
+        char *next_line = split_line(line);
+        char *next_code = split_line(code);
 
         source.line++;
         check_line(&source, line, code);

@@ -4,16 +4,16 @@
 
 #include <stdbool.h>
 
-/* The rules that the sources keep among themselves: which folder includes which, and where time and
- * chance may come from. They stand in tables in source_rules.c. */
+/* Checks source files against the project's rules on include dependencies and on the use of clocks and
+ * randomness. The rules are defined by the tables in source_rules.c. */
 
-typedef void source_violation_fn(void *ctx, const char *path, int line, const char *what);
+typedef void source_violation_fn(void *ctx, const char *path, int line, const char *message);
 
-/* Reads one source file's text, which lies at that path of the project, and complains of each line that
- * breaks a rule. */
-void source_check(const char *path, const char *text, source_violation_fn *complain, void *ctx);
+/* Checks the contents of one source file and calls `on_violation` for each rule violation. `path` is relative
+ * to the project root and determines which rules apply. */
+void source_check(const char *path, const char *text, source_violation_fn *on_violation, void *ctx);
 
-/* The place of a file of mockd among its layers, the lowest first; -1 for other files. */
+/* Returns the index of the mockd layer that contains `path` (0 is the lowest), or -1 if there is none. */
 int source_layer(const char *path);
 
 #endif

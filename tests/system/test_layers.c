@@ -8,96 +8,96 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What the checker said of one text. */
-struct verdict {
+/* The number of rule violations found, and the line of the last violation. */
+struct check_result {
     int violations;
     int line;
 };
 
-static void remember(void *ctx, const char *path, int line, const char *what)
+static void record_violation(void *ctx, const char *path, int line, const char *message)
 {
-    struct verdict *verdict = ctx;
+    struct check_result *result = ctx;
 
-    verdict->violations++;
-    verdict->line = line;
+    result->violations++;
+    result->line = line;
 }
 
-static int violations(const char *path, const char *text)
+static int count_violations(const char *path, const char *text)
 {
-    struct verdict verdict = {0};
+    struct check_result result = {0};
 
-    source_check(path, text, remember, &verdict);
-    return verdict.violations;
+    source_check(path, text, record_violation, &result);
+    return result.violations;
 }
 
-static void an_include_downwards_is_fine(void **state)
+static void allows_include_of_lower_layer(void **state)
 {
-    assert_int_equal(violations("mockd/server/daemon.c", "#include \"mockd/cluster/cluster.h\"\n"), 0);
-    assert_int_equal(violations("mockd/conn/session.c", "#include \"mockd/node/job.h\"\n"), 0);
-    assert_int_equal(violations("mockd/server/host.c", "#include <event2/event.h>\n"), 0);
-    assert_int_equal(violations("client/base/reply.c", "#include <hiredis/read.h>\n"), 0);
-    assert_int_equal(violations("client/lab/lab.c", "#include \"mockd/mockd.h\"\n"), 0);
-    assert_int_equal(violations("scenarios/scn/runner/text.h", "#include \"mockd/base/bytes.h\"\n"), 0);
+    assert_int_equal(count_violations("mockd/server/daemon.c", "#include \"mockd/cluster/cluster.h\"\n"), 0);
+    assert_int_equal(count_violations("mockd/conn/session.c", "#include \"mockd/node/job.h\"\n"), 0);
+    assert_int_equal(count_violations("mockd/server/host.c", "#include <event2/event.h>\n"), 0);
+    assert_int_equal(count_violations("client/base/reply.c", "#include <hiredis/read.h>\n"), 0);
+    assert_int_equal(count_violations("client/lab/lab.c", "#include \"mockd/mockd.h\"\n"), 0);
+    assert_int_equal(count_violations("scenarios/scn/runner/text.h", "#include \"mockd/base/bytes.h\"\n"), 0);
 }
 
-static void an_include_upwards_is_found(void **state)
+static void rejects_include_of_higher_layer(void **state)
 {
-    assert_int_equal(violations("mockd/sim/bus.c", "#include \"mockd/node/node.h\"\n"), 1);
-    assert_int_equal(violations("mockd/node/node.c", "#include \"mockd/command/command.h\"\n"), 1);
-    assert_int_equal(violations("mockd/command/command.h", "#include \"mockd/conn/session.h\"\n"), 1);
-    assert_int_equal(violations("mockd/conn/session.c", "#include \"mockd/cluster/cluster.h\"\n"), 1);
-    assert_int_equal(violations("mockd/cluster/cluster.c", "#include \"mockd/steps/control.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/sim/bus.c", "#include \"mockd/node/node.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/node/node.c", "#include \"mockd/command/command.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/command/command.h", "#include \"mockd/conn/session.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/conn/session.c", "#include \"mockd/cluster/cluster.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/cluster/cluster.c", "#include \"mockd/steps/control.h\"\n"), 1);
 }
 
-static void a_foreign_include_is_found(void **state)
+static void rejects_forbidden_includes(void **state)
 {
-    assert_int_equal(violations("mockd/sim/clock.c", "#include <event2/event.h>\n"), 1);
-    assert_int_equal(violations("mockd/base/resp.c", "#include <hiredis/read.h>\n"), 1);
-    assert_int_equal(violations("client/disq.h", "#include <hiredis/read.h>\n"), 1);
-    assert_int_equal(violations("client/base/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
-    assert_int_equal(violations("mockd/cluster/cluster.c", "#include \"client/disq.h\"\n"), 1);
-    assert_int_equal(violations("client/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
-    assert_int_equal(violations("client/base/conn.c", "#include \"tests/support/x.h\"\n"), 1);
-    assert_int_equal(violations("client/base/conn.c", "#include \"pool.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/sim/clock.c", "#include <event2/event.h>\n"), 1);
+    assert_int_equal(count_violations("mockd/base/resp.c", "#include <hiredis/read.h>\n"), 1);
+    assert_int_equal(count_violations("client/disq.h", "#include <hiredis/read.h>\n"), 1);
+    assert_int_equal(count_violations("client/base/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/cluster/cluster.c", "#include \"client/disq.h\"\n"), 1);
+    assert_int_equal(count_violations("client/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
+    assert_int_equal(count_violations("client/base/conn.c", "#include \"tests/support/x.h\"\n"), 1);
+    assert_int_equal(count_violations("client/base/conn.c", "#include \"pool.h\"\n"), 1);
 }
 
-static void time_and_chance_from_elsewhere_are_found(void **state)
+static void rejects_direct_clock_and_random_calls(void **state)
 {
-    assert_int_equal(violations("mockd/node/node.c", "long now = time(NULL);\n"), 1);
-    assert_int_equal(violations("client/state/call.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 2);
-    assert_int_equal(violations("mockd/sim/rng.c", "return rand();\n"), 1);
-    assert_int_equal(violations("tests/unit/test_x.c", "usleep (10);\n"), 1);
+    assert_int_equal(count_violations("mockd/node/node.c", "long now = time(NULL);\n"), 1);
+    assert_int_equal(count_violations("client/state/call.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 2);
+    assert_int_equal(count_violations("mockd/sim/rng.c", "return rand();\n"), 1);
+    assert_int_equal(count_violations("tests/unit/test_x.c", "usleep (10);\n"), 1);
 
-    assert_int_equal(violations("client/base/env.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 0);
-    assert_int_equal(violations("client/state/pool.c", "env->random(env->ctx);\n"), 0);
-    assert_int_equal(violations("client/state/pool.c", "uint64_t (*random)(void *ctx);\n"), 0);
-    assert_int_equal(violations("mockd/node/job.c", "job_time(job); int time = 3;\n"), 0);
+    assert_int_equal(count_violations("client/base/env.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 0);
+    assert_int_equal(count_violations("client/state/pool.c", "env->random(env->ctx);\n"), 0);
+    assert_int_equal(count_violations("client/state/pool.c", "uint64_t (*random)(void *ctx);\n"), 0);
+    assert_int_equal(count_violations("mockd/node/job.c", "job_time(job); int time = 3;\n"), 0);
 }
 
-static void comments_and_literals_are_no_code(void **state)
+static void ignores_comments_and_literals(void **state)
 {
-    assert_int_equal(violations("client/a.c", "/* time(2)\n * rand()\n */ // sleep(1)\n"), 0);
-    assert_int_equal(violations("client/a.c", "puts(\"time( \\\" rand()\"); char c = '\"';\n"), 0);
-    assert_int_equal(violations("client/a.c", "/* it's */ rand(); /* '\" */\n"), 1);
+    assert_int_equal(count_violations("client/a.c", "/* time(2)\n * rand()\n */ // sleep(1)\n"), 0);
+    assert_int_equal(count_violations("client/a.c", "puts(\"time( \\\" rand()\"); char c = '\"';\n"), 0);
+    assert_int_equal(count_violations("client/a.c", "/* it's */ rand(); /* '\" */\n"), 1);
 }
 
-static void a_complaint_names_the_line(void **state)
+static void violation_reports_line_number(void **state)
 {
-    struct verdict verdict = {0};
+    struct check_result result = {0};
 
-    source_check("client/a.c", "/* one\n * two */\n\n  rand();\n", remember, &verdict);
-    assert_int_equal(verdict.line, 4);
+    source_check("client/a.c", "/* one\n * two */\n\n  rand();\n", record_violation, &result);
+    assert_int_equal(result.line, 4);
 }
 
-/* ---- The tree itself; nftw gives its callback no context, hence these. ---- */
+/* ---- Source tree (the state is global because nftw callbacks take no context argument) ---- */
 
-static struct verdict tree;
-static int files;
+static struct check_result tree_result;
+static int file_count;
 
-static void print(void *ctx, const char *path, int line, const char *what)
+static void print_violation(void *ctx, const char *path, int line, const char *message)
 {
-    remember(ctx, path, line, what);
-    print_error("%s:%d: %s\n", path, line, what);
+    record_violation(ctx, path, line, message);
+    print_error("%s:%d: %s\n", path, line, message);
 }
 
 static char *read_text(const char *path)
@@ -121,31 +121,32 @@ static int check_file(const char *path, const struct stat *stat, int type, struc
         return 0;
     text = read_text(path);
     if (strncmp(text, "/* SPDX-License-Identifier: MIT */\n", 35) != 0)
-        print(&tree, path, 1, "the first line names the licence");
-    source_check(path, text, print, &tree);
-    files++;
+        print_violation(&tree_result, path, 1, "the first line must be the SPDX license identifier");
+    source_check(path, text, print_violation, &tree_result);
+    file_count++;
     free(text);
     return 0;
 }
 
-static void the_tree_keeps_the_rules(void **state)
+static void source_tree_has_no_violations(void **state)
 {
-    static const char *const folders[] = {"mockd", "client", "scenarios", "tests"};
+    static const char *const dirs[] = {"mockd", "client", "scenarios", "tests"};
 
-    for (size_t i = 0; i < ARRAY_LEN(folders); i++)
-        assert_int_equal(nftw(folders[i], check_file, 16, FTW_PHYS), 0);
+    for (size_t i = 0; i < ARRAY_LEN(dirs); i++)
+        assert_int_equal(nftw(dirs[i], check_file, 16, FTW_PHYS), 0);
 
-    assert_true(files > 60);
-    assert_int_equal(tree.violations, 0);
+    assert_true(file_count > 60);
+    assert_int_equal(tree_result.violations, 0);
 }
 
-/* ---- What the linker sees: a file uses no symbol that a higher layer defines ---- */
+/* ---- Link dependencies: no object file may use a symbol defined in a higher layer ---- */
 
-/* The place of an object file among the layers. In client/ each file is a layer: client.h lists them. */
-static int place_of(const char *object, const char *client_h)
+/* Returns the rank of an object file's layer, where lower layers rank lower. Each file in client/ is a
+ * separate layer, ranked by its position in the list in client.h. */
+static int layer_rank(const char *object, const char *client_h)
 {
     const char *file = strstr(object, ".dir/") + 5;
-    const char *place;
+    const char *entry;
     char name[200];
 
     file += strncmp(file, "./", 2) == 0 ? 2 : 0;
@@ -153,14 +154,14 @@ static int place_of(const char *object, const char *client_h)
     if (strstr(object, "/disq.dir/") == NULL)
         return source_layer(name);
     file = strrchr(object, '/') + 1;
-    snprintf(name, sizeof(name), " %.*s", (int)strlen(file) - 2, file); /* without .o */
-    place = strstr(client_h, name);
-    if (place == NULL)
-        fail_msg("the list in client/state/client.h lacks%s", name);
-    return (int)(place - client_h);
+    snprintf(name, sizeof(name), " %.*s", (int)strlen(file) - 2, file); /* strip the .o suffix */
+    entry = strstr(client_h, name);
+    if (entry == NULL)
+        fail_msg("%s is missing from the layer list in client/state/client.h", name + 1);
+    return (int)(entry - client_h);
 }
 
-static char *run(const char *command)
+static char *command_output(const char *command)
 {
     FILE *output = popen(command, "r");
     char *text = NULL;
@@ -172,7 +173,7 @@ static char *run(const char *command)
     return text;
 }
 
-/* The next line of `nm -A`, "FILE:ADDRESS TYPE SYMBOL": cuts it into file and symbol. */
+/* Parses the next line of `nm -A` output ("FILE:ADDRESS TYPE SYMBOL") in place. Returns false at the end. */
 static bool next_symbol(char **lines, char **file, char **symbol)
 {
     *file = strsep(lines, "\n");
@@ -183,12 +184,12 @@ static bool next_symbol(char **lines, char **file, char **symbol)
     return true;
 }
 
-static void no_symbol_of_a_higher_layer_is_used(void **state)
+static void objects_use_no_higher_layer_symbols(void **state)
 {
     char *client_h = read_text("client/state/client.h");
-    char *defined = run(NM " -g --defined-only"), *used = run(NM " --undefined-only");
+    char *defined = command_output(NM " -g --defined-only"), *used = command_output(NM " --undefined-only");
     char *definitions = defined, *uses = used, *file, *symbol;
-    int count = 0, wrong = 0;
+    int count = 0, violation_count = 0;
 
     assert_true(hcreate(50000));
     while (next_symbol(&definitions, &file, &symbol))
@@ -196,16 +197,16 @@ static void no_symbol_of_a_higher_layer_is_used(void **state)
     while (next_symbol(&uses, &file, &symbol)) {
         const ENTRY *definition = hsearch((ENTRY){.key = symbol}, FIND);
 
-        if (definition == NULL) /* in another library */
+        if (definition == NULL) /* defined in an external library */
             continue;
         count++;
-        if (place_of(definition->data, client_h) <= place_of(file, client_h))
+        if (layer_rank(definition->data, client_h) <= layer_rank(file, client_h))
             continue;
-        print_error("%s uses %s of %s\n", file, symbol, (const char *)definition->data);
-        wrong++;
+        print_error("%s uses %s from higher layer %s\n", file, symbol, (const char *)definition->data);
+        violation_count++;
     }
     assert_true(count > 1000);
-    assert_int_equal(wrong, 0);
+    assert_int_equal(violation_count, 0);
     hdestroy();
     free(client_h);
     free(defined);
@@ -215,14 +216,14 @@ static void no_symbol_of_a_higher_layer_is_used(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_include_downwards_is_fine),
-        cmocka_unit_test(an_include_upwards_is_found),
-        cmocka_unit_test(a_foreign_include_is_found),
-        cmocka_unit_test(time_and_chance_from_elsewhere_are_found),
-        cmocka_unit_test(comments_and_literals_are_no_code),
-        cmocka_unit_test(a_complaint_names_the_line),
-        cmocka_unit_test(the_tree_keeps_the_rules),
-        cmocka_unit_test(no_symbol_of_a_higher_layer_is_used),
+        cmocka_unit_test(allows_include_of_lower_layer),
+        cmocka_unit_test(rejects_include_of_higher_layer),
+        cmocka_unit_test(rejects_forbidden_includes),
+        cmocka_unit_test(rejects_direct_clock_and_random_calls),
+        cmocka_unit_test(ignores_comments_and_literals),
+        cmocka_unit_test(violation_reports_line_number),
+        cmocka_unit_test(source_tree_has_no_violations),
+        cmocka_unit_test(objects_use_no_higher_layer_symbols),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Records scenarios while they run, and replays the recordings. Runs in the source folder. */
+/* Tests that scenarios can be recorded and replayed. Must be run from the source directory. */
 #include "mockd/serve.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/run.h"
@@ -13,13 +13,14 @@
 #include <string.h>
 #include <unistd.h>
 
-/* `check why` needs the event log. */
+/* Discards events. Setting a callback enables the event log, which `check why` requires. */
 static void ignore_event(void *ctx, const char *line)
 {
 }
 
-/* Runs a scenario, and writes a recording of it to `path` unless that is NULL. Returns false if it fails. */
-static bool play(const char *name, const struct buffer *content, const char *path, struct buffer *why)
+/* Runs a scenario and records it to `path` (if not NULL). On failure, sets `error` and returns false. */
+static bool run_and_record(const char *name, const struct buffer *content, const char *path,
+                           struct buffer *error)
 {
     struct scenario *scenario = parse_scenario(name, content->data, content->size);
     struct target *target;
@@ -27,20 +28,20 @@ static bool play(const char *name, const struct buffer *content, const char *pat
     bool passed;
 
     if (scenario->error.size > 0) {
-        buffer_add_bytes(why, buffer_bytes(&scenario->error));
+        buffer_add_bytes(error, buffer_bytes(&scenario->error));
         scenario_free(scenario);
         return false;
     }
     if (scenario->cluster.seed == 0)
-        scenario->cluster.seed = 1; /* as scn does */
+        scenario->cluster.seed = 1; /* same default as scn */
     scenario->cluster.on_event = ignore_event;
     scenario->cluster.record |= path != NULL;
-    target = target_mock_new(&scenario->cluster, false, why);
+    target = target_mock_new(&scenario->cluster, false, error);
     passed = run_scenario(&run, scenario, target);
     if (path != NULL && passed && mockd_save(target->mock, path) != 0)
         fail_msg("%s", mockd_last_message(target->mock));
     if (!passed)
-        buffer_printf(why, "line %d: %.*s: %s expected %s, got %s (%s)", run.failure.step->line,
+        buffer_printf(error, "line %d: %.*s: %s expected %s, got %s (%s)", run.failure.step->line,
                       BYTES_ARG(run.failure.step->source), run.failure.error, run.failure.expected,
                       run.failure.got, run.failure.difference);
     run_fini(&run);
@@ -49,39 +50,39 @@ static bool play(const char *name, const struct buffer *content, const char *pat
     return passed;
 }
 
-/* Records a scenario, which must pass, and replays the recording. With `is_same`, a recording of the replay
- * must be the same again. */
-static bool replays(const char *name, const struct buffer *scenario, bool is_same)
+/* Records a scenario, replays the recording and returns true on success. `expect_same` specifies whether a
+ * recording of the replay must equal the original recording or differ from it. */
+static bool check_replay(const char *name, const struct buffer *scenario, bool expect_same)
 {
     char path[] = "/tmp/recording-XXXXXX";
-    struct buffer first = {0}, second = {0}, why = {0};
+    struct buffer first = {0}, second = {0}, error = {0};
     bool passed;
 
     close(mkstemp(path));
-    if (!play(name, scenario, path, &why))
-        fail_msg("%s: %s", name, why.data);
+    if (!run_and_record(name, scenario, path, &error))
+        fail_msg("%s: %s", name, error.data);
     assert_int_equal(file_read(path, &first), 0);
-    passed = play(path, &first, path, &why);
+    passed = run_and_record(path, &first, path, &error);
     assert_int_equal(file_read(path, &second), 0);
     unlink(path);
-    if (passed && is_same != bytes_equal(buffer_bytes(&first), buffer_bytes(&second))) {
-        buffer_printf(&why, "the recording of the replay %s:\n%.*s\n",
-                      is_same ? "differs" : "is the same now: take it out of `differing`",
+    if (passed && expect_same != bytes_equal(buffer_bytes(&first), buffer_bytes(&second))) {
+        buffer_printf(&error, "the recording of the replay %s:\n%.*s\n",
+                      expect_same ? "differs" : "now matches; remove the scenario from `replay_differs`",
                       BYTES_ARG(buffer_bytes(&second)));
         passed = false;
     }
     if (!passed)
-        print_error("%s: %s\n%.*s", name, why.data, BYTES_ARG(buffer_bytes(&first)));
+        print_error("%s: %s\n%.*s", name, error.data, BYTES_ARG(buffer_bytes(&first)));
     buffer_fini(&first);
     buffer_fini(&second);
-    buffer_fini(&why);
+    buffer_fini(&error);
     return passed;
 }
 
-/* Scenarios in which something matters that a recording does not have: empty requests, connections without a
- * whole request, whether a reply was already sent when the next request came, when a request was sent to a
- * node that reads it later, and names of connections that are numbers. */
-static const char *const not_replayed[] = {
+/* Scenarios that cannot be replayed because they depend on details that recordings omit: empty requests,
+ * connections with no complete request, numeric connection names, the send time of a request that a node
+ * reads later, or whether a reply was sent before the next request arrived. */
+static const char *const not_replayable[] = {
     "scenarios/client-faults/scope-by-client-number.scn",
     "scenarios/nodes/within-matches-connection-errors.scn",
     "scenarios/server/client-list-reports-all-fields.scn",
@@ -96,10 +97,10 @@ static const char *const not_replayed[] = {
     "scenarios/why/an-ack-that-was-never-run-during-a-partition.scn",
 };
 
-/* Here the recording of the replay differs: clients have other numbers, as those that sent no request, or
- * only MONITOR, are left out; replies that came at the same time are awaited in another order; or an `expect`
- * is left out, as it may have a password. */
-static const char *const differing[] = {
+/* Scenarios whose replay produces a different recording. Either clients are renumbered (clients that sent
+ * nothing or only MONITOR are omitted), simultaneous replies are awaited in a different order, or an `expect`
+ * step is omitted because it may contain a password. */
+static const char *const replay_differs[] = {
     "scenarios/checks/expect-counts-received-commands.scn",
     "scenarios/client-faults/delay-unaffected-by-further-input.scn",
     "scenarios/client-faults/earlier-pipelined-replies-unaffected.scn",
@@ -119,7 +120,7 @@ static const char *const differing[] = {
     "scenarios/server/traffic-resets-idle-timeout.scn",
 };
 
-static bool is_in(const char *path, const char *const *paths, size_t count)
+static bool is_listed(const char *path, const char *const *paths, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (strcmp(path, paths[i]) == 0)
@@ -127,26 +128,26 @@ static bool is_in(const char *path, const char *const *paths, size_t count)
     return false;
 }
 
-static void every_scenario_can_be_recorded_and_replayed(void **state)
+static void all_scenarios_record_and_replay(void **state)
 {
     struct files files = {0};
     size_t failed = 0;
 
     assert_int_equal(files_add(&files, "scenarios"), 0);
     for (size_t i = 0; i < files.count; i++) {
-        bool is_replayed = !is_in(files.paths[i], not_replayed, ARRAY_LEN(not_replayed));
-        bool is_same = !is_in(files.paths[i], differing, ARRAY_LEN(differing));
+        bool is_replayable = !is_listed(files.paths[i], not_replayable, ARRAY_LEN(not_replayable));
+        bool expect_same = !is_listed(files.paths[i], replay_differs, ARRAY_LEN(replay_differs));
         struct buffer scenario = {0};
 
         assert_int_equal(file_read(files.paths[i], &scenario), 0);
-        failed += is_replayed && !replays(files.paths[i], &scenario, is_same);
+        failed += is_replayable && !check_replay(files.paths[i], &scenario, expect_same);
         buffer_fini(&scenario);
     }
     files_fini(&files);
     assert_int_equal(failed, 0);
 }
 
-static void random_sessions_can_be_recorded_and_replayed(void **state)
+static void random_scenarios_record_and_replay(void **state)
 {
     size_t failed = 0;
 
@@ -157,7 +158,7 @@ static void random_sessions_can_be_recorded_and_replayed(void **state)
 
         snprintf(name, sizeof(name), "seed %" PRIu64, seed);
         generator_scenario(&choices, &scenario);
-        failed += !replays(name, &scenario, true);
+        failed += !check_replay(name, &scenario, true);
         choices_fini(&choices);
         buffer_fini(&scenario);
     }
@@ -167,8 +168,8 @@ static void random_sessions_can_be_recorded_and_replayed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_scenario_can_be_recorded_and_replayed),
-        cmocka_unit_test(random_sessions_can_be_recorded_and_replayed),
+        cmocka_unit_test(all_scenarios_record_and_replay),
+        cmocka_unit_test(random_scenarios_record_and_replay),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A node takes the part of one that was recorded: it gets the messages that real nodes have sent to that one,
- * and must send the same bytes as that one has. Only ports differ. */
+/* Replays bus traffic recorded from real Disque nodes. The node under test replaces one recorded node and
+ * must send the same bytes as that node did, except for port numbers. */
 #include "tests/support/daemon.h"
 #include "tests/support/recording.h"
 
@@ -11,11 +11,11 @@
 #include <string.h>
 #include <sys/socket.h>
 
-enum { BUS_PORT_OFFSET = 10000, HEADER_SIZE = 144, TYPE_AT = 13, PORT_AT = 136, MESSAGE_MAX = 1024 };
-enum { GOSSIP_SIZE = 104, GOSSIP_HOST_AT = 48, GOSSIP_PORT_AT = 94 };
+enum { BUS_PORT_OFFSET = 10000, HEADER_SIZE = 144, TYPE_OFFSET = 13, PORT_OFFSET = 136, MESSAGE_MAX = 1024 };
+enum { GOSSIP_SIZE = 104, GOSSIP_HOST_OFFSET = 48, GOSSIP_PORT_OFFSET = 94 };
 enum { PING, PONG, MEET };
 
-/* A, B and C of the recordings. One of them is the node under test, the others are this test. */
+/* The recordings have three nodes, A, B and C. The test impersonates the two that are not under test. */
 enum { NODES = 3 };
 
 static const char *const ids[NODES] = {
@@ -24,30 +24,30 @@ static const char *const ids[NODES] = {
     "02e67dd09ff29c800098185b0c0fb63c70cbfcad",
 };
 
-struct play {
-    struct daemon_fixture *world;
-    int node;       /* under test */
-    bool is_member; /* it knows the others from the start */
+struct replay_fixture {
+    struct daemon_fixture *daemon;
+    int node;       /* index of the node under test */
+    bool is_member; /* true if the node starts with both peers in nodes.conf */
     struct {
         int port;
         int listener;
-        int its_link; /* that the node under test has opened to this one; 0: not accepted yet */
-        int own_link; /* that this one has opened; 0: none */
+        int accepted_fd;  /* link opened by the node under test, or 0 if not yet accepted */
+        int connected_fd; /* link opened by this peer, or 0 if not yet opened */
     } peers[NODES];
 };
 
-/* Any socket that the world closes. */
-static int keep(struct daemon_fixture *world, int fd)
+/* Registers `fd` with the fixture so that it is closed at teardown. Returns `fd`. */
+static int track_socket(struct daemon_fixture *daemon, int fd)
 {
-    assert_true(fd >= 0 && world->client_count < CLIENTS_MAX);
-    return world->clients[world->client_count++] = fd;
+    assert_true(fd >= 0 && daemon->client_count < CLIENTS_MAX);
+    return daemon->clients[daemon->client_count++] = fd;
 }
 
-static int listen_at(struct daemon_fixture *world, int port)
+static int listen_on(struct daemon_fixture *daemon, int port)
 {
     struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int fd = keep(world, socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)), yes = 1;
+    int fd = track_socket(daemon, socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)), yes = 1;
 
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)), 0);
     assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
@@ -55,38 +55,38 @@ static int listen_at(struct daemon_fixture *world, int port)
     return fd;
 }
 
-/* Starts the node under test, with the ID that it has in the recording. */
-static void start_node(struct play *f)
+/* Starts the node under test with the node ID from the recording. */
+static void start_node(struct replay_fixture *f)
 {
-    struct daemon_fixture *world = f->world;
+    struct daemon_fixture *daemon = f->daemon;
     char path[100], port[16];
-    FILE *nodes_conf = fopen(path_in(world, "nodes.conf", path, sizeof(path)), "w");
+    FILE *nodes_conf = fopen(path_in(daemon, "nodes.conf", path, sizeof(path)), "w");
     int first = free_ports(NODES);
 
     assert_non_null(nodes_conf);
     for (int i = 0; i < NODES; i++) {
         f->peers[i].port = first + i;
         if (i != f->node)
-            f->peers[i].listener = listen_at(world, first + i + BUS_PORT_OFFSET);
+            f->peers[i].listener = listen_on(daemon, first + i + BUS_PORT_OFFSET);
         if (i == f->node || f->is_member)
             fprintf(nodes_conf, "%s 127.0.0.1:%d %s 0 0 connected\n", ids[i], first + i,
                     i == f->node ? "myself" : "noflags");
     }
     fclose(nodes_conf);
     snprintf(port, sizeof(port), "%d", first + f->node);
-    START(world, "--bind", "127.0.0.1", "--port", port, "--dir", world->dir);
+    START(daemon, "--bind", "127.0.0.1", "--port", port, "--dir", daemon->dir);
 }
 
-/* The link between the node under test and this peer. */
-static int link_of(struct play *f, int peer, bool is_opened_by_node)
+/* Returns the socket that links the node under test to `peer`, accepting or connecting on first use. */
+static int get_link(struct replay_fixture *f, int peer, bool is_opened_by_node)
 {
-    int *link = is_opened_by_node ? &f->peers[peer].its_link : &f->peers[peer].own_link;
+    int *link = is_opened_by_node ? &f->peers[peer].accepted_fd : &f->peers[peer].connected_fd;
 
     if (*link == 0 && is_opened_by_node) {
         wait_for(f->peers[peer].listener, POLLIN);
-        *link = keep(f->world, accept(f->peers[peer].listener, NULL, NULL));
+        *link = track_socket(f->daemon, accept(f->peers[peer].listener, NULL, NULL));
     } else if (*link == 0) {
-        *link = connect_port(f->world, f->peers[f->node].port + BUS_PORT_OFFSET);
+        *link = connect_port(f->daemon, f->peers[f->node].port + BUS_PORT_OFFSET);
     }
     return *link;
 }
@@ -107,17 +107,18 @@ static size_t read_message(int fd, char message[MESSAGE_MAX])
     return size;
 }
 
-/* A member sends heartbeats at any time. */
-static void expect(const struct play *f, int link, const struct recorded *recorded)
+/* Asserts that the next message on `link` equals the recorded message. Skips heartbeats from a node that has
+ * already joined the cluster, because they can arrive at any time. */
+static void expect_message(const struct replay_fixture *f, int link, const struct recorded *recorded)
 {
     char message[MESSAGE_MAX];
     size_t size;
 
     do
         size = read_message(link, message);
-    while (f->is_member && message[TYPE_AT] <= MEET);
+    while (f->is_member && message[TYPE_OFFSET] <= MEET);
     if (size != recorded->bytes.size || memcmp(message, recorded->bytes.data, size) != 0)
-        fail_msg("another message than %s", recorded->title);
+        fail_msg("message differs from the recording: %s", recorded->title);
 }
 
 static void write_port(char *at, int port)
@@ -126,32 +127,33 @@ static void write_port(char *at, int port)
     at[1] = (char)port;
 }
 
-/* Replaces the recorded addresses. */
-static void move(const struct play *f, struct buffer *message, int sender)
+/* Replaces the recorded addresses in `message` with the addresses used by this test. */
+static void rewrite_addresses(const struct replay_fixture *f, struct buffer *message, int sender)
 {
-    write_port(message->data + PORT_AT, f->peers[sender].port);
-    if (message->data[TYPE_AT] > MEET)
+    write_port(message->data + PORT_OFFSET, f->peers[sender].port);
+    if (message->data[TYPE_OFFSET] > MEET)
         return;
     for (char *entry = message->data + HEADER_SIZE; entry < message->data + message->size;
          entry += GOSSIP_SIZE)
         for (int i = 0; i < NODES; i++)
             if (memcmp(entry, ids[i], strlen(ids[i])) == 0) {
-                strcpy(entry + GOSSIP_HOST_AT, "127.0.0.1");
-                write_port(entry + GOSSIP_PORT_AT, f->peers[i].port);
+                strcpy(entry + GOSSIP_HOST_OFFSET, "127.0.0.1");
+                write_port(entry + GOSSIP_PORT_OFFSET, f->peers[i].port);
             }
 }
 
-/* The recordings leave out how members answer a PING. */
-static void tell(const struct play *f, int link, const struct buffer *message)
+/* Sends a message to the node under test. If the node has already joined the cluster, discards its reply to a
+ * PING, because the recordings omit those replies. */
+static void send_to_node(const struct replay_fixture *f, int link, const struct buffer *message)
 {
     char pong[MESSAGE_MAX];
 
     send_all(link, message->data, message->size);
-    if (f->is_member && message->data[TYPE_AT] == PING)
+    if (f->is_member && message->data[TYPE_OFFSET] == PING)
         read_message(link, pong);
 }
 
-static void replay_message(struct play *f, struct recorded *recorded)
+static void replay_message(struct replay_fixture *f, struct recorded *recorded)
 {
     struct buffer *message = &recorded->bytes;
     char from, to, opener;
@@ -159,15 +161,15 @@ static void replay_message(struct play *f, struct recorded *recorded)
 
     assert_int_equal(
         sscanf(recorded->title, "+%*d ms  %c -> %c on the link that %c opened", &from, &to, &opener), 3);
-    move(f, message, from - 'A');
+    rewrite_addresses(f, message, from - 'A');
     peer = (from - 'A' == f->node ? to : from) - 'A';
     if (to - 'A' == f->node)
-        tell(f, link_of(f, peer, opener == to), message);
-    else if (from - 'A' == f->node && !(f->is_member && message->data[TYPE_AT] <= MEET))
-        expect(f, link_of(f, peer, opener == from), recorded);
+        send_to_node(f, get_link(f, peer, opener == to), message);
+    else if (from - 'A' == f->node && !(f->is_member && message->data[TYPE_OFFSET] <= MEET))
+        expect_message(f, get_link(f, peer, opener == from), recorded);
 }
 
-static void replay(struct play *f, const char *name)
+static void replay(struct replay_fixture *f, const char *name)
 {
     struct recording recording = recording_read(name);
 
@@ -176,37 +178,37 @@ static void replay(struct play *f, const char *name)
     recording_fini(&recording);
 }
 
-/* Once the node answers a PING, it has handled all that came before. */
-static void settle(struct play *f)
+/* Uses a PING round trip on each peer's link to wait until the node has processed all earlier messages. */
+static void sync_with_node(struct replay_fixture *f)
 {
     char ping[HEADER_SIZE] = "DbuZ", pong[MESSAGE_MAX];
 
     ping[7] = (char)HEADER_SIZE;
-    ping[9] = 1; /* the version */
+    ping[9] = 1; /* protocol version */
     for (int i = 0; i < NODES; i++) {
-        if (f->peers[i].own_link == 0)
+        if (f->peers[i].connected_fd == 0)
             continue;
-        send_all(f->peers[i].own_link, ping, sizeof(ping));
-        read_message(f->peers[i].own_link, pong);
+        send_all(f->peers[i].connected_fd, ping, sizeof(ping));
+        read_message(f->peers[i].connected_fd, pong);
     }
 }
 
-static void a_node_answers_a_handshake_as_a_real_one(void **state)
+static void handshake_matches_real_disque(void **state)
 {
-    struct play f = {.world = *state, .node = 1};
+    struct replay_fixture f = {.daemon = *state, .node = 1};
 
     start_node(&f);
     replay(&f, "handshake");
-    assert_clean_shutdown(f.world, SIGTERM);
+    assert_clean_shutdown(f.daemon, SIGTERM);
 }
 
-static void a_node_answers_members_as_a_real_one(void **state)
+static void bus_replies_match_real_disque(void **state)
 {
     static const struct {
         const char *recording;
         char node;
-        const char *question;
-        const char *text; /* in the reply after the last message */
+        const char *command;
+        const char *text; /* substring expected in the reply after the replay */
     } rows[] = {
         {"addjob-ackjob", 'B', "INFO jobs", "registered_jobs:0\r\n"},
         {"addjob-ackjob", 'C', "INFO jobs", "registered_jobs:0\r\n"},
@@ -221,32 +223,32 @@ static void a_node_answers_members_as_a_real_one(void **state)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct play f = {.world = *state, .node = rows[i].node - 'A', .is_member = true};
+        struct replay_fixture f = {.daemon = *state, .node = rows[i].node - 'A', .is_member = true};
         char reply[4096];
         int client;
 
         start_node(&f);
         for (int peer = 0; peer < NODES; peer++)
             if (peer != f.node)
-                link_of(&f, peer, true);
+                get_link(&f, peer, true);
         replay(&f, rows[i].recording);
-        settle(&f);
-        client = new_client(f.world, 0);
-        say(client, rows[i].question);
+        sync_with_node(&f);
+        client = new_client(f.daemon, 0);
+        say(client, rows[i].command);
         say(client, "\r\nPING\r\n");
         read_until(client, "+PONG\r\n", reply, sizeof(reply));
         if (strstr(reply, rows[i].text) == NULL)
             fail_msg("%s: expected \"%s\" in %s", rows[i].recording, rows[i].text, reply);
-        assert_clean_shutdown(f.world, SIGTERM);
-        close_clients(f.world);
+        assert_clean_shutdown(f.daemon, SIGTERM);
+        close_clients(f.daemon);
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(a_node_answers_a_handshake_as_a_real_one),
-        DAEMON_TEST(a_node_answers_members_as_a_real_one),
+        DAEMON_TEST(handshake_matches_real_disque),
+        DAEMON_TEST(bus_replies_match_real_disque),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

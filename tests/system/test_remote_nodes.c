@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Nodes of several processes in one cluster. */
+/* Tests for clusters whose nodes run in separate processes. */
 #include "mockd/base/bytes.h"
 #include "tests/support/daemon.h"
 
@@ -14,10 +14,10 @@
 
 enum { SERVERS = 3, BUS_PORT_OFFSET = 10000 };
 
-/* Ten times as fast as real time, so that no test waits long for a timeout. */
+/* Runs the clock at ten times real time to shorten waits for timeouts. */
 #define OPTIONS "--port", own_ports(), "--bind", "127.0.0.1", "--control", "0", "--speed", "10"
 
-static int set_up(void **state)
+static int setup(void **state)
 {
     struct daemon_fixture **servers = calloc(SERVERS, sizeof(*servers));
     int rc = 0;
@@ -28,7 +28,7 @@ static int set_up(void **state)
     return rc;
 }
 
-static int tear_down(void **state)
+static int teardown(void **state)
 {
     struct daemon_fixture **servers = *state;
     int rc = 0;
@@ -39,16 +39,15 @@ static int tear_down(void **state)
     return rc;
 }
 
-/* Repeats the question until the reply contains the text. The test's own timeout ends a vain one. ADDJOB
- * needs that too: on a busy machine, nodes take a process that gets no time for dead, and refuse with NOREPL.
- */
-static void wait_until(struct daemon_fixture *server, const char *question, const char *text)
+/* Repeats `command` until the reply contains `text` or the test times out. ADDJOB also needs retries, because
+ * on a busy machine a stalled process can be marked as failed, which causes a NOREPL error. */
+static void wait_until(struct daemon_fixture *server, const char *command, const char *text)
 {
     int client = new_client(server, 0);
     char reply[8192] = "";
 
     while (strstr(reply, text) == NULL) {
-        say(client, question);
+        say(client, command);
         say(client, "\r\nPING\r\n");
         read_until(client, "+PONG\r\n", reply, sizeof(reply));
     }
@@ -72,49 +71,49 @@ static void start_cluster(struct daemon_fixture **servers, int count)
         wait_until(servers[i], "CLUSTER INFO", count == 3 ? "reachable_nodes:2" : "reachable_nodes:1");
 }
 
-static void assert_gets(struct daemon_fixture *server, const char *question, const char *text)
+static void assert_reply_contains(struct daemon_fixture *server, const char *command, const char *text)
 {
     char reply[1024];
     int client = new_client(server, 0);
 
-    say(client, question);
+    say(client, command);
     say(client, "\r\n");
     read_until(client, text, reply, sizeof(reply));
     assert_non_null(strstr(reply, text));
 }
 
-static void a_job_of_a_killed_process_is_queued_by_another(void **state)
+static void job_is_requeued_after_process_kill(void **state)
 {
     struct daemon_fixture **servers = *state;
 
     start_cluster(servers, 3);
     wait_until(servers[0], "ADDJOB q body 0 REPLICATE 3 RETRY 3", "+D-");
-    assert_gets(servers[0], "GETJOB FROM q", "body\r\n");
+    assert_reply_contains(servers[0], "GETJOB FROM q", "body\r\n");
     kill(servers[0]->pid, SIGKILL);
     waitpid(servers[0]->pid, NULL, 0);
     servers[0]->pid = 0;
-    assert_gets(servers[1], "GETJOB FROM q", "body\r\n");
+    assert_reply_contains(servers[1], "GETJOB FROM q", "body\r\n");
     wait_until(servers[2], "CLUSTER NODES", "fail");
     assert_clean_shutdown(servers[1], SIGTERM);
     assert_clean_shutdown(servers[2], SIGTERM);
 }
 
-static void a_node_has_the_address_at_which_it_was_met(void **state)
+static void node_learns_own_address_from_meet(void **state)
 {
     struct daemon_fixture **servers = *state;
-    char line[64], own[64];
+    char line[64], expected[64];
 
     START(servers[0], "--port", "0", "--bind", "127.0.0.1");
     START(servers[1], "--port", "0", "--bind", "127.0.0.1 127.0.0.2");
     snprintf(line, sizeof(line), "CLUSTER MEET 127.0.0.2 %d", servers[1]->ports[0]);
     assert_roundtrip(new_client(servers[0], 0), line, "+OK\r\n");
-    snprintf(own, sizeof(own), "127.0.0.2:%d myself", servers[1]->ports[0]);
-    wait_until(servers[1], "CLUSTER NODES", own);
+    snprintf(expected, sizeof(expected), "127.0.0.2:%d myself", servers[1]->ports[0]);
+    wait_until(servers[1], "CLUSTER NODES", expected);
     assert_clean_shutdown(servers[0], SIGTERM);
     assert_clean_shutdown(servers[1], SIGTERM);
 }
 
-static void an_acknowledged_job_is_deleted_in_all_processes(void **state)
+static void ack_deletes_job_in_all_processes(void **state)
 {
     struct daemon_fixture **servers = *state;
     char reply[128], line[128];
@@ -134,9 +133,9 @@ static void an_acknowledged_job_is_deleted_in_all_processes(void **state)
     assert_clean_shutdown(servers[1], SIGTERM);
 }
 
-/* It takes longer than the time after which an unanswered REPLJOB is repeated, but not so long that a PING
- * behind it is given up: so time passes as usual here. */
-static void a_long_job_reaches_another_process(void **state)
+/* Transferring this job takes longer than the REPLJOB retry interval. The test runs in real time so that a
+ * PING queued behind the job does not time out. */
+static void large_job_replicates_across_processes(void **state)
 {
     enum { SIZE = 16 << 20 };
     struct daemon_fixture **servers = *state;
@@ -161,7 +160,7 @@ static void a_long_job_reaches_another_process(void **state)
     assert_clean_shutdown(servers[1], SIGTERM);
 }
 
-static void processes_remember_each_other(void **state)
+static void membership_survives_restart(void **state)
 {
     struct daemon_fixture **servers = *state;
     char port[16];
@@ -180,7 +179,7 @@ static void processes_remember_each_other(void **state)
     assert_clean_shutdown(servers[1], SIGTERM);
 }
 
-static void a_node_that_is_down_is_refused_by_its_bus_too(void **state)
+static void crashed_node_refuses_bus_connections(void **state)
 {
     struct daemon_fixture *server = *(struct daemon_fixture **)*state;
     int control;
@@ -198,20 +197,20 @@ static void a_node_that_is_down_is_refused_by_its_bus_too(void **state)
     assert_clean_shutdown(server, SIGTERM);
 }
 
-static void a_crash_ends_connections_on_which_nothing_was_said(void **state)
+static void crash_closes_idle_bus_connections(void **state)
 {
     struct daemon_fixture *server = *(struct daemon_fixture **)*state;
-    int control, stranger;
+    int control, peer;
 
     START(server, OPTIONS);
     control = connect_port(server, server->control);
-    stranger = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
+    peer = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
     assert_roundtrip(control, "crash A", "+OK\r\n");
-    assert_end(stranger);
+    assert_end(peer);
     assert_clean_shutdown(server, SIGTERM);
 }
 
-static void there_need_not_be_a_bus(void **state)
+static void bus_can_be_disabled(void **state)
 {
     struct daemon_fixture *server = *(struct daemon_fixture **)*state;
 
@@ -220,21 +219,15 @@ static void there_need_not_be_a_bus(void **state)
     assert_clean_shutdown(server, SIGTERM);
 }
 
-/* ---- Strangers ---- */
-
-#define FOREIGN_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define REMOTE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        FOREIGN_TEST(a_job_of_a_killed_process_is_queued_by_another),
-        FOREIGN_TEST(a_node_has_the_address_at_which_it_was_met),
-        FOREIGN_TEST(an_acknowledged_job_is_deleted_in_all_processes),
-        FOREIGN_TEST(a_long_job_reaches_another_process),
-        FOREIGN_TEST(processes_remember_each_other),
-        FOREIGN_TEST(a_node_that_is_down_is_refused_by_its_bus_too),
-        FOREIGN_TEST(a_crash_ends_connections_on_which_nothing_was_said),
-        FOREIGN_TEST(there_need_not_be_a_bus),
+        REMOTE_TEST(job_is_requeued_after_process_kill), REMOTE_TEST(node_learns_own_address_from_meet),
+        REMOTE_TEST(ack_deletes_job_in_all_processes),   REMOTE_TEST(large_job_replicates_across_processes),
+        REMOTE_TEST(membership_survives_restart),        REMOTE_TEST(crashed_node_refuses_bus_connections),
+        REMOTE_TEST(crash_closes_idle_bus_connections),  REMOTE_TEST(bus_can_be_disabled),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

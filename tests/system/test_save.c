@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Sessions with a daemon, kept as a file and replayed. */
+/* Tests for saving daemon sessions as scenario files and replaying them. */
 #include "tests/support/daemon.h"
 
 #include <limits.h>
@@ -12,19 +12,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int start_recorded(struct daemon_fixture *world)
+static int start_recording(struct daemon_fixture *f)
 {
-    world->starts_in_dir = true;
-    START(world, "--nodes", "3", "--port", "0", "--control", "0");
-    return connect_port(world, world->control);
+    f->starts_in_dir = true;
+    START(f, "--nodes", "3", "--port", "0", "--control", "0");
+    return connect_port(f, f->control);
 }
 
-/* The answer is the full path. */
-static void save(struct daemon_fixture *world, int control, char *path, size_t size)
+/* Saves the session, writes the file's path to `path` and checks that the reply has the absolute path. */
+static void save_session(struct daemon_fixture *f, int control, char *path, size_t size)
 {
     char reply[PATH_MAX + 16], *full;
 
-    path_in(world, "session.scn", path, size);
+    path_in(f, "session.scn", path, size);
     say(control, "save session.scn\r\n");
     read_until(control, "session.scn\r\n", reply, sizeof(reply));
     full = realpath(path, NULL);
@@ -41,209 +41,209 @@ static void assert_replays(const char *path)
     assert_int_equal(system(command), 0);
 }
 
-static void assert_has(const char *path, const char *const *lines)
+static void assert_contains(const char *path, const char *const *lines)
 {
     char text[1 << 16];
 
     assert_true(read_file(path, text, sizeof(text)));
     for (; *lines != NULL; lines++)
         if (strstr(text, *lines) == NULL)
-            fail_msg("no `%s` in:\n%s", *lines, text);
+            fail_msg("expected `%s` in:\n%s", *lines, text);
 }
 
-#define ASSERT_HAS(path, ...) assert_has(path, (const char *const[]){__VA_ARGS__, NULL})
+#define ASSERT_CONTAINS(path, ...) assert_contains(path, (const char *const[]){__VA_ARGS__, NULL})
 
 static void pipelines_and_binary_bodies_are_replayed(void **state)
 {
     static const char job[] = "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$9\r\n\0\r\n\"$1\\\xff\n\r\n$1\r\n0\r\n";
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), client = new_client(world, 0);
-    char got[512], path[96];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), client = new_client(f, 0);
+    char reply[512], path[96];
 
     say(client, "ADDJOB p one 0\r\nADDJOB p two 0\r\nQLEN p\r\nPING\r\n");
-    read_until(client, "+PONG\r\n", got, sizeof(got));
+    read_until(client, "+PONG\r\n", reply, sizeof(reply));
     assert_int_equal(send(client, job, sizeof(job) - 1, 0), sizeof(job) - 1);
-    read_until(client, "\r\n", got, sizeof(got));
+    read_until(client, "\r\n", reply, sizeof(reply));
     say(client, "GETJOB COUNT 2 FROM q p\r\nPING\r\n");
     wait_for(client, POLLIN);
     assert_roundtrip(control, "expect A ADDJOB q _ 0", "+OK\r\n");
     assert_roundtrip(control, "expect A ADDJOB p '\"one\"' '0'", "+OK\r\n");
     assert_roundtrip(control, "expect A ADDJOB q ... x0", "+OK\r\n");
     say(client, "GETJOB \"\r\n");
-    read_until(client, NULL, got, sizeof(got));
-    save(world, control, path, sizeof(path));
+    read_until(client, NULL, reply, sizeof(reply));
+    save_session(f, control, path, sizeof(path));
 
-    ASSERT_HAS(path, "\nA.1> ADDJOB p one 0\n  $job1\nA.1> ADDJOB p two 0\n  $job2\nA.1> QLEN p\n  2\n",
-               "\nA.1> ADDJOB q \"\\x00\\r\\n\\\"$1\\\\\\xff\\n\" 0\n  $job3\n",
-               "[[\"q\", $job3, \"\\x00\\r\\n\\\"$1\\\\\\xff\\n\"], [\"p\", $job1, \"one\"]]");
+    ASSERT_CONTAINS(path, "\nA.1> ADDJOB p one 0\n  $job1\nA.1> ADDJOB p two 0\n  $job2\nA.1> QLEN p\n  2\n",
+                    "\nA.1> ADDJOB q \"\\x00\\r\\n\\\"$1\\\\\\xff\\n\" 0\n  $job3\n",
+                    "[[\"q\", $job3, \"\\x00\\r\\n\\\"$1\\\\\\xff\\n\"], [\"p\", $job1, \"one\"]]");
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* The node has the second request before other nodes have answered the first. */
-static void a_pipeline_is_replayed_when_messages_take_no_time(void **state)
+/* The node receives the second request before the other nodes have responded to the first. */
+static void pipeline_replays_with_zero_link_delay(void **state)
 {
-    struct daemon_fixture *world = *state;
-    char got[64], path[96];
+    struct daemon_fixture *f = *state;
+    char reply[64], path[96];
     int client, producer;
 
-    START(world, "--nodes", "3", "--port", "0", "--clock", "auto", "--record",
-          path_in(world, "session.scn", path, sizeof(path)));
-    client = new_client(world, 0);
-    producer = new_client(world, 1);
+    START(f, "--nodes", "3", "--port", "0", "--clock", "auto", "--record",
+          path_in(f, "session.scn", path, sizeof(path)));
+    client = new_client(f, 0);
+    producer = new_client(f, 1);
     say(producer, "ADDJOB q one 0 REPLICATE 1\r\n");
-    read_until(producer, "\r\n", got, sizeof(got));
+    read_until(producer, "\r\n", reply, sizeof(reply));
     say(client, "GETJOB NOHANG FROM q\r\nQLEN q\r\n");
     assert_reply(client, "*-1\r\n");
-    read_until(client, "\r\n", got, sizeof(got));
-    assert_clean_shutdown(world, SIGTERM);
+    read_until(client, "\r\n", reply, sizeof(reply));
+    assert_clean_shutdown(f, SIGTERM);
 
     assert_replays(path);
 }
 
-static void blocked_clients_and_those_that_leave_are_replayed(void **state)
+static void blocked_and_disconnected_clients_are_replayed(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), producer = new_client(world, 0), consumer = new_client(world, 0);
-    char got[512], path[96];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), producer = new_client(f, 0), consumer = new_client(f, 0);
+    char reply[512], path[96];
 
     say(consumer, "GETJOB FROM q\r\n");
     assert_roundtrip(control, "expect A GETJOB within 10s", "+OK\r\n");
-    say(new_client(world, 0), "GETJOB FROM q\r\n");
+    say(new_client(f, 0), "GETJOB FROM q\r\n");
     assert_roundtrip(control, "expect A GETJOB within 10s", "+OK\r\n");
-    shutdown(world->clients[world->client_count - 1], SHUT_RDWR);
-    assert_end(world->clients[world->client_count - 1]);
+    shutdown(f->clients[f->client_count - 1], SHUT_RDWR);
+    assert_end(f->clients[f->client_count - 1]);
     say(producer, "ADDJOB q one 0 RETRY 1\r\n");
-    read_until(producer, "\r\n", got, sizeof(got));
-    read_until(consumer, "one\r\n", got, sizeof(got));
-    say(consumer, "GETJOB FROM q\r\n"); /* after a second the job comes again */
-    read_until(consumer, "one\r\n", got, sizeof(got));
+    read_until(producer, "\r\n", reply, sizeof(reply));
+    read_until(consumer, "one\r\n", reply, sizeof(reply));
+    say(consumer, "GETJOB FROM q\r\n"); /* the job is redelivered after one second */
+    read_until(consumer, "one\r\n", reply, sizeof(reply));
     say(consumer, "GETJOB FROM q\r\n");
     assert_roundtrip(control, "expect A GETJOB x2 within 10s", "+OK\r\n");
-    save(world, control, path, sizeof(path));
+    save_session(f, control, path, sizeof(path));
 
-    ASSERT_HAS(path, "\nA.2> GETJOB FROM q\n  later\n", "\nA.3 close\n",
-               "\nA.2<\n  [[\"q\", $job1, \"one\"]]\n");
+    ASSERT_CONTAINS(path, "\nA.2> GETJOB FROM q\n  later\n", "\nA.3 close\n",
+                    "\nA.2<\n  [[\"q\", $job1, \"one\"]]\n");
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 static void faults_are_replayed(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), client = new_client(world, 0);
-    char got[512], path[96];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), client = new_client(f, 0);
+    char reply[512], path[96];
 
     assert_roundtrip(control, "fault A on PING : delay 30ms", "+OK\r\n");
     assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_roundtrip(control, "fault A on GETJOB : error '-LEAVING try another'", "+OK\r\n");
     assert_roundtrip(client, "GETJOB FROM q", "-LEAVING try another\r\n");
     say(client, "ADDJOB q one 0 RETRY 1\r\n");
-    read_until(client, "\r\n", got, sizeof(got));
+    read_until(client, "\r\n", reply, sizeof(reply));
     assert_roundtrip(control, "fault A on QLEN : truncate 1", "+OK\r\n");
     say(client, "QLEN q\r\n");
-    read_until(client, NULL, got, sizeof(got));
-    assert_roundtrip(control, "fault A on HELLO : close", "+OK\r\n"); /* is not used */
+    read_until(client, NULL, reply, sizeof(reply));
+    assert_roundtrip(control, "fault A on HELLO : close", "+OK\r\n"); /* this fault never triggers */
     assert_roundtrip(control, "crash A", "+OK\r\n");
-    client = new_client(world, 1);
+    client = new_client(f, 1);
     say(client, "GETJOB FROM q\r\n");
-    read_until(client, "one\r\n", got, sizeof(got));
-    save(world, control, path, sizeof(path));
+    read_until(client, "one\r\n", reply, sizeof(reply));
+    save_session(f, control, path, sizeof(path));
 
-    ASSERT_HAS(path, "\nfault A on GETJOB : error \"-LEAVING try another\"\n",
-               "\nA.1> GETJOB FROM q\n  -LEAVING try another\n", "\nA.1> QLEN q\n  closed\n", "\ncrash A\n",
-               "\nB.1> GETJOB FROM q\n  [[\"q\", $job1, \"one\"]]\n");
+    ASSERT_CONTAINS(path, "\nfault A on GETJOB : error \"-LEAVING try another\"\n",
+                    "\nA.1> GETJOB FROM q\n  -LEAVING try another\n", "\nA.1> QLEN q\n  closed\n",
+                    "\ncrash A\n", "\nB.1> GETJOB FROM q\n  [[\"q\", $job1, \"one\"]]\n");
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_settle_that_fails_is_replayed(void **state)
+static void failed_settle_is_replayed(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), client = new_client(world, 0);
-    char path[96], got[64];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), client = new_client(f, 0);
+    char path[96], reply[64];
 
     say(client, "ADDJOB q one 0\r\n");
-    read_until(client, "\r\n", got, sizeof(got));
+    read_until(client, "\r\n", reply, sizeof(reply));
     assert_roundtrip(control, "partition A | B C", "+OK\r\n");
     assert_roundtrip(control, "crash B", "+OK\r\n");
     assert_roundtrip(control, "freeze C", "+OK\r\n");
     assert_roundtrip(control, "skew A +9s", "+OK\r\n");
     assert_error(control, "settle within 0s", "FAILED", "");
-    assert_roundtrip(new_client(world, 1), "QLEN q", ":0\r\n");
-    assert_roundtrip(new_client(world, 2), "QLEN q", ":0\r\n");
-    save(world, control, path, sizeof(path));
+    assert_roundtrip(new_client(f, 1), "QLEN q", ":0\r\n");
+    assert_roundtrip(new_client(f, 2), "QLEN q", ":0\r\n");
+    save_session(f, control, path, sizeof(path));
 
-    ASSERT_HAS(path, "\nheal\nskew A +0s\nrestart B\nthaw C\n# This step failed: ");
+    ASSERT_CONTAINS(path, "\nheal\nskew A +0s\nrestart B\nthaw C\n# This step failed: ");
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* `chaos` also tries to crash a node that is down. That is no step of the scenario. */
-static void a_recording_has_what_chaos_did(void **state)
+/* `chaos` may try to crash a node that is already down. Such attempts must not appear in the recording. */
+static void recording_includes_chaos_faults(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96], text[1 << 16];
     int control;
 
-    world->starts_in_dir = true;
-    START(world, "--port", "0", "--control", "0", "--clock", "auto");
-    control = connect_port(world, world->control);
+    f->starts_in_dir = true;
+    START(f, "--port", "0", "--control", "0", "--clock", "auto");
+    control = connect_port(f, f->control);
     assert_roundtrip(control, "chaos for 10s crash=1/100ms duration=1s", "+OK\r\n");
     assert_roundtrip(control, "settle", "+OK\r\n");
-    save(world, control, path, sizeof(path));
+    save_session(f, control, path, sizeof(path));
 
-    ASSERT_HAS(path, "\ncrash A\n", "\nrestart A\n");
+    ASSERT_CONTAINS(path, "\ncrash A\n", "\nrestart A\n");
     assert_true(read_file(path, text, sizeof(text)));
     assert_null(strstr(text, "failed"));
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void the_configuration_may_have_the_port(void **state)
+static void config_reply_with_port_is_replayed(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), client = new_client(world, 0);
-    char path[96], got[4096];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), client = new_client(f, 0);
+    char path[96], reply[4096];
 
     say(client, "CONFIG GET p*\r\nPING\r\n");
-    read_until(client, "+PONG\r\n", got, sizeof(got));
-    save(world, control, path, sizeof(path));
+    read_until(client, "+PONG\r\n", reply, sizeof(reply));
+    save_session(f, control, path, sizeof(path));
 
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_job_may_contain_the_port_of_a_node(void **state)
+static void job_containing_node_port_is_replayed(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), client = new_client(world, 0);
-    char line[128], path[96], got[4096];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), client = new_client(f, 0);
+    char line[128], path[96], reply[4096];
 
-    snprintf(line, sizeof(line), "ADDJOB q %d 0\r\nGETJOB FROM q\r\nPING\r\n", world->ports[1]);
+    snprintf(line, sizeof(line), "ADDJOB q %d 0\r\nGETJOB FROM q\r\nPING\r\n", f->ports[1]);
     say(client, line);
-    read_until(client, "+PONG\r\n", got, sizeof(got));
-    save(world, control, path, sizeof(path));
+    read_until(client, "+PONG\r\n", reply, sizeof(reply));
+    save_session(f, control, path, sizeof(path));
 
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_long_recording_says_what_is_missing(void **state)
+static void truncated_recording_reports_omissions(void **state)
 {
     enum { JOBS = 300, BODY = 60000 };
     static char line[BODY + 64];
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), client = new_client(world, 0), size;
-    char got[512], path[96], text[200];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), client = new_client(f, 0), size;
+    char reply[512], path[96], text[200];
     FILE *file;
 
     size = snprintf(line, sizeof(line), "ADDJOB q %0*d 0 REPLICATE 1\r\n", BODY, 0);
     for (int i = 0; i < JOBS; i++) {
         assert_int_equal(send(client, line, (size_t)size, 0), size);
-        read_until(client, "\r\n", got, sizeof(got));
+        read_until(client, "\r\n", reply, sizeof(reply));
     }
-    save(world, control, path, sizeof(path));
+    save_session(f, control, path, sizeof(path));
 
     file = fopen(path, "r");
     assert_non_null(file);
@@ -255,19 +255,19 @@ static void a_long_recording_says_what_is_missing(void **state)
     assert_memory_equal(text, "# Missing: the first ", 21);
     assert_in_range(atoi(text + 21), 1, JOBS / 10);
     assert_replays(path);
-    assert_roundtrip(control, "requests", "*-1\r\n"); /* a part of them would mislead */
-    assert_clean_shutdown(world, SIGTERM);
+    assert_roundtrip(control, "requests", "*-1\r\n"); /* nil, because a partial list would be misleading */
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void only_older_recordings_are_replaced(void **state)
+static void save_overwrites_only_recordings(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world);
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f);
     char path[96], text[512];
     FILE *file;
 
-    save(world, control, path, sizeof(path));
-    save(world, control, path, sizeof(path));
+    save_session(f, control, path, sizeof(path));
+    save_session(f, control, path, sizeof(path));
     assert_error(control, "save no/such/x.scn", "ERR", "no/such/x.scn: No such file");
     file = fopen(path, "w");
     assert_non_null(file);
@@ -277,27 +277,27 @@ static void only_older_recordings_are_replaced(void **state)
 
     assert_true(read_file(path, text, sizeof(text)));
     assert_string_equal(text, "# My own scenario\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void read_only_files_stay(void **state)
+static void save_preserves_read_only_file(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world);
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f);
     char path[96], before[512], after[512];
 
-    save(world, control, path, sizeof(path));
+    save_session(f, control, path, sizeof(path));
     assert_true(read_file(path, before, sizeof(before)));
     assert_int_equal(chmod(path, 0444), 0);
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_error(control, "save session.scn", "ERR", "read-only");
 
     assert_true(read_file(path, after, sizeof(after)));
     assert_string_equal(after, before);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void write_own(const char *path)
+static void write_unrelated_file(const char *path)
 {
     FILE *file = fopen(path, "w");
 
@@ -306,41 +306,42 @@ static void write_own(const char *path)
     fclose(file);
 }
 
-/* Whoever reaches the control port could otherwise have a shell run what a job contains. */
-static void the_control_port_writes_scenarios_below_its_folder_only(void **state)
+/* Without this restriction, anyone with access to the control port could write a job body to a shell startup
+ * file and have it executed. */
+static void save_is_confined_to_working_directory(void **state)
 {
-    static const char *const refused[] = {"save .profile", "save x.txt",           "save ../x.scn",
-                                          "save .scn",     "save sub/../../x.scn", "save /tmp/mockd-x.scn"};
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world);
+    static const char *const rejected[] = {"save .profile", "save x.txt",           "save ../x.scn",
+                                           "save .scn",     "save sub/../../x.scn", "save /tmp/mockd-x.scn"};
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f);
     char path[96], reply[256];
 
-    assert_int_equal(mkdir(path_in(world, "sub", path, sizeof(path)), 0700), 0);
-    for (size_t i = 0; i < ARRAY_LEN(refused); i++)
-        assert_error(control, refused[i], "ERR", "working directory");
-    snprintf(reply, sizeof(reply), "save %s\r\n", path_in(world, "sub/x.scn", path, sizeof(path)));
+    assert_int_equal(mkdir(path_in(f, "sub", path, sizeof(path)), 0700), 0);
+    for (size_t i = 0; i < ARRAY_LEN(rejected); i++)
+        assert_error(control, rejected[i], "ERR", "working directory");
+    snprintf(reply, sizeof(reply), "save %s\r\n", path_in(f, "sub/x.scn", path, sizeof(path)));
     say(control, reply);
     read_until(control, "/sub/x.scn\r\n", reply, sizeof(reply));
     say(control, "save sub/x.scn\r\n");
     read_until(control, "/sub/x.scn\r\n", reply, sizeof(reply));
-    ASSERT_HAS(path_in(world, "sub/x.scn", path, sizeof(path)), "cluster 3 seed=1");
-    assert_clean_shutdown(world, SIGTERM);
+    ASSERT_CONTAINS(path_in(f, "sub/x.scn", path, sizeof(path)), "cluster 3 seed=1");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_recording_has_names_in_place_of_passwords(void **state)
+static void recording_redacts_passwords(void **state)
 {
-    struct daemon_fixture *world = *state;
-    int control = start_recorded(world), client;
-    char path[96], text[4096], got[512];
+    struct daemon_fixture *f = *state;
+    int control = start_recording(f), client;
+    char path[96], text[4096], reply[512];
 
     assert_roundtrip(control, "new 1 config.requirepass=sesame", "+OK\r\n");
-    client = new_client(world, 0);
+    client = new_client(f, 0);
     assert_roundtrip(client, "AUTH wrong-word", "-ERR invalid password\r\n");
     assert_roundtrip(client, "AUTH sesame", "+OK\r\n");
     assert_roundtrip(control, "expect A AUTH sesame x1 within 5s", "+OK\r\n");
     assert_roundtrip(client, "CONFIG SET requirepass \"se,s]\\\"ame\"", "+OK\r\n");
     say(client, "CONFIG GET requirepass\r\n");
-    read_until(client, "ame\r\n", got, sizeof(got));
+    read_until(client, "ame\r\n", reply, sizeof(reply));
     assert_roundtrip(client, "AUTH sesame", "-ERR invalid password\r\n");
     assert_error(client, "AUTH user sesame", "ERR", "number of arguments");
     assert_error(client, "HELLO 3 AUTH user sesame", "ERR", "number of arguments");
@@ -353,113 +354,112 @@ static void a_recording_has_names_in_place_of_passwords(void **state)
     assert_error(control, "expect A AUTH other-word-", "FAILED", "got x0");
     say(client, "*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$11\r\nrequirepass\r\n$0\r\n\r\n");
     assert_reply(client, "+OK\r\n");
-    save(world, control, path, sizeof(path));
+    save_session(f, control, path, sizeof(path));
 
-    ASSERT_HAS(path, " config.requirepass=password1\n", "\nA.1> AUTH password2\n  -ERR invalid password\n",
-               "\nA.1> AUTH password1\n  +OK\n", "\nA.1> CONFIG SET requirepass password3\n",
-               "\nA.1> CONFIG SET requirepass \"\"\n",
-               "\n# expect A AUTH (arguments omitted: may contain passwords)\n");
+    ASSERT_CONTAINS(path, " config.requirepass=password1\n",
+                    "\nA.1> AUTH password2\n  -ERR invalid password\n", "\nA.1> AUTH password1\n  +OK\n",
+                    "\nA.1> CONFIG SET requirepass password3\n", "\nA.1> CONFIG SET requirepass \"\"\n",
+                    "\n# expect A AUTH (arguments omitted: may contain passwords)\n");
     assert_true(read_file(path, text, sizeof(text)));
     assert_null(strstr(text, "ame"));
     assert_null(strstr(text, "word-"));
     assert_replays(path);
-    assert_clean_shutdown(world, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void record_writes_the_file_at_the_end(void **state)
+static void record_option_writes_file_on_exit(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96], err[512];
 
-    START(world, "--port", "0", "--record", path_in(world, "session.scn", path, sizeof(path)));
-    assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(world, SIGTERM);
-    ASSERT_HAS(path, "\nA.1> PING\n  +PONG\n");
+    START(f, "--port", "0", "--record", path_in(f, "session.scn", path, sizeof(path)));
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
+    ASSERT_CONTAINS(path, "\nA.1> PING\n  +PONG\n");
     assert_replays(path);
 
-    start_process(world, (const char *const[]){"--port", "0", "--record", "/no/such/folder/x.scn", NULL});
-    assert_int_equal(end_of(world, err, sizeof(err)), 1);
+    start_process(f, (const char *const[]){"--port", "0", "--record", "/no/such/folder/x.scn", NULL});
+    assert_int_equal(end_of(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "--record: cannot save /no/such/folder/x.scn: No such file"));
 }
 
-static void the_last_recording_stays_until_there_is_another(void **state)
+static void unused_cluster_keeps_previous_recording(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char path[96];
 
     for (int i = 0; i < 2; i++) {
-        START(world, "--port", "0", "--record", path_in(world, "session.scn", path, sizeof(path)));
+        START(f, "--port", "0", "--record", path_in(f, "session.scn", path, sizeof(path)));
         if (i == 0)
-            assert_roundtrip(new_client(world, 0), "PING", "+PONG\r\n");
+            assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
         if (i == 0)
-            assert_clean_shutdown(world, SIGTERM);
+            assert_clean_shutdown(f, SIGTERM);
     }
-    ASSERT_HAS(path, "\nA.1> PING\n  +PONG\n");
-    assert_clean_shutdown(world, SIGTERM);
-    ASSERT_HAS(path, "\nA.1> PING\n  +PONG\n"); /* nobody has used the second cluster */
+    ASSERT_CONTAINS(path, "\nA.1> PING\n  +PONG\n");
+    assert_clean_shutdown(f, SIGTERM);
+    ASSERT_CONTAINS(
+        path, "\nA.1> PING\n  +PONG\n"); /* not overwritten, because the second cluster was never used */
 }
 
-static void record_writes_a_file_for_each_cluster(void **state)
+static void record_option_writes_file_per_cluster(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char first[96], second[96], third[96], text[512];
     int control;
 
-    START(world, "--port", "0", "--control", "0", "--record",
-          path_in(world, "session.scn", first, sizeof(first)));
-    control = connect_port(world, world->control);
-    assert_roundtrip(new_client(world, 0), "QLEN one", ":0\r\n");
+    START(f, "--port", "0", "--control", "0", "--record", path_in(f, "session.scn", first, sizeof(first)));
+    control = connect_port(f, f->control);
+    assert_roundtrip(new_client(f, 0), "QLEN one", ":0\r\n");
     assert_roundtrip(control, "new", "+OK\r\n");
-    assert_roundtrip(new_client(world, 0), "QLEN two", ":0\r\n");
-    write_own(path_in(world, "session.2.scn", second, sizeof(second)));
+    assert_roundtrip(new_client(f, 0), "QLEN two", ":0\r\n");
+    write_unrelated_file(path_in(f, "session.2.scn", second, sizeof(second)));
     assert_error(control, "new", "ERR", "session.2.scn: file exists");
     assert_int_equal(unlink(second), 0);
     assert_roundtrip(control, "new", "+OK\r\n");
-    assert_roundtrip(new_client(world, 0), "QLEN three", ":0\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_roundtrip(new_client(f, 0), "QLEN three", ":0\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 
-    ASSERT_HAS(first, "\nA.1> QLEN one\n");
-    ASSERT_HAS(second, "\nA.1> QLEN two\n");
-    ASSERT_HAS(path_in(world, "session.3.scn", third, sizeof(third)), "\nA.1> QLEN three\n");
+    ASSERT_CONTAINS(first, "\nA.1> QLEN one\n");
+    ASSERT_CONTAINS(second, "\nA.1> QLEN two\n");
+    ASSERT_CONTAINS(path_in(f, "session.3.scn", third, sizeof(third)), "\nA.1> QLEN three\n");
     assert_true(read_file(first, text, sizeof(text)));
     assert_null(strstr(text, "QLEN two"));
 }
 
-static void the_number_of_a_recording_is_in_the_name_of_the_file(void **state)
+static void recording_number_ignores_dot_in_directory(void **state)
 {
-    struct daemon_fixture *world = *state;
+    struct daemon_fixture *f = *state;
     char dir[96], first[96], second[96];
 
-    assert_int_equal(mkdir(path_in(world, "runs.d", dir, sizeof(dir)), 0700), 0);
-    START(world, "--port", "0", "--control", "0", "--record",
-          path_in(world, "runs.d/session", first, sizeof(first)));
-    assert_roundtrip(connect_port(world, world->control), "new", "+OK\r\n");
-    assert_roundtrip(new_client(world, 0), "QLEN two", ":0\r\n");
-    assert_clean_shutdown(world, SIGTERM);
+    assert_int_equal(mkdir(path_in(f, "runs.d", dir, sizeof(dir)), 0700), 0);
+    START(f, "--port", "0", "--control", "0", "--record", path_in(f, "runs.d/session", first, sizeof(first)));
+    assert_roundtrip(connect_port(f, f->control), "new", "+OK\r\n");
+    assert_roundtrip(new_client(f, 0), "QLEN two", ":0\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 
-    ASSERT_HAS(path_in(world, "runs.d/session.2", second, sizeof(second)), "\nA.1> QLEN two\n");
+    ASSERT_CONTAINS(path_in(f, "runs.d/session.2", second, sizeof(second)), "\nA.1> QLEN two\n");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         DAEMON_TEST(pipelines_and_binary_bodies_are_replayed),
-        DAEMON_TEST(a_pipeline_is_replayed_when_messages_take_no_time),
-        DAEMON_TEST(blocked_clients_and_those_that_leave_are_replayed),
+        DAEMON_TEST(pipeline_replays_with_zero_link_delay),
+        DAEMON_TEST(blocked_and_disconnected_clients_are_replayed),
         DAEMON_TEST(faults_are_replayed),
-        DAEMON_TEST(a_settle_that_fails_is_replayed),
-        DAEMON_TEST(a_recording_has_what_chaos_did),
-        DAEMON_TEST(the_configuration_may_have_the_port),
-        DAEMON_TEST(a_job_may_contain_the_port_of_a_node),
-        DAEMON_TEST(a_long_recording_says_what_is_missing),
-        DAEMON_TEST(only_older_recordings_are_replaced),
-        DAEMON_TEST(the_control_port_writes_scenarios_below_its_folder_only),
-        DAEMON_TEST(read_only_files_stay),
-        DAEMON_TEST(a_recording_has_names_in_place_of_passwords),
-        DAEMON_TEST(record_writes_the_file_at_the_end),
-        DAEMON_TEST(the_last_recording_stays_until_there_is_another),
-        DAEMON_TEST(record_writes_a_file_for_each_cluster),
-        DAEMON_TEST(the_number_of_a_recording_is_in_the_name_of_the_file),
+        DAEMON_TEST(failed_settle_is_replayed),
+        DAEMON_TEST(recording_includes_chaos_faults),
+        DAEMON_TEST(config_reply_with_port_is_replayed),
+        DAEMON_TEST(job_containing_node_port_is_replayed),
+        DAEMON_TEST(truncated_recording_reports_omissions),
+        DAEMON_TEST(save_overwrites_only_recordings),
+        DAEMON_TEST(save_is_confined_to_working_directory),
+        DAEMON_TEST(save_preserves_read_only_file),
+        DAEMON_TEST(recording_redacts_passwords),
+        DAEMON_TEST(record_option_writes_file_on_exit),
+        DAEMON_TEST(unused_cluster_keeps_previous_recording),
+        DAEMON_TEST(record_option_writes_file_per_cluster),
+        DAEMON_TEST(recording_number_ignores_dot_in_directory),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

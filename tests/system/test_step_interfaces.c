@@ -9,7 +9,7 @@
 
 #include <event2/event.h>
 
-/* A verdict is one of these, or the 1-based line number of the step that failed. */
+/* The result of a script is one of these values, or the 1-based line number of the step that failed. */
 enum { PASSES = 0, UNFINISHED = -1 };
 
 static const struct {
@@ -17,7 +17,7 @@ static const struct {
     const char *script;
     int verdict;
 } cases[] = {
-    /* drain */
+    /* The drain step */
     {3, "produce B queue=q count=10 every=10ms\nconsume A queue=q count=10\ndrain q", PASSES},
     {1, "produce p = A queue=q count=9 every=1s\nconsume A queue=q count=9\nwait 10ms\ndrain\nhits p 9",
      PASSES},
@@ -29,11 +29,11 @@ static const struct {
      "p",
      PASSES},
     {1, "produce A queue=q\ndrain r", 2},
-    /* A step sees everything that the previous step caused at the same instant. */
+    /* A step observes all effects of the previous step, even if no time has passed. */
     {1, "produce p = A queue=q\nhits p 1", PASSES},
     {1, "produce A queue=q\nexpect A ADDJOB", PASSES},
     {1, "after 0s crash A", PASSES},
-    /* The end-of-run check */
+    /* The end-of-run check for unfinished faults, clients and scheduled steps */
     {1, "fault A on ADDJOB : close", UNFINISHED},
     {1, "fault A on ADDJOB optional : close", PASSES},
     {1, "produce A queue=q count=2 every=1s", UNFINISHED},
@@ -70,7 +70,7 @@ static int run_scn(const struct mockd_options *options, const char *script)
     return verdict;
 }
 
-static int verdict_of(int step_rc, int line, int free_rc)
+static int verdict_from_status(int step_rc, int line, int free_rc)
 {
     assert_true(step_rc == 0 || step_rc == MOCKD_FAILED);
     return step_rc != 0 ? line : free_rc != 0 ? UNFINISHED : PASSES;
@@ -81,7 +81,7 @@ static int run_mockd_step(const struct mockd_options *options, const char *scrip
     struct mockd *cluster = mockd_new(options);
     int rc = mockd_step(cluster, script), line = mockd_last_line(cluster);
 
-    return verdict_of(rc, line, mockd_free(cluster));
+    return verdict_from_status(rc, line, mockd_free(cluster));
 }
 
 static int run_server(const struct mockd_serve_options *options, const char *script)
@@ -92,7 +92,7 @@ static int run_server(const struct mockd_serve_options *options, const char *scr
 
     assert_non_null(server);
     rc = mockd_server_step(server, script, &outcome);
-    return verdict_of(rc, outcome.line, mockd_server_free(server));
+    return verdict_from_status(rc, outcome.line, mockd_server_free(server));
 }
 
 static int run_server_in_loop(const struct mockd_options *options, const char *script)
@@ -113,8 +113,9 @@ static int run_server_on_thread(const struct mockd_options *options, const char 
     return run_server(&serve, script);
 }
 
-/* Sends one request to the control port and returns true unless it fails. Real time is simulated. */
-static bool control_accepts(struct loop *loop, struct mockd_conn *conn, struct bytes line)
+/* Sends one request to the control port and runs the loop on a simulated clock until the reply arrives.
+ * Returns false if the reply is an error. */
+static bool run_control_step(struct loop *loop, struct mockd_conn *conn, struct bytes line)
 {
     int64_t real_us = loop->real_us;
     char reply[1000] = "";
@@ -146,9 +147,9 @@ static int run_control_port(const struct mockd_options *options, const char *scr
     control = control_new(cluster, &served.options, &host);
     conn = control_connect(control);
     for (int line = 1; rest.size > 0 && verdict == PASSES; line++)
-        if (!control_accepts(served.loop, conn, bytes_cut(&rest, '\n')))
+        if (!run_control_step(served.loop, conn, bytes_cut(&rest, '\n')))
             verdict = line;
-    if (verdict == PASSES && !control_accepts(served.loop, conn, bytes_of("check finished")))
+    if (verdict == PASSES && !run_control_step(served.loop, conn, bytes_of("check finished")))
         verdict = UNFINISHED;
     mockd_close(conn);
     control_free(control);

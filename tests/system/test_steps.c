@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What the scenarios have to meet, all of them together. Runs in the source folder. */
+/* Checks that the scenarios have titles and cover every kind of step. Run from the source directory. */
 #include "mockd/mockd.h"
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/scenario.h"
@@ -11,7 +11,7 @@
 
 enum { KINDS_MAX = 100 };
 
-static void note_step(const struct step *step, bool *is_used)
+static void mark_step_used(const struct step *step, bool *is_used)
 {
     const char *usage;
 
@@ -20,7 +20,7 @@ static void note_step(const struct step *step, bool *is_used)
                                                 : strncmp(step->source.data, usage, strcspn(usage, " ")) == 0;
 }
 
-static void note_steps(const char *path, bool *is_used)
+static void mark_scenario_steps(const char *path, bool *is_used)
 {
     struct scenario *scenario = load_scenario(path);
 
@@ -29,29 +29,29 @@ static void note_steps(const char *path, bool *is_used)
     if (scenario->title.size == 0)
         fail_msg("%s has no title", path);
     for (size_t i = 0; i < scenario->step_count; i++)
-        note_step(&scenario->steps[i], is_used);
+        mark_step_used(&scenario->steps[i], is_used);
     scenario_free(scenario);
 }
 
-static void every_step_is_used_by_a_scenario(void **state)
+static void scenarios_cover_every_step(void **state)
 {
     struct files files = {0};
     bool is_used[KINDS_MAX] = {0};
 
     assert_int_equal(files_add(&files, "scenarios"), 0);
     for (size_t i = 0; i < files.count; i++)
-        note_steps(files.paths[i], is_used);
+        mark_scenario_steps(files.paths[i], is_used);
     files_fini(&files);
 
     for (int i = 0; line_usage(i) != NULL; i++)
         if (!is_used[i])
-            fail_msg("no scenario has a step like: %s", line_usage(i));
+            fail_msg("no scenario uses this step: %s", line_usage(i));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_step_is_used_by_a_scenario),
+        cmocka_unit_test(scenarios_cover_every_step),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

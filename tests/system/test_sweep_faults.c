@@ -3,7 +3,7 @@
 #include "scenarios/scn/sweep/fault.h"
 #include "tests/support/test.h"
 
-static void assert_explained(const char *path, unsigned where)
+static void assert_faults_documented(const char *path, unsigned where)
 {
     struct buffer text = {0};
 
@@ -14,23 +14,23 @@ static void assert_explained(const char *path, unsigned where)
 
         buffer_printf(&row, "\n| `%s` | %s", kind->name, kind->what);
         if ((kind->where & where) != 0 && strstr(text.data, row.data) == NULL)
-            fail_msg("%s lacks this row: %s", path, row.data);
+            fail_msg("%s is missing this table row: %s", path, row.data);
         buffer_fini(&row);
     }
     buffer_fini(&text);
 }
 
-/* Reports and --help have these sentences from the table in fault.c. */
-static void the_documentation_explains_each_fault_as_reports_do(void **state)
+/* The documentation must match the fault descriptions in fault.c, which reports and --help also use. */
+static void docs_match_fault_descriptions(void **state)
 {
-    assert_explained("docs/sweep.md", CLUSTER);
-    assert_explained("docs/sweep-redis.md", REAL_SERVER);
+    assert_faults_documented("docs/sweep.md", CLUSTER);
+    assert_faults_documented("docs/sweep-redis.md", REAL_SERVER);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_documentation_explains_each_fault_as_reports_do),
+        cmocka_unit_test(docs_match_fault_descriptions),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

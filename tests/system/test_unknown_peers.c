@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What strangers can do at the port of the cluster bus: lie, fill the memory, never read. */
+/* Tests how the cluster bus handles unknown peers that spoof IDs, send oversized messages or disconnect. */
 #include "mockd/base/bytes.h"
 #include "tests/support/daemon.h"
 
@@ -11,15 +11,15 @@
 
 enum { BUS_PORT_OFFSET = 10000 };
 
-/* Ten times as fast as real time, so that no test waits long for a timeout. */
+/* Runs the clock at ten times real time to shorten waits for timeouts. */
 #define OPTIONS "--port", "0", "--bind", "127.0.0.1", "--control", "0", "--speed", "10"
 
-/* The start of a message of this size. */
-static void write_start(char start[8], uint32_t size)
+/* Writes the first 8 bytes of a bus message, which contain the signature and the total size. */
+static void write_prefix(char prefix[8], uint32_t size)
 {
-    memcpy(start, "DbuZ", 4);
+    memcpy(prefix, "DbuZ", 4);
     for (int i = 0; i < 4; i++)
-        start[4 + i] = (char)(size >> (24 - 8 * i));
+        prefix[4 + i] = (char)(size >> (24 - 8 * i));
 }
 
 enum { HEADER_SIZE = 144, PING = 0, PONG = 1, MEET = 2 };
@@ -27,85 +27,85 @@ enum { HEADER_SIZE = 144, PING = 0, PONG = 1, MEET = 2 };
 static void write_heartbeat(char message[HEADER_SIZE], int type, const char *sender, int port)
 {
     memset(message, 0, HEADER_SIZE);
-    write_start(message, HEADER_SIZE);
-    message[9] = 1; /* the version */
+    write_prefix(message, HEADER_SIZE);
+    message[9] = 1; /* protocol version */
     message[13] = (char)type;
     memcpy(message + 16, sender, 40);
     message[136] = (char)(port >> 8);
     message[137] = (char)port;
 }
 
-/* Sends a heartbeat on a connection of its own, and reads the PONG. */
-static void assert_pong(struct daemon_fixture *server, int type, const char *sender, int port,
+/* Sends a heartbeat on a new connection and reads the PONG reply into `pong`. */
+static void assert_pong(struct daemon_fixture *f, int type, const char *sender, int port,
                         char pong[HEADER_SIZE])
 {
-    int stranger = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
+    int peer = connect_port(f, f->ports[0] + BUS_PORT_OFFSET);
     char message[HEADER_SIZE];
 
     write_heartbeat(message, type, sender, port);
-    assert_int_equal(send(stranger, message, sizeof(message), 0), sizeof(message));
-    read_bytes(stranger, pong, HEADER_SIZE);
+    assert_int_equal(send(peer, message, sizeof(message), 0), sizeof(message));
+    read_bytes(peer, pong, HEADER_SIZE);
     assert_int_equal(pong[13], PONG);
 }
 
-#define STRANGER "0123456789012345678901234567890123456789"
+#define UNKNOWN_ID "0123456789012345678901234567890123456789"
 
-static void a_stranger_can_claim_to_be_the_node_itself(void **state)
+static void spoofed_node_id_has_no_effect(void **state)
 {
-    struct daemon_fixture *server = *state;
+    struct daemon_fixture *f = *state;
     char first[HEADER_SIZE], pong[HEADER_SIZE];
 
-    START(server, OPTIONS);
-    assert_pong(server, PING, STRANGER, server->ports[0], first);
-    assert_pong(server, MEET, STRANGER, server->ports[0], pong);
-    assert_pong(server, PING, first + 16, free_ports(1), pong);
-    assert_pong(server, PING, STRANGER, free_ports(1), pong);
+    START(f, OPTIONS);
+    assert_pong(f, PING, UNKNOWN_ID, f->ports[0], first);
+    assert_pong(f, MEET, UNKNOWN_ID, f->ports[0], pong);
+    assert_pong(f, PING, first + 16, free_ports(1), pong);
+    assert_pong(f, PING, UNKNOWN_ID, free_ports(1), pong);
     assert_memory_equal(pong, first, HEADER_SIZE);
-    assert_clean_shutdown(server, SIGTERM);
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-static void a_message_of_4_gb_closes_the_connection(void **state)
+static void oversized_message_closes_connection(void **state)
 {
-    struct daemon_fixture *server = *state;
+    struct daemon_fixture *f = *state;
     char first[8];
-    int stranger;
+    int peer;
 
-    START(server, OPTIONS);
-    stranger = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
-    write_start(first, UINT32_MAX);
-    assert_int_equal(send(stranger, first, sizeof(first), 0), sizeof(first));
-    assert_end(stranger);
-    assert_roundtrip(new_client(server, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(server, SIGTERM);
+    START(f, OPTIONS);
+    peer = connect_port(f, f->ports[0] + BUS_PORT_OFFSET);
+    write_prefix(first, UINT32_MAX);
+    assert_int_equal(send(peer, first, sizeof(first), 0), sizeof(first));
+    assert_end(peer);
+    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
+    assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Its messages can still be read, but its address is lost. */
-static void who_has_reset_the_connection_is_not_heard(void **state)
+/* After a connection reset, the node can still read the MEET message but cannot get the sender's address. */
+static void meet_on_reset_connection_is_ignored(void **state)
 {
-    struct daemon_fixture *server = *state;
+    struct daemon_fixture *f = *state;
     char message[HEADER_SIZE], info[1024];
-    int stranger;
+    int peer;
 
-    START(server, OPTIONS);
-    kill(server->pid, SIGSTOP);
-    stranger = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
-    write_heartbeat(message, MEET, STRANGER, 1);
-    assert_int_equal(send(stranger, message, sizeof(message), 0), sizeof(message));
-    reset_newest(server);
-    kill(server->pid, SIGCONT);
+    START(f, OPTIONS);
+    kill(f->pid, SIGSTOP);
+    peer = connect_port(f, f->ports[0] + BUS_PORT_OFFSET);
+    write_heartbeat(message, MEET, UNKNOWN_ID, 1);
+    assert_int_equal(send(peer, message, sizeof(message), 0), sizeof(message));
+    reset_newest(f);
+    kill(f->pid, SIGCONT);
     for (int i = 0; i < 2; i++)
-        assert_pong(server, PING, STRANGER, 1, message);
-    say(new_client(server, 0), "CLUSTER INFO\r\n");
-    read_until(server->clients[server->client_count - 1], "cluster_known_nodes:1\r\n", info, sizeof(info));
-    assert_clean_shutdown(server, SIGTERM);
+        assert_pong(f, PING, UNKNOWN_ID, 1, message);
+    say(new_client(f, 0), "CLUSTER INFO\r\n");
+    read_until(f->clients[f->client_count - 1], "cluster_known_nodes:1\r\n", info, sizeof(info));
+    assert_clean_shutdown(f, SIGTERM);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DAEMON_TEST(a_stranger_can_claim_to_be_the_node_itself),
-        DAEMON_TEST(a_message_of_4_gb_closes_the_connection),
-        DAEMON_TEST(who_has_reset_the_connection_is_not_heard),
+        DAEMON_TEST(spoofed_node_id_has_no_effect),
+        DAEMON_TEST(oversized_message_closes_connection),
+        DAEMON_TEST(meet_on_reset_connection_is_ignored),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* One handle a thread: each adds, gets and acknowledges jobs, on a cluster of its own in virtual time, on one
- * that a thread of this process serves while all of them freeze and thaw its nodes, and on the one at NODES;
- * one more runs a worker, which another thread stops. Compiled with ThreadSanitizer.
+/* Thread safety test, compiled with ThreadSanitizer. Each thread uses its own client handles to add, fetch
+ * and acknowledge jobs on three clusters: a private cluster in virtual time, the external cluster at NODES,
+ * and a shared in-process server, on which all threads freeze and thaw a node. Finally, one thread runs a
+ * worker and another thread stops it.
  *
- *     threads NODES */
+ * Usage: threads NODES */
 #include "client/lab/lab.h"
 
 #include <pthread.h>
@@ -13,78 +14,80 @@
 
 enum { THREADS = 4, JOBS = 100 };
 
-struct part {
+struct thread_args {
     pthread_t thread;
     const char *nodes;
     struct mockd_server *server;
     char queue[16];
 };
 
-static void need(bool holds, const char *what)
+static void require(bool condition, const char *message)
 {
-    if (holds)
+    if (condition)
         return;
-    fprintf(stderr, "threads: %s\n", what);
+    fprintf(stderr, "threads: %s\n", message);
     exit(1);
 }
 
-static void do_job(struct disq *client, const char *queue)
+static void process_job(struct disq *client, const char *queue)
 {
     const struct disq_getjob_options get = {.timeout_ms = 5000};
     struct disq_job *job;
     int64_t acked;
 
-    need(disq_addjob(client, queue, "body", 4, NULL, NULL) == 0, disq_error_text(client));
-    need(disq_getjob(client, queue, &get, &job) == 0 && job != NULL, "no job");
-    need(disq_ackjob(client, &job->id, 1, &acked) == 0, disq_error_text(client));
+    require(disq_addjob(client, queue, "body", 4, NULL, NULL) == 0, disq_error_text(client));
+    require(disq_getjob(client, queue, &get, &job) == 0 && job != NULL, "cannot fetch job");
+    require(disq_ackjob(client, &job->id, 1, &acked) == 0, disq_error_text(client));
     disq_job_free(client, job);
 }
 
-static void play(const struct part *part, const char *nodes, const struct disq_env *env)
+static void run_client(const struct thread_args *args, const char *nodes, const struct disq_env *env)
 {
     struct disq *client = disq_new(&(struct disq_options){.nodes = nodes, .env = env, .count_origins = true});
 
-    need(client != NULL, "no client");
+    require(client != NULL, "cannot create client");
     for (int i = 0; i < JOBS; i++)
-        do_job(client, part->queue);
+        process_job(client, args->queue);
     disq_free(client);
 }
 
 static void count_call(struct mockd *cluster, void *calls)
 {
-    need(mockd_node_is_up(cluster, 0), "a node is down");
+    require(mockd_node_is_up(cluster, 0), "node A is down");
     ++*(int *)calls;
 }
 
-static void fixture_served(const struct part *part)
+static void exercise_shared_server(const struct thread_args *args)
 {
     char address[32];
     int calls = 0;
 
-    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(part->server, 0));
-    play(part, address, NULL);
+    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(args->server, 0));
+    run_client(args, address, NULL);
     for (int i = 0; i < JOBS; i++) {
-        mockd_server_call(part->server, count_call, &calls);
-        need(mockd_server_step(part->server, "freeze B", NULL) != MOCKD_INVALID, "no such step");
-        need(mockd_server_step(part->server, "thaw B", NULL) != MOCKD_INVALID, "no such step");
+        mockd_server_call(args->server, count_call, &calls);
+        require(mockd_server_step(args->server, "freeze B", NULL) != MOCKD_INVALID,
+                "step was rejected as invalid");
+        require(mockd_server_step(args->server, "thaw B", NULL) != MOCKD_INVALID,
+                "step was rejected as invalid");
     }
-    need(calls == JOBS, "a call was not made");
+    require(calls == JOBS, "mockd_server_call skipped a callback");
 }
 
-static void *take_part(void *ctx)
+static void *thread_main(void *ctx)
 {
-    const struct part *part = ctx;
+    const struct thread_args *args = ctx;
     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 2});
 
-    need(lab != NULL, "no lab");
-    play(part, "A,B", &lab->env);
+    require(lab != NULL, "cannot create lab");
+    run_client(args, "A,B", &lab->env);
     lab_free(lab);
-    play(part, part->nodes, NULL);
-    fixture_served(part);
+    run_client(args, args->nodes, NULL);
+    exercise_shared_server(args);
     return NULL;
 }
 
-/* ---- The worker ---- */
+/* ---- Stopping a worker from another thread ---- */
 
 static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
@@ -94,11 +97,11 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 
 static void *run_worker(void *ctx)
 {
-    need(disq_worker_run(ctx) == 0, "the worker failed");
+    require(disq_worker_run(ctx) == 0, "disq_worker_run failed");
     return NULL;
 }
 
-static void fixture_worker(const char *nodes)
+static void exercise_worker(const char *nodes)
 {
     struct disq *client = disq_new(&(struct disq_options){.nodes = nodes});
     struct disq *producer = disq_new(&(struct disq_options){.nodes = nodes});
@@ -108,9 +111,9 @@ static void fixture_worker(const char *nodes)
         &(struct disq_worker_options){.queue = "worker", .handle = handle, .ctx = &handled, .poll_ms = 50});
     pthread_t thread;
 
-    need(worker != NULL && pthread_create(&thread, NULL, run_worker, worker) == 0, "no worker");
+    require(worker != NULL && pthread_create(&thread, NULL, run_worker, worker) == 0, "cannot start worker");
     for (int i = 0; i < JOBS; i++)
-        need(disq_addjob(producer, "worker", "x", 1, NULL, NULL) == 0, disq_error_text(producer));
+        require(disq_addjob(producer, "worker", "x", 1, NULL, NULL) == 0, disq_error_text(producer));
     while (atomic_load(&handled) == 0)
         disq_ping(producer);
     disq_worker_stop(worker);
@@ -124,20 +127,21 @@ int main(int argc, char **argv)
 {
     struct mockd_server *server =
         mockd_serve(&(struct mockd_serve_options){.cluster = {.nodes = 3}}, NULL, 0);
-    struct part parts[THREADS];
+    struct thread_args threads[THREADS];
 
-    need(argc == 2, "usage: threads NODES");
-    need(server != NULL, "no served cluster");
+    require(argc == 2, "usage: threads NODES");
+    require(server != NULL, "cannot start server");
     for (int i = 0; i < THREADS; i++) {
-        parts[i].nodes = argv[1];
-        parts[i].server = server;
-        snprintf(parts[i].queue, sizeof(parts[i].queue), "queue-%d", i);
-        need(pthread_create(&parts[i].thread, NULL, take_part, &parts[i]) == 0, "no thread");
+        threads[i].nodes = argv[1];
+        threads[i].server = server;
+        snprintf(threads[i].queue, sizeof(threads[i].queue), "queue-%d", i);
+        require(pthread_create(&threads[i].thread, NULL, thread_main, &threads[i]) == 0,
+                "cannot create thread");
     }
     for (int i = 0; i < THREADS; i++)
-        pthread_join(parts[i].thread, NULL);
+        pthread_join(threads[i].thread, NULL);
     mockd_server_free(server);
-    fixture_worker(argv[1]);
-    printf("%d threads did %d jobs each\n", THREADS, 3 * JOBS);
+    exercise_worker(argv[1]);
+    printf("%d threads processed %d jobs each\n", THREADS, 3 * JOBS);
     return 0;
 }

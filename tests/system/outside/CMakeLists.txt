@@ -1,8 +1,8 @@
-# A project that uses what was installed, in every way that there is.
+# Builds against the installed libraries using shared and static CMake targets, pkg-config and C++.
 cmake_minimum_required(VERSION 3.25)
 project(outside LANGUAGES C CXX)
 
-find_package(mockd 0.1 REQUIRED) # which finds disq
+find_package(mockd 0.1 REQUIRED) # also finds disq
 find_package(disq 0.1 REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LAB REQUIRED IMPORTED_TARGET mockd-lab)
@@ -17,12 +17,12 @@ target_link_libraries(static PRIVATE mockd::lab_static)
 add_executable(pkgconfig job.c)
 target_link_libraries(pkgconfig PRIVATE PkgConfig::LAB)
 
-# The example that is installed: it shares its clock with the cluster.
+# Build the installed example, which runs on the cluster's virtual clock.
 find_file(SHOP share/doc/disq/examples/test_shop.c REQUIRED)
 pkg_check_modules(CLOCK REQUIRED IMPORTED_TARGET mockd-clock disq)
-foreach(way shared static pkgconfig)
-    add_executable(shop_${way} ${SHOP})
-    target_link_libraries(shop_${way} PRIVATE PkgConfig::EVENT)
+foreach(variant shared static pkgconfig)
+    add_executable(shop_${variant} ${SHOP})
+    target_link_libraries(shop_${variant} PRIVATE PkgConfig::EVENT)
 endforeach()
 target_link_libraries(shop_shared PRIVATE mockd::clock disq::disq)
 target_link_libraries(shop_static PRIVATE mockd::clock_static disq::disq_static)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* A client of hiredis' async API and a cluster share one event loop. Node A takes a job and crashes; an hour
- * later node B delivers the job. */
+/* Runs a hiredis async client and a cluster on the same event loop. Node A accepts a job and crashes, and
+ * node B delivers the job one virtual hour later. */
 #include "mockd/clock.h"
 
 #include <event2/event.h>

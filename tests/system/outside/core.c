@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* A cluster without sockets, threads, files and clocks: adds a job at one node and gets it at another. */
+/* Adds a job on one node and fetches it from another, without sockets, threads, files or system clocks. */
 #include "mockd/mockd.h"
 
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* A job's whole way, in a cluster in process; and one that is served by a thread. */
+/* Adds, fetches and acknowledges a job in a simulated cluster, then runs a step on a threaded server. */
 #include <mockd/lab.h>
 
 #include <stdio.h>
 
-static int serve(void)
+static int run_threaded_server(void)
 {
     struct mockd_server *server = mockd_serve(NULL, NULL, 0);
     int rc = server != NULL ? mockd_server_step(server, "crash A", NULL) : MOCKD_FAILED;
@@ -26,5 +26,5 @@ int main(void)
     puts(rc == 0 ? job->body : disq_strerror(rc));
     disq_job_free(client, job);
     disq_free(client);
-    return lab_free(lab) != 0 || rc != 0 || serve() != 0;
+    return lab_free(lab) != 0 || rc != 0 || run_threaded_server() != 0;
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: MIT
-// The same in C++, with all headers.
+// Checks that the public headers compile as C++, then adds and fetches a job.
 #include <disq/libevent.h>
 #include <mockd/lab.h>
 
