@@ -142,8 +142,7 @@ static void rewrite_addresses(const struct replay_fixture *f, struct buffer *mes
             }
 }
 
-/* Sends a message to the node under test. If the node has already joined the cluster, discards its reply to a
- * PING, because the recordings omit those replies. */
+/* Sends a message to the node. Discards a cluster member's PONG reply because the recordings omit it. */
 static void send_to_node(const struct replay_fixture *f, int link, const struct buffer *message)
 {
     char pong[MESSAGE_MAX];

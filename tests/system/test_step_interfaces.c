@@ -113,8 +113,7 @@ static int run_server_on_thread(const struct mockd_options *options, const char 
     return run_server(&serve, script);
 }
 
-/* Sends one request to the control port and runs the loop on a simulated clock until the reply arrives.
- * Returns false if the reply is an error. */
+/* Sends one request to the control port, using a simulated clock. Returns false if the request fails. */
 static bool run_control_step(struct loop *loop, struct mockd_conn *conn, struct bytes line)
 {
     int64_t real_us = loop->real_us;

@@ -3,7 +3,6 @@
  * and acknowledge jobs on three clusters: a private cluster in virtual time, the external cluster at NODES,
  * and a shared in-process server, on which all threads freeze and thaw a node. Finally, one thread runs a
  * worker and another thread stops it.
- *
  * Usage: threads NODES */
 #include "client/lab/lab.h"
 
@@ -66,10 +65,8 @@ static void exercise_shared_server(const struct thread_args *args)
     run_client(args, address, NULL);
     for (int i = 0; i < JOBS; i++) {
         mockd_server_call(args->server, count_call, &calls);
-        require(mockd_server_step(args->server, "freeze B", NULL) != MOCKD_INVALID,
-                "step was rejected as invalid");
-        require(mockd_server_step(args->server, "thaw B", NULL) != MOCKD_INVALID,
-                "step was rejected as invalid");
+        require(mockd_server_step(args->server, "freeze B", NULL) != MOCKD_INVALID, "invalid step");
+        require(mockd_server_step(args->server, "thaw B", NULL) != MOCKD_INVALID, "invalid step");
     }
     require(calls == JOBS, "mockd_server_call skipped a callback");
 }
