@@ -371,7 +371,7 @@ TEST(the_page_gets_all_runs, struct fixture *f)
     assert_said(f,
                 "\"results\": [{\"name\": \"skipped\", \"meaning\": \"another run already hung waiting for a "
                 "reply to this command\"},\n{\"name\": \"cancelled\", \"meaning\": \"the sweep was stopped "
-                "before\"},\n{\"name\": \"passed\"},\n{\"name\": \"flaky\", \"meaning\": ");
+                "before this run finished\"},\n{\"name\": \"passed\"},\n{\"name\": \"flaky\", \"meaning\": ");
     assert_said(f, "{\"name\": \"hung\"},\n{\"name\": \"race\"},\n{\"name\": \"failed\"},\n{\"name\": "
                    "\"added twice\"},\n"
                    "{\"name\": \"lost\"}], \"commands\": ");
