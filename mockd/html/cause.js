@@ -1,22 +1,22 @@
 /* SPDX-License-Identifier: MIT */
-/* What the diagram shows of a cause: the events that its sentence speaks of, and what led to each. The others are folded. */
+/* Selects the events to show for a diagnosis: the events that it cites and their causes. The diagram folds the rest. */
 
-/* The event as a line `why events` names it: "1700000005.001000+2" is the third of that time. */
+/* Looks up an event reference from a `why events` line. "1700000005.001000+2" is the third event with that timestamp. */
 function findEvent(log, ref) {
     const [seconds, micros, nth = 0] = ref.split(/[.+]/), us = Number(seconds) * 1e6 + Number(micros);
 
     return log.events.find((event) => event.us === us && event.nth === Number(nth));
 }
 
-/* True if the event is, or shows, that something went another way than it should. */
+/* Returns true if the event indicates a fault or an error. */
 const isAnomaly = (event) => ['lost', 'held', 'late'].includes(event.outcome) || ['fault', 'waits', 'refused', 'failed:'].includes(event.word) ||
     isError(event) || event.kind === 'node' && / (down|frozen|skew -?\d+)$/.test(event.text);
 
-/* True if the reply names the job: it says more than the event of the job that the command caused. */
+/* Returns true if a job state change is redundant because the reply to the triggering command contains the job's ID. */
 const isCoveredByReply = ({kind, jobs, request}) => kind === 'job' && request?.reply?.text.includes(jobs[0].id) === true;
 
-/* What led to an event. For a message that includes how its sender had got the job; for a job how its node had, if it queued the job by
- * itself, or got it from another node for a client. */
+/* Returns the direct causes of an event. The causes include the creation of a node's replica if the node sent a message
+ * about the job or queued the job on a timer, and the import of the job if a client then fetched it. */
 function causesOf(log, {index, kind, jobs, node, message, request, reply, fault, cause}) {
     const replicaEventOn = (holder) => log.events[log.replicas.findLast((replica) => replica.node === holder && jobs.includes(replica.job) && replica.begin < index)?.begin];
 
@@ -31,7 +31,7 @@ function causesOf(log, {index, kind, jobs, node, message, request, reply, fault,
     return request === undefined ? [replicaEventOn(node)] : [request, before?.cause.verb === 'YOURJOBS' ? before : undefined];
 }
 
-/* {cause, events, decisive: the first trouble that the sentence speaks of, else its last event; jobs} */
+/* Returns the events and jobs behind a diagnosis. `decisive` is the first cited anomaly, or else the last cited event. */
 function traceDiagnosis(log, diagnosis) {
     const cited = diagnosis.eventRefs.map((ref) => findEvent(log, ref)).filter((event) => event !== undefined);
     const events = new Set(), next = [...cited];

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The part of the page that scrolls: one diagram, or two that are compared, with a sentence beside each row. Only what
- * can be seen is in the document, so a long log scrolls as a short one does. */
+/* The scrollable chart, which shows one diagram (two when comparing runs) with a description next to each row. Only the
+ * rows near the viewport are added to the DOM, so that scrolling stays fast for long logs. */
 
-const PRINTED_MAX = 40000; // pixels of height that are printed or saved: 2000 rows
-const DESCRIPTION_WIDTH = 570; // of those in saved pictures
+const PRINTED_MAX = 40000; // maximum height in pixels of a printed or exported diagram (2000 rows)
+const DESCRIPTION_WIDTH = 570; // width in pixels of the description column in an exported SVG
 
 const clamp = (value, low, high) => Math.max(low, Math.min(high, value));
 
-/* "10.001": seconds since the log begins; with hours and minutes if there are any. */
+/* Formats the time since the start of the log as seconds ("10.001"), adding minutes and hours when needed. */
 function formatClock(us) {
     const seconds = us % 60e6 / 1e6, digits = us % 1000 === 0 ? 3 : 6;
 
@@ -20,15 +20,15 @@ function formatClock(us) {
 }
 
 class Chart {
-    /* onSelect(log, event) is called for each event that is chosen. */
+    /* Calls onSelect(log, event) whenever an event is selected. */
     constructor(root, onSelect) {
         this.root = root;
         this.onSelect = onSelect;
-        this.onFollow = () => {}; // called when another job is followed: shows the logs again
-        this.onUnfold = () => {}; // called with events that are to be shown one by one
-        this.onWidthChange = () => {}; // called when there is another width for the columns
+        this.onFollow = () => {}; // called when the followed job changes, so that the owner can redraw the chart
+        this.onUnfold = () => {}; // called with the events of a folded row when the user expands it
+        this.onWidthChange = () => {}; // called when the width of the chart changes
         this.panes = [];
-        this.isAtEnd = true; // until the reader scrolls or chooses an event; also after the chart got smaller, of which no event tells
+        this.isAtEnd = true; // keeps the chart scrolled to the bottom, even after a resize, until the user scrolls or selects an event
         this.strip = svg('svg', {class: 'diagram strip'});
         this.strip.onclick = ({clientY}) => this.selectNearest(clientY - this.strip.getBoundingClientRect().top);
         root.after(this.strip);
@@ -46,7 +46,7 @@ class Chart {
         this.resizes.observe(root);
     }
 
-    /* Shows one log, or two beside each other; the functions say what of them. What could be seen stays where it was. */
+    /* Shows one log, or two side by side, filtered by the given predicates. Preserves the scroll position. */
     show(logs, {isShown, isFolded, isReplicaShown, isNodeNeeded, decisive}) {
         const layout = layOut(logs, isShown, isFolded), anchor = this.findAnchor();
 
@@ -79,14 +79,14 @@ class Chart {
         this.draw();
     }
 
-    /* What the sentences leave of the width. On a phone one scrolls to them. */
+    /* Returns the width available to each diagram. Narrow screens reserve no room for descriptions and scroll instead. */
     widthMax(paneCount) {
         const reserved = window.innerWidth > 900 ? parseInt(getComputedStyle(this.root).getPropertyValue('--sentence'), 10) : 0;
 
         return this.root.clientWidth / paneCount - reserved;
     }
 
-    /* The event that was chosen if it can be seen, else the first that can, and how far below the top it is. */
+    /* Returns the selected event if it is visible, or else the first visible event, with its offset in the viewport. */
     findAnchor() {
         if (this.panes.length === 0)
             return undefined;
@@ -97,13 +97,13 @@ class Chart {
         return rows.find(({event}) => event === this.selected) ?? rows[0];
     }
 
-    /* The scroll event that this causes says nothing of the reader. */
+    /* Scrolls to `top` and records the position, so that onScroll does not mistake the change for user input. */
     scrollTo(top) {
         this.root.scrollTop = top;
         this.expectedTop = this.root.scrollTop;
     }
 
-    /* Only what is of this job is shown; undefined: everything. */
+    /* Restricts the chart to the events of `job`, or shows all events if `job` is undefined. */
     follow(job) {
         this.followed = job;
         this.onFollow();
@@ -113,7 +113,7 @@ class Chart {
         this.frame ??= requestAnimationFrame(() => this.draw());
     }
 
-    /* Draws what can be seen, and as much above and below it, so that most scrolling needs no more. */
+    /* Draws the viewport plus one screen above and below it, so that small scrolls do not require a redraw. */
     draw() {
         const top = this.root.scrollTop, height = this.root.clientHeight;
 
@@ -123,9 +123,9 @@ class Chart {
             this.drawPane(pane, this.drawn.top, this.drawn.bottom);
     }
 
-    /* ---- The whole run: a line for each loss, crash and delivery, beside the scroll bar ---- */
+    /* ---- Overview strip next to the scroll bar, marking lost messages, crashes and deliveries ---- */
 
-    /* Where an event stands on the strip. */
+    /* Returns the vertical position of an event on the overview strip. */
     stripTop(event) {
         return Math.round(this.panes[0].placement.tops[event.index] / (this.layout.height + ROW) * this.strip.clientHeight) + 2;
     }
@@ -136,7 +136,7 @@ class Chart {
 
         for (const event of this.panes[0].keyEvents)
             lines[keyEventType(event)].add(this.stripTop(event));
-        this.strip.replaceChildren(svg('title', {}, 'Deliveries, losses and crashes of the whole run. Keys: n and p'),
+        this.strip.replaceChildren(svg('title', {}, 'Deliveries, lost messages and crashes (press n for next, p for previous)'),
             svg('rect', {class: 'seen', y: this.root.scrollTop * share, width: '100%', height: this.root.clientHeight * share}),
             ...Object.entries(lines).map(([what, tops]) => svg('path', {class: what, d: [...tops].map((y) => `M3,${y}h12`).join('')})));
     }
@@ -149,7 +149,7 @@ class Chart {
             this.select(pane, pane.keyEvents.reduce((best, event) => distance(event) < distance(best) ? event : best));
     }
 
-    /* The next or previous loss, crash or delivery: after the event that was chosen, or after what can be seen. */
+    /* Selects the next or previous lost message, crash or delivery, starting from the selection or the viewport. */
     stepToKeyEvent(direction) {
         const pane = this.activePane(), from = this.selected?.index ?? this.edgeOfView(pane, direction);
         const target = direction > 0 ? pane.keyEvents.find((event) => event.index > from) : pane.keyEvents.findLast((event) => event.index < from);
@@ -223,18 +223,18 @@ class Chart {
         return top >= this.root.scrollTop && top + ROW <= this.root.scrollTop + this.root.clientHeight - head;
     }
 
-    /* Scrolls only if the row cannot be seen. */
+    /* Scrolls the event's row into view if it is not already visible. */
     reveal(pane, event) {
         if (!this.isVisible(pane, event))
             this.scrollTo(Math.max(0, pane.placement.tops[event.index] - this.root.clientHeight / 3));
     }
 
-    /* The one that keys are about. */
+    /* Returns the pane that responds to keyboard navigation. */
     activePane() {
         return this.panes.find((pane) => pane.log === this.selectedLog) ?? this.panes[0];
     }
 
-    /* Where steps begin if no event was chosen: before what can be seen, or after it if they go up. */
+    /* Returns the top or bottom edge of the viewport, where keyboard navigation starts if nothing is selected. */
     edgeOfView({placement, heads}, direction) {
         const {scrollTop, clientHeight} = this.root;
         const row = placement.rows[rowAt(placement, scrollTop + (direction > 0 ? ROW - 1 : clientHeight - heads.offsetHeight))];
@@ -242,8 +242,7 @@ class Chart {
         return (row?.index ?? Infinity) - 0.5;
     }
 
-    /* The shown event so many rows further; with a job, its next or previous one. If no event was chosen, the first step down
-     * is to the row at the top. */
+    /* Moves the selection by `count` rows. If `job` is given, only the rows for that job are counted. */
     step(count, job) {
         const pane = this.activePane(), from = this.selected?.index ?? this.edgeOfView(pane, count);
         const rows = pane.placement.rows.filter((event) => !pane.placement.folds.has(event) && (job === undefined || event.jobs.includes(job)));
@@ -253,7 +252,7 @@ class Chart {
             this.select(pane, rows[clamp(before + count - (count > 0 && !isSelected ? 1 : 0), 0, rows.length - 1)]);
     }
 
-    /* A log that grows is followed from then on. */
+    /* Selects the last event and keeps the chart scrolled to the bottom as the log grows. */
     goToEnd() {
         this.step(Infinity);
         this.isAtEnd = true;
@@ -301,13 +300,13 @@ class Chart {
             this.select(pane, event);
     }
 
-    /* All rows are in the document while it is printed. */
+    /* Adds all rows, up to PRINTED_MAX pixels, to the DOM for printing. */
     drawForPrint() {
         for (const pane of this.panes)
             this.drawPane(pane, 0, Math.min(this.layout.height, PRINTED_MAX));
     }
 
-    /* What is shown as a file of its own: a diagram with its sentences, or two that are compared. */
+    /* Returns the current diagrams and their descriptions as a standalone SVG document. */
     toSvg() {
         const height = Math.min(this.layout.height, PRINTED_MAX);
         const panes = this.panes.map((pane) => ({...pane, diagram: Object.assign(pane.makeDiagram(Infinity), {followed: pane.diagram.followed})}));
@@ -338,7 +337,7 @@ class Chart {
     }
 }
 
-/* What stands beside a row. */
+/* Returns the description shown next to a row. */
 function describeRow({log, placement}, event) {
     const fold = placement.folds.get(event), types = [...new Set(fold?.flatMap(({message}) => message?.type ?? []))];
 
@@ -347,7 +346,7 @@ function describeRow({log, placement}, event) {
     return count(fold.length, 'more event') + (types.length > 0 ? `: ${types.slice(0, 3).join(', ')}${types.length > 3 ? ' …' : ''}` : '');
 }
 
-/* What the strip shows: "lost", "down", "delivered", or undefined. A client that got jobs has a reply with them. */
+/* Classifies an event for the overview strip as "lost", "down" or "delivered". Returns undefined for other events. */
 function keyEventType(event) {
     if (event.kind === 'message' && event.outcome === 'lost')
         return 'lost';
@@ -358,7 +357,7 @@ function keyEventType(event) {
     return hasJobs && / > "getjob"/i.test(event.request?.text) ? 'delivered' : undefined;
 }
 
-/* layOut has left room for marks; the last may be below all events. */
+/* Returns the vertical position of a marker. layOut reserves a row for each marker unless it follows the last event. */
 function markTop({log, placement}, {index}) {
     return placement.tops[index] - (index < log.events.length ? ROW : 0);
 }
@@ -373,8 +372,8 @@ function drawHeaders(diagram) {
     });
 }
 
-/* The page's rules for diagrams, which are a line each, with their colours, light and dark, in place: other
- * programs know no variables. */
+/* Returns the diagram's CSS rules for the light and dark themes, with variables expanded because some SVG viewers do
+ * not support them. Each `.diagram` rule in page.css must be on a single line. */
 function diagramStyle() {
     const style = document.querySelector('style').textContent;
     const rules = style.match(/^\.diagram .*$/gm).join('\n');

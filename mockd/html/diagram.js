@@ -1,30 +1,30 @@
 /* SPDX-License-Identifier: MIT */
-/* Draws a log as a space-time diagram in SVG: a column for each node and client, and a row for each event, so time goes
- * down. Rows are as high as text, whatever time is between them: long quiet stretches are one band that says how long.
+/* Draws a log as an SVG space-time diagram with a column for each node or client and a row for each event. Time runs
+ * downward but is not to scale. All rows have the same height, and a long idle period is drawn as one labeled band.
  *
- * A log may have a hundred thousand rows. layOut places them all; Diagram.draw draws those between two heights. */
+ * Because a log can have 100,000 rows, layOut positions every row but Diagram.draw renders only a vertical range. */
 
-const ROW = 20; // pixels, as are all that follow
+const ROW = 20; // row height in pixels (all lengths in this file are in pixels)
 const IDLE_ROW = 26;
 const TIME_WIDTH = 94;
-const CHUNK = 2000; // what is drawn is found by the chunks of the page that it touches
+const CHUNK = 2000; // height of one bucket in the index used to find visible shapes
 const IDLE_US = 100000;
-const NUMBER_SPACING = 120; // how far the numbers on a bar are from each other
+const NUMBER_SPACING = 120; // vertical distance between repeated job numbers on a bar
 const FOLDED_MIN = 5;
-const REPEATED_MAX = 50; // different messages that repeat together
-const LANES = [7, 4, 2]; // how many copies of jobs a node's column can show beside each other
-const STUB = 62; // how far the line of a message goes that is held back: below its name
-const SIDE_COLORS = 4; // .side-0 to .side-3 in page.css
-const CHAR_WIDTH = 7; // the widest of a label
+const REPEATED_MAX = 50; // maximum number of distinct events in a repeating sequence
+const LANES = [7, 4, 2]; // limits on side-by-side replica bars per node, tried in order until the diagram fits
+const STUB = 62; // length of the shortened arrow for a held message
+const SIDE_COLORS = 4; // number of .side-N classes in page.css
+const CHAR_WIDTH = 7; // maximum width of a character in a label
 
-/* The events that have a row. A message that is sent, or lost, again and again is one row. So is GETJOB of a client that
- * gets no job, again and again. Events that are folded have one row together, that of the first; a few have none. */
+/* Assigns events to rows. Repeated messages and repeated empty GETJOB polls are merged into one row with a count.
+ * Consecutive folded events share one row, which is omitted if there are fewer than FOLDED_MIN of them. */
 class Rows {
     constructor(events, isFolded = () => false) {
         this.events = [];
-        this.folds = new Map(); // by the event of a row: those that are folded there
-        this.counts = new Map(); // how often the event of a row happened, if more than once
-        this.candidates = []; // the messages since anything else happened
+        this.folds = new Map(); // maps the first event of a folded row to all events in that row
+        this.counts = new Map(); // repeat count for each row whose event occurred more than once
+        this.candidates = []; // recent messages and polls that the next event might repeat
         this.isRepeating = false;
         for (const event of events)
             this[isFolded(event) ? 'fold' : 'add'](event);
@@ -60,13 +60,13 @@ class Rows {
         this.events.push(event);
     }
 
-    /* "20 × " */
+    /* Returns a prefix such as "20 × " for a repeated event, or an empty string. */
     repeatPrefix(event) {
         return this.counts.has(event) ? `${this.counts.get(event)} × ` : '';
     }
 }
 
-/* GETJOB without a job, and its reply. */
+/* Returns true if the event is the request or reply of a GETJOB that has not returned any jobs. */
 function isPoll(event) {
     const {request = event, reply = event} = event;
 
@@ -80,8 +80,8 @@ function isRepeat({text, message, outcome, cause}, event) {
         outcome === event.outcome && cause === event.cause && message.ends[0]?.outcome === event.message.ends[0]?.outcome;
 }
 
-/* Places the events of one log, or of two that are compared: the same time is at the same height in both. Returns
- * {height, quiets: [{top, us}], logs: [{rows, times, folds, isRow: by event, tops: the height of each event}]}. */
+/* Computes the vertical position of every event in one or two logs. When two logs are compared, equal timestamps are
+ * aligned. Returns {height, idlePeriods: [{top, us}], logs: [placement]}; see createPlacement. */
 function layOut(logs, isShown, isFolded) {
     const placements = logs.map((log) => createPlacement(log, new Rows(log.events.filter(isShown), isFolded)));
     const next = logs.map(() => 0);
@@ -108,7 +108,7 @@ function layOut(logs, isShown, isFolded) {
     return {height, idlePeriods, logs: placements};
 }
 
-/* Without heights. */
+/* Creates the row layout for one log. `isRow` and `tops` are indexed by event, and placeInstant fills in `tops`. */
 function createPlacement(log, rows) {
     const isRow = new Uint8Array(log.events.length);
 
@@ -117,7 +117,7 @@ function createPlacement(log, rows) {
     return {rows: rows.events, repeatPrefix: (event) => rows.repeatPrefix(event), folds: rows.folds, isRow, tops: new Float64Array(log.events.length + 1)};
 }
 
-/* Moves next[i] behind the events of this time. Returns whether any is shown. */
+/* Advances next[i] past all events with timestamp `us`. Returns true if any of those events has a row. */
 function skipInstant(log, placement, next, i, us) {
     let isAnyShown = false;
 
@@ -136,7 +136,7 @@ function placeInstant(log, placement, begin, end, top) {
     return top;
 }
 
-/* The first of the sorted rows that ends below a height. */
+/* Returns the index of the first row whose bottom edge is below `height`, using binary search. */
 function rowAt(placement, height) {
     let low = 0, high = placement.rows.length;
 
@@ -160,8 +160,8 @@ function svg(tag, attributes, ...children) {
     return element;
 }
 
-/* Some clients connect anew for each command. Those that have no name, and speak one after the other, share a column.
- * Returns the clients of each. */
+/* Groups clients into columns. Unnamed clients share a column if their lifetimes do not overlap, because some client
+ * libraries open a new connection for every command. */
 function shareColumns(clients) {
     const columns = [];
     const isUnnamed = (client) => /\.\d+$/.test(client.name);
@@ -178,8 +178,8 @@ function shareColumns(clients) {
 }
 
 class Diagram {
-    /* place is what layOut said of this log; isShown says of a copy of a job whether it is, and isNeeded of a node whether
-     * it has a column even if no row is about it. Columns are as close together as they must be for widthMax, if that is enough. */
+    /* `placement` is this log's entry in the result of layOut. `isShown` selects the replicas to draw, and `isNeeded` selects nodes that
+     * get a column even without events. Columns are narrowed as far as possible to fit `widthMax`. */
     constructor(log, placement, isShown, isNeeded, widthMax) {
         this.log = log;
         this.placement = placement;
@@ -193,7 +193,7 @@ class Diagram {
         this.fillChunks();
     }
 
-    /* Returns false if there is too little room for most labels. */
+    /* Spaces the columns to fit `widthMax`. Returns false if that leaves too little room for most labels. */
     fitColumns(participants, widthMax) {
         this.placeColumns(participants, 0);
         const narrow = this.width;
@@ -205,7 +205,7 @@ class Diagram {
         return space > 0.6;
     }
 
-    /* The nodes and clients that have a column. */
+    /* Returns the set of nodes and clients that need a column. */
     findParticipants(isNeeded) {
         const participants = new Set(this.log.nodes.filter(isNeeded));
 
@@ -215,11 +215,11 @@ class Diagram {
         return participants;
     }
 
-    /* Gives each copy a lane of its node's column for as long as it is there. */
+    /* Assigns each replica a lane in its node's column for the replica's lifetime. */
     assignLanes(isShown, lanesMax) {
         this.laneOf = new Map();
-        this.overflows = []; // {node, begin, end, count}: while there are more copies than lanes
-        const ends = new Map(this.log.nodes.map((node) => [node, []])); // when each lane is free again
+        this.overflows = []; // {node, begin, end, count} for each period with more replicas than lanes
+        const ends = new Map(this.log.nodes.map((node) => [node, []])); // index of the event at which each lane becomes free
 
         for (const replica of this.log.replicas.filter(isShown)) {
             const lanes = ends.get(replica.node);
@@ -247,8 +247,8 @@ class Diagram {
         overflow.count++;
     }
 
-    /* columns: of each node and client, {isNode, name, left, x: of its line, half: how wide its copies are beside that, pitch: of each}.
-     * With `space` 1 there is room for all labels, with 0 for none. */
+    /* Maps each node and client to its column: `x` is the center line, `half` is half the total width of the lanes, and
+     * `pitch` is the width of one lane. `space` ranges from 0 (no room for labels) to 1 (room for all labels). */
     placeColumns(participants, space) {
         const clientWidth = 26 + 50 * space;
         let x = TIME_WIDTH;
@@ -256,12 +256,12 @@ class Diagram {
         this.columns = new Map();
         for (const node of this.log.nodes.filter((each) => participants.has(each))) {
             const lanes = this.lanes.get(node), pitch = lanes > 3 ? 9 : 12;
-            const overflow = this.overflows.some((each) => each.node === node) ? 3 : 0; // its bar is 4 pixels wide
-            const half = lanes * pitch / 2 + 1 + overflow, nameHalf = node.name.length * 4.2; // nodes of other processes have long names
+            const overflow = this.overflows.some((each) => each.node === node) ? 3 : 0; // extra room for the 4-pixel overflow bar
+            const half = lanes * pitch / 2 + 1 + overflow, nameHalf = node.name.length * 4.2; // remote nodes have long names
             const middle = Math.max(half + 8, nameHalf), clients = node.clients.filter((each) => participants.has(each));
 
             this.columns.set(node, {isNode: true, name: node.name, x: x + middle, half, pitch, left: x});
-            x += middle + Math.max(half + 12 + (clients.length > 0 ? 46 : 68) * space, nameHalf + 8); // "acknowledged" has room
+            x += middle + Math.max(half + 12 + (clients.length > 0 ? 46 : 68) * space, nameHalf + 8); // leave room for the "acknowledged" label
             for (const group of shareColumns(clients)) {
                 const name = group.length > 1 ? `${group[0].name}–${last(group).name.split('.')[1]}` : group[0].name;
                 const column = {isNode: false, name, x: x + 8, half: 2, left: x, width: clientWidth - 2};
@@ -273,8 +273,8 @@ class Diagram {
         this.width = x + 10;
     }
 
-    /* A label that begins here, or a little before, and ends before the next node. Without room for it there is none: the sentence
-     * beside it says the same. */
+    /* Draws a label at `left`, shifting it slightly if necessary to clear the next node's column. A label that does not
+     * fit is left empty, since the row's description contains the same information. */
     drawLabel(className, left, y, label) {
         const next = Math.min(this.width, ...this.allColumns().filter(({isNode, x}) => isNode && x > left).map(({x, half}) => x - half));
         const x = Math.min(left, next - label.length * CHAR_WIDTH);
@@ -286,7 +286,7 @@ class Diagram {
         return [...new Set(this.columns.values())];
     }
 
-    /* ---- What lasts, by chunks ---- */
+    /* ---- Index of shapes that span multiple rows ---- */
 
     fillChunks() {
         for (const incident of this.log.incidents)
@@ -306,14 +306,14 @@ class Diagram {
                     this.addToChunks(message.sent, end.index, () => this.drawMessage(message, end), 50);
     }
 
-    /* A message that a fault holds back is on its way as long as the log tells: until its end, or until events are missing. */
+    /* Returns a placeholder end for a delayed message that never arrived, located at the next gap or the end of the log. */
     findOpenEnd({sent, delays}) {
         const gap = this.log.marks.find((mark) => mark.isGap && mark.index > sent);
 
         return delays.length === 0 ? [] : [{outcome: 'open', index: gap?.index ?? this.log.events.length}];
     }
 
-    /* What is longer than the most chunks is kept at both ends only. */
+    /* Registers a shape in every chunk that it overlaps, or only at both ends if it spans more than `chunksMax` chunks. */
     addToChunks(begin, end, draw, chunksMax = Infinity) {
         const first = Math.floor(this.top(begin) / CHUNK), final = Math.floor(this.top(end) / CHUNK);
         const item = {order: this.order++, draw};
@@ -337,7 +337,7 @@ class Diagram {
 
     /* ---- Drawing ---- */
 
-    /* The elements of all that is between two heights, the lowest first. */
+    /* Returns the SVG elements between `top` and `bottom` in back-to-front order. */
     draw(top, bottom, idlePeriods) {
         const items = new Set();
 
@@ -375,7 +375,7 @@ class Diagram {
                 svg('line', {class: 'partition', x1: left, x2: left, y1: top, y2: top + height})];
     }
 
-    /* Where there are too many jobs for all to have a lane, the one that is followed stands in the middle. */
+    /* Draws the followed job's replicas that did not get a lane, centered in their columns. */
     drawFollowed() {
         const replicas = this.followed === undefined ? [] :
             this.log.replicas.filter((replica) => replica.job === this.followed && !this.laneOf.has(replica) && this.columns.has(replica.node));
@@ -390,11 +390,11 @@ class Diagram {
 
         return [this.fadeUnrelated([replica.job], svg('rect', {class: `replica ${state.state}`, x: left + 0.5, y,
             width: pitch - 1, height: Math.max(1, below - y), 'data-job': replica.job.id},
-            svg('title', {}, `${replica.job.name} at ${replica.node.name}: ${STATE_NAMES[state.state]}`))),
+            svg('title', {}, `${replica.job.name} on ${replica.node.name}: ${STATE_NAMES[state.state]}`))),
             ...this.drawNumbers(replica.job, left + pitch / 2, y, below, pitch - 1)];
     }
 
-    /* The job's number, again and again where its bar is long. It lies on its side if the bar is too narrow for it. */
+    /* Draws the job number at regular intervals along a bar, rotating the number if the bar is too narrow. */
     drawNumbers(job, x, top, bottom, width) {
         const number = String(job.number), numbers = [];
         const hidden = Math.max(0, Math.floor((this.drawn.top - top) / NUMBER_SPACING));
@@ -407,16 +407,16 @@ class Diagram {
         return numbers;
     }
 
-    /* In place of the bars that have no lane. */
+    /* Draws a single bar that represents all replicas that did not get a lane. */
     drawOverflow({node, begin, end, count: size}) {
         const {x, half} = this.columns.get(node), y = this.middle(begin);
 
         return this.fadeUnrelated([], svg('rect', {class: 'overflow', x: x + half - 5, y, width: 4, height: Math.max(1, this.top(end) - y)},
-            svg('title', {}, `${size} more jobs were at ${node.name}: there is no room for their bars`)));
+            svg('title', {}, `${count(size, 'more job')} on ${node.name} (not enough room to show)`)));
     }
 
-    /* From its column when it was sent to the other when it arrived; if it did not, its line ends before that. What is held back
-     * has a short line at both: a partition holds back dozens of messages, whose whole lines would hide the rest. */
+    /* Draws a message as a line from sender to receiver. The line stops short if the message never arrived. A held
+     * message gets only a stub at each end, because a partition can hold enough messages to obscure the diagram. */
     drawMessage(message, end) {
         const from = this.columns.get(message.from), to = this.columns.get(message.to);
         const direction = to.x > from.x ? 1 : -1, hasArrived = end.outcome === 'arrived';
@@ -437,10 +437,10 @@ class Diagram {
         const y = top + IDLE_ROW / 2;
 
         return svg('g', {class: 'idle'}, svg('line', {x1: TIME_WIDTH, x2: this.width, y1: y, y2: y}),
-            svg('text', {x: 8, y: y + 4}, `${formatDuration(us)} pass`));
+            svg('text', {x: 8, y: y + 4}, `${formatDuration(us)} later`));
     }
 
-    /* What stands at a row: a label, and for clients the arrow to their node or back. */
+    /* Draws the label for an event and, for a client request or reply, the arrow between the client and its node. */
     drawEvent(event) {
         const y = this.middle(event.index);
 
@@ -470,7 +470,7 @@ class Diagram {
             return null;
         return this.fadeUnrelated(event.jobs, svg('text', {class: `label message ${event.outcome}`, y: y + (event.outcome === 'sent' ? -1 : 4),
             x: x + (isToRight ? half + 5 : -half - 5), 'text-anchor': isToRight ? 'start' : 'end'},
-            this.placement.repeatPrefix(event) + (event.outcome === 'sent' ? type : event.outcome === 'held' ? 'held back' : event.outcome)));
+            this.placement.repeatPrefix(event) + (event.outcome === 'sent' ? type : event.outcome === 'late' ? 'delayed' : event.outcome)));
     }
 
     drawClient(event, y) {
@@ -487,12 +487,12 @@ class Diagram {
             d: `M${x1},${y}L${x2},${y}${arrowHead(x1, y, x2, y)}`})), this.fadeUnrelated(event.jobs, label)];
     }
 
-    /* Steps and what happens to nodes concern every job. */
+    /* Returns true if the event is relevant to the followed job. Steps and node events are relevant to every job. */
     isRelated(event) {
         return this.followed === undefined || ['step', 'node'].includes(event.kind) || event.jobs.includes(this.followed);
     }
 
-    /* The job that is followed stands out by this. */
+    /* Fades `element` if a job is being followed and that job is not in `jobs`. Returns `element`. */
     fadeUnrelated(jobs, element) {
         if (this.followed !== undefined && !jobs.includes(this.followed))
             element.classList.add('faded');
@@ -502,7 +502,7 @@ class Diagram {
 
 Diagram.prototype.order = 0;
 
-const STATE_NAMES = {__proto__: null, 'wait-repl': 'waits for copies', active: 'kept', queued: 'queued', acked: 'acknowledged', gone: 'gone'};
+const STATE_NAMES = {__proto__: null, 'wait-repl': 'replicating', active: 'active', queued: 'queued', acked: 'acknowledged', gone: 'deleted'};
 
 function arrowHead(x1, y1, x2, y2) {
     const angle = Math.atan2(y2 - y1, x2 - x1);
@@ -516,7 +516,7 @@ const truncate = (text, size) => text.length > size ? `${text.slice(0, size - 1)
 function shortLabel(event) {
     const words = event.text.split(' ');
 
-    return truncate(event.kind === 'queue' ? `${event.queue} ${last(words)}` : words.slice(1).join(' '), 12);
+    return truncate(event.kind === 'queue' ? `${event.queue} ${last(words) === 'made' ? 'created' : 'deleted'}` : words.slice(1).join(' '), 12);
 }
 
 const isError = (event) => event.word === '<' && / < -/.test(event.text);

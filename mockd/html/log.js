@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Reads the event log of a cluster, whose grammar is in mockd/mockd.h, and derives from it what the page shows: the
- * nodes and clients, each message, where copies of each job were and in which state, and what was wrong for how long.
+/* Parses a cluster's event log (see mockd/mockd.h for the grammar) into the model that the page displays: nodes,
+ * clients, messages, job replicas and their states, and incidents such as faults and outages.
  *
- * Whatever lasts has a `begin` and an `end`: indices of events. `end` is Infinity as long as it goes on. */
+ * Objects with a lifetime have `begin` and `end` fields that hold event indices. `end` is Infinity until the object
+ * ends. */
 
 const GOSSIP = ['PING', 'PONG', 'MEET', 'FAIL'];
 const JOB_ID = /D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4}/g;
@@ -10,7 +11,7 @@ const JOB_ID = /D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4}/g;
 const isActiveAt = (span, index) => span.begin <= index && index < span.end;
 const last = (list) => list[list.length - 1];
 
-/* "A", "B" … "Z", "AA" …, as mockd names node 0, 1 … */
+/* Returns mockd's name for the node with this zero-based index: "A" to "Z", then "AA" and so on. */
 function nodeName(index) {
     let name = '';
 
@@ -21,19 +22,19 @@ function nodeName(index) {
 
 class Log {
     constructor() {
-        this.startUs = null; // the time of the first event, also if that was forgotten
+        this.startUs = null; // timestamp of the first event, retained even after that event is dropped
         this.events = []; // {index, us, text, kind, node, client, message, jobs, …}
         this.nodes = [];  // {name, clients}
-        this.clients = []; // {name, node, request, isWaiting: for the answer to it, begin, end: its first and last event}
-        this.jobs = [];   // {id, number, name, queue, retry, turns}: the first that the log tells of is "job 1"
+        this.clients = []; // {name, node, request, isWaiting, begin, end}; isWaiting is true while a reply is pending
+        this.jobs = [];   // {id, number, name, queue, retry, eventIndices}, numbered from 1 in order of appearance
         this.replicas = []; // {job, node, begin, end, states: [{state, begin}]}
         this.queues = []; // {name, node, begin, end}
-        this.incidents = []; // {what, text, places, sides: the node groups of a partition, begin, end}: a node that is down, a fault …
-        this.messages = new Map(); // by number: {from, to, type, text, sent, ends, delays}
-        this.diagnoses = []; // {kind: "duplicate", "lost", "leftover" or "note", job: not of a note, text, addresses: see findEvent, topic: see adviceOn}
-        this.jobCount = 0; // also of those that were forgotten
-        this.skipped = 0; // lines that are no events
-        this.marks = []; // {index, text, className}: lines that the page draws above these events
+        this.incidents = []; // faults and node outages: {what, text, participants, sides (of a partition), begin, end}
+        this.messages = new Map(); // maps a message number to {from, to, type, text, sent, ends, delays}
+        this.diagnoses = []; // {kind, job, text, eventRefs, topic}; kind is "duplicate", "lost", "leftover" or "note" (no job)
+        this.jobCount = 0; // total number of jobs seen, including pruned jobs
+        this.skipped = 0; // number of lines that could not be parsed
+        this.marks = []; // {index, text, className} for each marker line drawn above an event
         this.nodesByName = new Map();
         this.clientsByName = new Map();
         this.jobsById = new Map();
@@ -41,7 +42,7 @@ class Log {
         this.partialLine = '';
     }
 
-    /* Takes text as it comes: a line may arrive in parts. */
+    /* Parses a chunk of log text, buffering an incomplete last line until the next call. */
     append(text) {
         const lines = (this.partialLine + text).split('\n');
 
@@ -50,7 +51,7 @@ class Log {
             this.parseLine(line);
     }
 
-    /* Call it after the last text. Returns the log. */
+    /* Parses any buffered partial line at the end of the input. Returns the log. */
     finish() {
         if (this.partialLine !== '')
             this.parseLine(this.partialLine);
@@ -62,7 +63,7 @@ class Log {
         const found = /^(\d+)\.(\d{6}) ((\S+) ?(.*))$/.exec(line);
 
         if (found === null) {
-            if (/^# \d+ /.test(line)) // the number of events that the log has dropped
+            if (/^# \d+ /.test(line)) // gap marker giving the number of omitted events
                 this.marks.push({index: this.events.length, text: line.slice(2), className: 'failed', isGap: true});
             this.skipped += line === '' || line.startsWith('#') ? 0 : 1;
             return;
@@ -75,7 +76,7 @@ class Log {
         }
         const us = Number(seconds) * 1e6 + Number(micros), before = last(this.events);
         const mark = last(this.marks), isAfterGap = mark?.isGap && mark.index === this.events.length;
-        const nth = isAfterGap ? NaN : before?.us === us ? before.nth + 1 : 0; // of this time; NaN: the log lacks some
+        const nth = isAfterGap ? NaN : before?.us === us ? before.nth + 1 : 0; // position among events with this timestamp, or NaN after a gap
         const event = {index: this.events.length, us, nth, text, kind: 'other', jobs: []};
 
         this.startUs ??= event.us;
@@ -85,21 +86,21 @@ class Log {
             job.eventIndices.push(event.index);
     }
 
-    /* "twice ID: A.w acknowledged it, but …", "note A.w: …", or "events TIME …": those that the sentence before speaks of. */
+    /* Parses a `why` line, which contains either a diagnosis or the list of events that the previous diagnosis cites. */
     parseDiagnosis(line) {
         const [kind, subject, ...words] = line.split(' '), text = words.join(' ');
 
         if (kind === 'events') {
             const [eventRefs, topic] = line.slice(kind.length + 1).split(' advice=');
 
-            Object.assign(last(this.diagnoses) ?? {}, {eventRefs: eventRefs.split(' '), topic}); // a long log is cut anywhere
+            Object.assign(last(this.diagnoses) ?? {}, {eventRefs: eventRefs.split(' '), topic}); // the diagnosis may be missing from a truncated log
         } else {
             this.diagnoses.push({kind, eventRefs: [], ...kind === 'note' ? {text: `${subject} ${text}`} : {job: this.job(subject.slice(0, -1)), text}});
         }
     }
 
     parseSubject(event, subject, what) {
-        const link = /^(\S+)(->|=>)(\S+)$/.exec(subject); // a node of another process is HOST:PORT
+        const link = /^(\S+)(->|=>)(\S+)$/.exec(subject); // remote nodes are named HOST:PORT
 
         if (subject in SUBJECTS)
             SUBJECTS[subject](this, event, what);
@@ -146,12 +147,12 @@ class Log {
         return [...new Set(text.match(JOB_ID) ?? [])].map((id) => this.job(id));
     }
 
-    /* The same text with "job 1" in place of its ID. */
+    /* Replaces each job ID in `text` with the job's short name, such as "job 1". */
     shorten(text) {
         return text.replace(JOB_ID, (id) => this.jobsById.get(id)?.name ?? id);
     }
 
-    /* A request turns out to be about a job only when a node says what it made of it. */
+    /* Links an earlier event to a job. An ADDJOB request, for example, is logged before its job has an ID. */
     linkEvent(job, event) {
         if (event !== null && event.index >= 0 && !event.jobs.includes(job)) {
             event.jobs.push(job);
@@ -159,12 +160,12 @@ class Log {
         }
     }
 
-    /* All events in which the job has a part, in their order. */
+    /* Returns all events that involve the job, in chronological order. */
     history(job) {
         return [...new Set(job.eventIndices)].sort((a, b) => a - b).map((index) => this.events[index]);
     }
 
-    /* Drops the first events. What they began and nothing has ended stays. */
+    /* Drops the oldest `count` events. Replicas, queues and incidents that outlive those events are kept. */
     dropOldest(count) {
         const hasEnded = (span) => span.end <= count;
         const move = (span) => {
@@ -194,7 +195,7 @@ class Log {
         }
     }
 
-    /* A client that says more later is a new one, unless it waits for an answer. */
+    /* Removes clients that have no remaining events, unless they are waiting for a reply. */
     pruneClients(count) {
         const isExpired = (client) => client.end < count && !client.isWaiting;
 
@@ -230,13 +231,13 @@ class Log {
         this.jobs = [...this.jobsById.values()];
     }
 
-    /* What is wrong with a node, or a client, at the time of an event. */
+    /* Returns the incidents that affect a node or client at the given event index. */
     incidentsAt(participant, index) {
         return this.incidents.filter((each) => each.participants.includes(participant) && isActiveAt(each, index));
     }
 }
 
-/* ---- What events are about ---- */
+/* ---- Event parsers ---- */
 
 const SUBJECTS = {
     __proto__: null,
@@ -268,14 +269,14 @@ const SUBJECTS = {
         const incident = {what: 'fault', text, participants: isClient ? [] : parseParticipants(log, text), begin: event.index, end: Infinity};
         const firstIndex = (side) => log.nodes.findIndex((node) => side.includes(node));
 
-        if (text.startsWith('partition ')) // sorted, so that "A | B" and "B | A" get the same colors
+        if (text.startsWith('partition ')) // sort the sides so that "A | B" and "B | A" get the same colors
             incident.sides = text.split('|').map((side) => parseParticipants(log, side)).sort((a, b) => firstIndex(a) - firstIndex(b));
         log.faults.set(number, incident);
         log.incidents.push(incident);
     },
 };
 
-/* The nodes and clients that a fault is about, going by how its step is written. */
+/* Returns the nodes and clients that a fault affects, based on the text of its step. */
 function parseParticipants(log, text) {
     const words = text.split(' : ')[0].replace(/^\S+ (\S+ = )?/, '').split(' ');
     const participants = new Set();
@@ -309,7 +310,7 @@ function endIncident(event, node, what) {
         incident.end = event.index;
 }
 
-/* What is in a node's memory is gone with it: that is a part of its jobs' lives. */
+/* Ends all replicas and queues on a node that went down, and adds the event to the history of each affected job. */
 function clearNodeState(event, node) {
     event.jobs.push(...node.replicas.keys());
     for (const span of [...node.replicas.values(), ...node.queues.values()])
@@ -374,7 +375,7 @@ function parseJob(log, event, node, what) {
     for (const index of event.cause.message?.eventIndices ?? [])
         log.linkEvent(job, log.events[index]);
     if (event.cause.verb === 'YOURJOBS' && event.cause.message?.jobs.includes(job) === false)
-        event.cause.message.jobs.push(job); // its own line names only the last of several
+        event.cause.message.jobs.push(job); // a YOURJOBS log line contains only the last job in the batch
     job.retry ??= parseRetry(event.cause);
     event.isNew = !node.replicas.has(job);
     updateReplica(log, event, node, job, state);
@@ -397,7 +398,7 @@ function updateReplica(log, event, node, job, state) {
     replica.states.push({state, begin: event.index});
 }
 
-/* Why something happened: {verb, client} for "A.worker GETJOB", {verb, message} for "SETACK #7", else {verb}. */
+/* Parses the cause of a state change into {verb, client} ("A.worker GETJOB"), {verb, message} ("SETACK #7") or {verb}. */
 function parseCause(log, text) {
     const [, subject, verb] = /^([A-Z]+\.\S+) (.*)$/.exec(text) ?? [];
     const [, type, number] = /^([A-Z]+) #(\d+)$/.exec(text) ?? [];
@@ -407,7 +408,7 @@ function parseCause(log, text) {
     return type !== undefined ? {verb: type, message: log.messages.get(number)} : {verb: text};
 }
 
-/* The retry time that a producer asked for, in seconds; null: it left that to the node. */
+/* Returns the RETRY argument of the ADDJOB request in seconds, or null if the producer did not specify one. */
 function parseRetry(cause) {
     if (cause.verb !== 'ADDJOB')
         return null;
@@ -419,7 +420,7 @@ function parseMessage(log, event, from, arrow, to, what) {
     const [word] = what.split(' ', 1);
     let message = log.messages.get(number);
 
-    if (message === undefined) { // also one that was sent before the log begins
+    if (message === undefined) { // the message is new or was sent before the start of the log
         message = {number, from, to, type: word, text: what.replace(/ #\d+.*/, ''), sent: -1, ends: [], delays: [], eventIndices: []};
         message.jobs = log.jobsIn(message.text);
         log.messages.set(number, message);
@@ -476,7 +477,7 @@ function parseClient(log, event, client, what) {
     }
 }
 
-/* Only the newest client of a name can say more. */
+/* Renames a client. If the name is already in use, later events with that name refer to this client. */
 function rename(log, client, name) {
     log.clientsByName.delete(client.name);
     client.name = name;
@@ -485,7 +486,7 @@ function rename(log, client, name) {
 
 /* ---- Files ---- */
 
-/* The runs of a log file: `scn run --log` writes "# PATH" before each. */
+/* Splits a log file into runs at the "# PATH" header that `scn run --log` writes before each run. */
 function splitLog(text) {
     const parts = text.split(/^# (.*)$/m);
     const runs = [];

@@ -1,17 +1,17 @@
-# Puts the page's style and scripts into page.html, with their hashes: the browser runs no others. OUT is the page, or,
-# if its name ends in .c, an array with it, which HEADER declares. With PROGRAM, the runner for browsers, the page is the
-# playground; with LIVE it is that of a running cluster. If NAME is sweep_page it is that of `scn sweep`.
+# Inlines the stylesheets and scripts into page.html and lists their hashes in the Content-Security-Policy. Writes the
+# result to OUT, as a C array declared in HEADER if OUT ends in .c. Builds the run report by default, the web UI if LIVE
+# is set, or the sweep report if NAME is sweep_page. EXTENSION names a CMake script that customizes the page.
 set(here ${CMAKE_CURRENT_LIST_DIR})
 set(document page.html)
 set(scripts element.js map.js log.js explain.js advice.js cause.js diagram.js chart.js page.js)
-set(title "What the cluster did")
+set(title "Cluster events")
 
-# SHA-256 in Base64, as a Content-Security-Policy names it.
+# Computes the Base64-encoded SHA-256 hash of `text` in the format that Content-Security-Policy requires.
 function(hash text result)
     set(digits ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/)
     string(SHA256 hex "${text}")
     set(base64 "")
-    foreach(at RANGE 0 63 3) # three hexadecimal digits are two of Base64
+    foreach(at RANGE 0 63 3) # three hex digits convert to two Base64 digits
         string(SUBSTRING "${hex}00" ${at} 3 three)
         math(EXPR high "0x${three} >> 6")
         math(EXPR low "0x${three} & 63")
@@ -30,7 +30,7 @@ if(EXTENSION)
     include(${EXTENSION})
 elseif(LIVE)
     set(live ../server/web)
-    set(title "A running cluster")
+    set(title "Live cluster")
     set(policy "; connect-src 'self'")
     list(APPEND scripts ${live}.js)
     file(READ ${here}/${live}.css text)
@@ -38,7 +38,7 @@ elseif(LIVE)
     file(READ ${here}/${live}.html controls)
 elseif(NAME STREQUAL sweep_page)
     set(document sweep.html)
-    set(title "What the sweep found")
+    set(title "Fault sweep report")
     set(scripts element.js conversation.js map.js sweep.js)
     file(READ ${here}/sweep.css text)
     string(APPEND style "${text}")
@@ -47,7 +47,7 @@ set(script "'use strict';\n")
 if(document STREQUAL page.html)
     file(READ ${here}/../../docs/troubleshooting.md advice)
     string(REGEX REPLACE "([\\`$])" "\\\\\\1" advice "${advice}")
-    string(REPLACE "<" "\\x3c" advice "${advice}") # a script must not contain HTML comments
+    string(REPLACE "<" "\\x3c" advice "${advice}") # an inline script must not contain HTML comments
     string(APPEND script "const ADVICE = `${advice}`;\n")
 endif()
 foreach(name ${scripts})
@@ -56,7 +56,7 @@ foreach(name ${scripts})
     string(APPEND script "${text}")
 endforeach()
 if(script MATCHES "</script|<!--")
-    message(FATAL_ERROR "${CMAKE_MATCH_0} in a script would end it, or begin a comment")
+    message(FATAL_ERROR "an inline script must not contain ${CMAKE_MATCH_0}")
 endif()
 hash("${style}" style_hash)
 hash("${script}" script_hash)

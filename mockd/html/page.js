@@ -1,42 +1,42 @@
 /* SPDX-License-Identifier: MIT */
-/* The page around the diagram: the list of scenarios, one scenario with its result, filters, and what is known of the
- * event that was chosen.
+/* The user interface around the diagram: the scenario list, the result of a run, the filters and the event details.
  *
- * How it is fed. All of it is about runs:
+ * The input is a list of runs. Every field of a run is optional:
  *
- *     {path, title, source,        the scenario's file, its first comment, its text
- *      result,                      "passed", "failed", "skipped", or missing: nobody knows
- *      line, noticed,               the line that failed, and the later one where that was noticed
+ *     {path, title, source,         the scenario's file name, first comment and full text
+ *      result,                      "passed", "failed" or "skipped"; absent if unknown
+ *      line, noticed,               the line that failed, and the line at which the failure was detected
  *      why, expected, got, difference, notes,
- *      $NAME,                       the value of each variable
- *      seed, command,               what repeats the run
- *      cluster_us, real_us,         how long it took
- *      log}                         its event log: mockd/mockd.h has the grammar. The beginning of a long one is missing
+ *      $NAME,                       the value of each scenario variable
+ *      seed, command,               the seed and command line that reproduce the run
+ *      cluster_us, real_us,         the elapsed cluster time and real time
+ *      log}                         the event log (see mockd/mockd.h); a long log is truncated at the start
  *
- * Each is optional. A report (`scn run --html`) is this page followed by a script element for each run, which the browser
- * does not run: its type is application/json, its class is run-data, and it holds the run as JSON. The last holds {"end": true};
- * if the runs are the cases that `scn survive` has found, also its {table: {fates: [{name, title, isBad}], rows: [{title, counts, files}]}},
- * with a count and the file name of the case for each fate.
- * A script may as well call
+ * A report (`scn run --html`) consists of this page followed by one script element per run, with type application/json
+ * and class run-data. The last element contains {"end": true}. In a report from `scn survive`, it also contains
+ * {table: {fates: [{name, title, isBad}], rows: [{title, counts, files}]}}, where each row has a count and a scenario
+ * file name for each job outcome.
  *
- *     page.showRun(run)         to show a run that it made
- *     page.append(text)         to add lines to the log that is shown, while the cluster goes on; they appear a little later
- *     page.showSuite(runs)      to list several
+ * Other scripts can supply data by calling:
  *
- * All that comes from a log, a scenario or a file name is text: it is never made into HTML. */
+ *     page.showRun(run)         show a single run
+ *     page.append(text)         add lines from a live cluster to the current log (rendered asynchronously)
+ *     page.showSuite(runs)      show a list of runs
+ *
+ * Logs, scenarios and file names are untrusted, so they are always inserted as text, never as HTML. */
 
 const KINDS = {
-    step: 'Steps and faults', client: 'Commands and replies', message: 'Messages', job: 'States of jobs', node: 'Nodes',
-    queue: 'Queues made and dropped', connection: 'Connections', gossip: 'Gossip',
+    step: 'Steps and faults', client: 'Commands and replies', message: 'Cluster messages', job: 'Job state changes', node: 'Node events',
+    queue: 'Queue creation and deletion', connection: 'Connections', gossip: 'Gossip',
 };
 const HIDDEN_BY_DEFAULT = ['queue', 'connection', 'gossip'];
 const SIGNS = {__proto__: null, passed: '✓ passed', failed: '✗ failed', skipped: '– skipped', found: '✗ found'};
-const VERDICTS = {__proto__: null, duplicate: 'was delivered twice', lost: 'was lost', leftover: 'was left over'};
+const VERDICTS = {__proto__: null, duplicate: 'delivered twice', lost: 'lost', leftover: 'left over'};
 const SHOWN_JOBS = 12;
 const SHOWN_DIAGNOSES = 100;
-const SCROLLBACK_MAX = 40000; // events of a log that grows: more wait until the reader goes to its end
-const PENDING_MAX = 30e6; // characters that wait at most
-const FLUSH_DELAY_MAX_MS = 1000; // between two layouts
+const SCROLLBACK_MAX = 40000; // event count above which live updates pause until the user scrolls to the bottom
+const PENDING_MAX = 30e6; // maximum number of characters to buffer while live updates are paused
+const FLUSH_DELAY_MAX_MS = 1000; // maximum delay before appended text is rendered
 
 const button = (text, onclick) => element('button', {type: 'button', textContent: text, onclick});
 const option = (value, text) => element('option', {value, textContent: text});
@@ -49,7 +49,7 @@ class Page {
     constructor() {
         this.main = document.getElementById('main');
         this.runs = [];
-        this.hidden = new Set(HIDDEN_BY_DEFAULT); // kinds of events; the choice holds for the next run too
+        this.hidden = new Set(HIDDEN_BY_DEFAULT); // hidden event kinds, shared by all runs
         const file = document.getElementById('file');
 
         document.getElementById('open').onclick = () => file.click();
@@ -97,7 +97,7 @@ class Page {
         this.fill('welcome').querySelector('.open').onclick = () => document.getElementById('file').click();
     }
 
-    /* ---- Several runs ---- */
+    /* ---- List of runs ---- */
 
     showSuite(runs, isTruncated, table) {
         const number = (result) => runs.filter((run) => run.result === result).length;
@@ -106,12 +106,12 @@ class Page {
         this.runs = runs;
         this.table = table;
         this.hasList = runs.length > 1 || table !== undefined;
-        this.setSummary([count(runs.length, 'scenario'), ...sums].join(', ') + (isTruncated ? '. The report is cut off: there were more.' : ''));
+        this.setSummary([count(runs.length, 'scenario'), ...sums].join(', ') + (isTruncated ? '. The report is truncated, so some scenarios are missing.' : ''));
         this.applyHash();
     }
 
-    /* The address ends with "#RUN", the number of the run that is shown, or with "#RUN/EVENT", so that the browser's own Back works,
-     * and the address can be sent to somebody. */
+    /* Shows the run and event identified by the URL fragment, which is "#RUN" or "#RUN/EVENT". Keeping this state in
+     * the URL supports the Back button and shareable links. */
     applyHash() {
         const number = location.hash.slice(1).split('/')[0];
         const run = this.runs[Number(number) - 1] ?? (this.hasList ? undefined : this.runs[0]);
@@ -123,7 +123,7 @@ class Page {
         this.selectEventFromHash();
     }
 
-    /* An event's is its time, and its number among those of that time. */
+    /* Selects the event in the URL fragment, identified by its timestamp and its position among events at that time. */
     selectEventFromHash() {
         const [, us, number] = /\/(\d+)\.(\d+)$/.exec(location.hash) ?? [];
         const first = this.view?.log.events.findIndex((event) => event.us === Number(us)) ?? -1;
@@ -159,7 +159,7 @@ class Page {
         root.querySelector('.list tbody').append(...rows.map(({row}) => row));
     }
 
-    /* ---- One run ---- */
+    /* ---- Single run ---- */
 
     showRun(run) {
         this.view = new RunView(this.fill('run'), run, this.runs, this.hidden);
@@ -167,7 +167,7 @@ class Page {
         this.view.onSelect = (log, event) => log === this.view.log && this.writeEventHash(log, event);
     }
 
-    /* Adds to the log that is shown; without one, begins one. */
+    /* Appends text to the current log, creating an empty run first if none is shown. */
     append(text) {
         if (this.view === undefined)
             this.showRun({log: ''});
@@ -177,13 +177,13 @@ class Page {
 
 const failureMessage = (run) => run.why ?? `expected ${run.expected ?? 'no error'}${run.got === undefined ? '' : `, got ${truncate(run.got, 80)}`}`;
 
-/* What the end of the log says, for a list: there, jobs have no numbers. */
+/* Returns the diagnoses at the end of a run's log, formatted for the scenario list, where jobs are not numbered. */
 function summarizeDiagnoses({log}) {
     return [...(log ?? '').slice(-4000).matchAll(/^\S+ why (\S+) (\S+): (.*)$/gm)].map(([, kind, subject, diagnosis]) =>
-        `${kind === 'note' ? subject : `A job ${VERDICTS[kind]}`}: ${diagnosis}.`);
+        `${kind === 'note' ? subject : `A job was ${VERDICTS[kind]}`}: ${diagnosis}.`);
 }
 
-/* The table of `scn survive`. A cell links to its case if the report contains it. */
+/* Draws the outcome table for `scn survive`. Each cell links to its scenario if the report includes that scenario. */
 function drawOutcomes(map, {fates, rows}, runs) {
     drawMap(map, fates.map(({name, title}) => ({name, title})), rows.map(({title, counts, files}) => ({name: title, note: counts.reduce((a, b) => a + b),
         isClean: counts.every((number, i) => number === 0 || !fates[i].isBad), cells: counts.map((number, i) => {
@@ -191,7 +191,7 @@ function drawOutcomes(map, {fates, rows}, runs) {
 
             return number === 0 ? undefined : {result: fates[i].isBad ? 'failed' : fates[i].name === 'once' ? 'passed' : 'known', sign: number,
                 title: `${fates[i].title}: ${count(number, 'time')}`, address: run > 0 ? `#${run}` : undefined};
-        })})), {name: 'runs', title: 'how often these faults were tried'});
+        })})), {name: 'runs', title: 'number of runs with these faults'});
 }
 
 function suiteRow(run, number) {
@@ -212,11 +212,11 @@ class RunView {
         this.root = root;
         this.run = run;
         this.log = parseLog(run);
-        this.pendingText = ''; // was added to the log, but is not shown yet
-        this.onFlush = () => {}; // called when it is
-        this.onSelect = () => {}; // called with each event that is chosen
+        this.pendingText = ''; // appended log text that has not been rendered yet
+        this.onFlush = () => {}; // called after pending text is rendered
+        this.onSelect = () => {}; // called whenever an event is selected
         this.layoutMs = 0;
-        this.eventsMax = Infinity; // of a longer log the first half leaves
+        this.eventsMax = Infinity; // event limit; a longer log is trimmed to half this size
         this.hidden = hidden;
         this.chart = new Chart(this.find('.chart'), (log, event) => this.showEvent(log, event));
         this.chart.onFollow = () => {
@@ -242,8 +242,8 @@ class RunView {
         return this.root.querySelector(selector);
     }
 
-    /* All is laid out again, which takes a while if the log is long. Text that comes too soon after the last waits, so that
-     * the page has most of its time for the reader. */
+    /* Buffers log text and schedules a flush. Because each flush recomputes the whole layout, the delay is proportional
+     * to the duration of the previous flush, which keeps the page responsive. */
     append(text) {
         this.pendingText += text;
         this.timer ??= setTimeout(() => this.flush(), Math.min(3 * this.layoutMs, FLUSH_DELAY_MAX_MS));
@@ -268,14 +268,14 @@ class RunView {
         this.layoutMs = performance.now() - beginMs;
     }
 
-    /* ---- What is known of the run ---- */
+    /* ---- Run summary ---- */
 
     showRunInfo(run) {
         const facts = [run.title ? run.path : '', run.cluster_us !== undefined ? `${formatDuration(Math.round(run.cluster_us / 1000) * 1000)} of cluster time` : '',
             run.seed !== undefined ? `seed ${run.seed}` : ''];
 
         this.find('h2').append(...run.result ? [element('span', {className: `result ${run.result}`, textContent: SIGNS[run.result]})] : [],
-            run.title || run.path || 'A cluster');
+            run.title || run.path || 'Cluster');
         this.find('.facts').textContent = facts.filter((fact) => fact !== '').join(' · ');
         this.find('.failure').classList.toggle('failed', run.result === 'failed');
         this.find('.failure').append(...this.describeFailure(run));
@@ -288,20 +288,20 @@ class RunView {
 
     describeFailure(run) {
         const facts = [[`Line ${run.line}`, run.source?.split('\n')[run.line - 1]], ['Expected', run.expected], ['Got', run.got],
-            ['Differs', run.difference], ['Why', run.why], ['Notes', run.notes],
-            ['Repeat it', run.result === 'failed' ? run.command : '']].filter(([, text]) => text);
+            ['Difference', run.difference], ['Reason', run.why], ['Notes', run.notes],
+            ['Reproduce', run.result === 'failed' ? run.command : '']].filter(([, text]) => text);
 
         return facts.length === 0 ? [] : [element('dl', {}, ...facts.flatMap(([name, text]) =>
             [element('dt', {textContent: name}), element('dd', {}, ...this.linkJobs(text))]))];
     }
 
-    /* The scenario's text, a line each, with its number; the one that failed is marked. */
+    /* Returns one element for each line of the scenario, highlighting the line that failed. */
     numberLines(run) {
         return (run.source ?? '').replace(/\n$/, '').split('\n').map((line, i) => element('span', {
             className: `line ${i + 1 === run.line ? 'failed' : ''} ${line.startsWith('#') ? 'comment' : ''}`}, ...this.linkJobs(`${line}\n`)));
     }
 
-    /* The text, in which IDs of jobs are links that follow them. So are variables, which have the job's name beside them. */
+    /* Splits text into DOM nodes, replacing each job ID with a link and adding a link after each job variable. */
     linkJobs(text) {
         return text.split(/(\$\w+|D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4})/).flatMap((part) => {
             const job = this.log.jobsById.get(this.run[part] ?? part);
@@ -310,10 +310,10 @@ class RunView {
         });
     }
 
-    /* ---- Notes about clients, and each job that was delivered twice, lost or left over: the sentences that the log ends with ---- */
+    /* ---- Diagnoses: client notes and duplicate, lost or leftover jobs ---- */
 
     listDiagnoses() {
-        const groups = new Map(); // many jobs may have the same cause, at other nodes
+        const groups = new Map(); // groups diagnoses that differ only in job IDs, node or client names, and numbers
 
         for (const diagnosis of this.log.diagnoses) {
             const key = diagnosis.job ? `${diagnosis.kind} ${diagnosis.text.replace(JOB_ID, '').replace(/\b[A-Z]{1,2}\b(\.\w+)?|\d+(\.\d+)?/g, '')}` : diagnosis;
@@ -330,7 +330,7 @@ class RunView {
         this.highlightDiagnosis();
     }
 
-    /* Of the job that the test got, if there is one. Jobs that are left over are no surprise if the run passed. */
+    /* Opens the most relevant diagnosis. Leftover jobs are not opened in a passing run, where they are normal. */
     showInitialDiagnosis() {
         const {diagnoses} = this.log, {result, got} = this.run;
         const diagnosis = diagnoses.find(({job}) => job && got?.includes(job.id)) ?? diagnoses.find(({kind}) => ['duplicate', 'lost'].includes(kind)) ??
@@ -340,19 +340,19 @@ class RunView {
             this.showDiagnosis(diagnosis);
     }
 
-    /* Of several, the sentence is that of the first. */
+    /* Returns the list item for a group of similar diagnoses, using the text of the first diagnosis. */
     describeDiagnoses(diagnoses) {
         const [{kind, job, text, topic}] = diagnoses, more = diagnoses.length - SHOWN_JOBS, isSame = diagnoses.every((each) => each.text === text);
         const show = (diagnosis) => {
             this.showDiagnosis(diagnosis);
-            this.find('.scene').scrollIntoView({block: 'nearest'}); // on a phone it is below
+            this.find('.scene').scrollIntoView({block: 'nearest'}); // on narrow screens, the diagram is below the list
         };
         const heading = link('', () => show(diagnoses[0])), advice = adviceFor(topic).map((textContent) => element('p', {textContent}));
 
         if (diagnoses.length > 1)
-            heading.append(element('strong', {textContent: `Each of ${diagnoses.length} jobs ${VERDICTS[kind]}`}), isSame ? ': ' : `, like ${job.name}: `);
+            heading.append(element('strong', {textContent: `${diagnoses.length} jobs were ${VERDICTS[kind]}`}), isSame ? ': ' : `, for example ${job.name}: `);
         else if (job !== undefined)
-            heading.append(element('strong', {textContent: `Job ${job.number} ${VERDICTS[kind]}`}), ': ');
+            heading.append(element('strong', {textContent: `Job ${job.number} was ${VERDICTS[kind]}`}), ': ');
         heading.append(`${this.log.shorten(text)}.`);
         return element('li', {diagnoses}, heading,
             ...diagnoses.length > 1 ? diagnoses.slice(0, SHOWN_JOBS).flatMap((each) => [' ', this.jobLink(each.job, () => show(each))]) : [],
@@ -360,7 +360,7 @@ class RunView {
             ...advice.length > 0 ? [element('details', {}, element('summary', {textContent: 'What to do'}), ...advice)] : []);
     }
 
-    /* Shows only what the sentence speaks of, and what led to that. Logs of earlier versions do not say what it is. */
+    /* Shows only the events behind a diagnosis. Falls back to following the job if they are unknown or runs are being compared. */
     showDiagnosis(diagnosis) {
         const traced = traceDiagnosis(this.log, diagnosis);
 
@@ -379,7 +379,7 @@ class RunView {
         return element('span', {className: 'job-name', title: job.id}, link(job.name, onclick));
     }
 
-    /* Follows the job, to where it was delivered or lost at last. */
+    /* Follows the job and selects its last delivery, lost message or crash, or else its last event. */
     jumpToJob(job) {
         const entries = this.log.history(job).filter(isHistoryEvent);
 
@@ -398,7 +398,7 @@ class RunView {
             this.find(selector).onchange = () => this.refresh();
         this.find('.find').oninput = () => this.refresh();
         this.find('.save').onclick = () => this.save();
-        compare.append(option('', 'Compare with…'), option('file', 'another log…'),
+        compare.append(option('', 'Compare with…'), option('file', 'Another log file…'),
             ...others.slice(0, 1000).map((run, i) => option(i, run.title || run.path)));
         compare.onchange = () => this.compare(compare.value, others);
         this.updateFilterOptions();
@@ -413,7 +413,7 @@ class RunView {
         return element('label', {}, box, ` ${name}`);
     }
 
-    /* Adds what is new: a list may be open while the log grows. */
+    /* Adds new jobs, queues and nodes to the filters. Existing options are kept because a dropdown may be open. */
     updateFilterOptions() {
         const choose = (selector, choices) => {
             const select = this.find(selector), known = new Set([...select.options].map((each) => each.value));
@@ -427,12 +427,12 @@ class RunView {
         choose('.node', [['', 'All nodes'], ...this.log.nodes.map((node) => [node.name, node.name])]);
     }
 
-    /* Lays out the diagram again, by the filters as they are. */
+    /* Recomputes the layout using the current filters and redraws the chart. */
     refresh() {
         const job = this.find('.job').value, queue = this.find('.queue').value, node = this.find('.node').value;
         const words = this.find('.find').value.toLowerCase();
         const {followed} = this.chart, diagnosis = this.other === undefined ? this.shownDiagnosis : undefined;
-        const jobs = this.other !== undefined ? undefined : diagnosis?.jobs ?? (followed && new Set([followed])); // of two runs, the rest fades
+        const jobs = this.other !== undefined ? undefined : diagnosis?.jobs ?? (followed && new Set([followed])); // a comparison fades other jobs instead of hiding them
         const holders = new Set(this.log.replicas.filter((replica) => jobs?.has(replica.job)).map((replica) => replica.node));
         const isJobShown = (each) => (job === '' || each.id === job) && (queue === '' || each.queue === queue);
         const isRelated = (event) => jobs === undefined || event.kind === 'step' || event.jobs.some((each) => jobs.has(each)) ||
@@ -450,10 +450,10 @@ class RunView {
         this.highlightDiagnosis();
     }
 
-    /* The sentence whose events are shown. */
+    /* Highlights the diagnosis whose events are currently shown. */
     highlightDiagnosis() {
         const {kind, job, text} = this.shownDiagnosis?.diagnosis ?? {}, before = this.find('.why .shown');
-        const isShown = (diagnosis) => diagnosis.kind === kind && diagnosis.job === job && (job !== undefined || diagnosis.text === text); // it may be read anew
+        const isShown = (diagnosis) => diagnosis.kind === kind && diagnosis.job === job && (job !== undefined || diagnosis.text === text); // compare by value because the web UI reloads diagnoses
         const item = [...this.find('.why').children].find(({diagnoses}) => diagnoses?.some(isShown));
 
         if (item === before)
@@ -469,26 +469,26 @@ class RunView {
         const {followed} = this.chart, notes = [], links = [];
 
         if (all === 0)
-            notes.push(this.run.result === undefined || this.run.log ? 'There are no events in this log.' :
-                'There are no events: only clusters in process tell theirs.');
+            notes.push(this.run.result === undefined || this.run.log ? 'This log contains no events.' :
+                'No events were recorded because this run did not use an in-process cluster.');
         else if (shown < all)
-            notes.push(`${shown} of ${count(all, 'event')}.`);
+            notes.push(`Showing ${shown} of ${count(all, 'event')}.`);
         if (this.shownDiagnosis !== undefined && followed !== undefined && this.other === undefined)
-            links.push(link(`Show all of ${followed.name}`, () => this.chart.follow(followed)), ' ');
+            links.push(link(`Show all events for ${followed.name}`, () => this.chart.follow(followed)), ' ');
         if ((this.shownDiagnosis ?? followed) !== undefined && this.other === undefined)
             links.push(link('Show everything', () => this.chart.follow(undefined)));
         if (bars > 0)
-            notes.push(`There is no room for ${count(bars, 'bar')}: choose a job or a queue.`);
+            notes.push(`Not enough room for ${count(bars, 'job bar')}. Filter by job or queue to see more.`);
         if (this.chart.layout.height > PRINTED_MAX)
-            notes.push(`A picture that is saved or printed ends after ${PRINTED_MAX / ROW} rows.`);
+            notes.push(`Saved and printed diagrams are limited to ${PRINTED_MAX / ROW} rows.`);
         if (this.log.skipped > 0)
-            notes.push(`${count(this.log.skipped, 'line')} could not be read.`);
+            notes.push(`${count(this.log.skipped, 'line')} could not be parsed.`);
         if (this.difference !== undefined)
             notes.push(this.difference);
         this.find('.note').replaceChildren(...notes.map((note) => `${note} `), ...links);
     }
 
-    /* ---- Two runs ---- */
+    /* ---- Run comparison ---- */
 
     compare(value, others) {
         if (value === 'file')
@@ -511,21 +511,21 @@ class RunView {
         if (other !== undefined) {
             const index = firstDifference(this.log, other);
 
-            this.difference = index < 0 ? 'Both runs are the same.' : `The first ${count(index, 'event')} of both runs are the same.`;
+            this.difference = index < 0 ? 'The runs are identical.' : `The runs diverge after ${count(index, 'event')}.`;
             for (const log of index < 0 ? [] : [this.log, other])
-                log.marks.push({index: Math.min(index, log.events.length), text: 'The runs differ from here', className: 'difference'});
+                log.marks.push({index: Math.min(index, log.events.length), text: 'The runs diverge here', className: 'difference'});
         }
         this.refresh();
         if (this.difference !== undefined && this.log.marks.length > 0)
             this.chart.scrollTo(this.chart.panes[0].placement.tops[last(this.log.marks).index] - 100);
     }
 
-    /* ---- The event that was chosen ---- */
+    /* ---- Details of the selected event ---- */
 
     showHint() {
         this.find('.details').replaceChildren(element('p', {className: 'hint', textContent:
-            'Time goes down. Each column is a node or one of its clients, each arrow a message. Click an event to see what it ' +
-            'did, or the bar of a job to follow it. With the diagram in focus, ↑ ↓ step through events, ← → through those of one job.'}));
+            'Time runs from top to bottom. Columns are nodes and their clients, and arrows are messages. Click an event for details, ' +
+            'or click a job\'s bar to follow that job. When the diagram has focus, ↑ ↓ step through all events and ← → through one job\'s events.'}));
     }
 
     select(log, event) {
@@ -551,7 +551,7 @@ class RunView {
             this.showEvent(log, this.chart.selected);
     }
 
-    /* Its life, with the event that was chosen among it. */
+    /* Returns the navigation buttons and history for a job, highlighting the selected event. */
     describeJob(log, event, job) {
         const isFollowed = this.chart.followed === job;
         const entries = new Rows(log.history(job).filter(isHistoryEvent));
@@ -561,7 +561,7 @@ class RunView {
 
         return [element('p', {className: 'steps'}, button('← Previous', () => this.chart.step(-1, job)), button('Next →', () => this.chart.step(1, job)),
             button(isFollowed ? 'Stop following' : `Follow ${job.name}`, () => this.follow(log, isFollowed ? undefined : job))),
-            element('h3', {textContent: `The history of ${job.name}${job.queue ? ` of queue ${job.queue}` : ''}`}),
+            element('h3', {textContent: `History of ${job.name}${job.queue ? ` in queue ${job.queue}` : ''}`}),
             element('p', {className: 'facts id', textContent: job.id}), element('ol', {className: 'history'}, ...items)];
     }
 
@@ -573,7 +573,7 @@ class RunView {
     }
 }
 
-/* Not the messages that arrived, nor what a client asked and got, unless that was the job. */
+/* Returns true if the event belongs in a job's history, which omits routine messages, requests and replies. */
 function isHistoryEvent(event) {
     return event.kind === 'job' || keyEventType(event) !== undefined || ['held', 'late'].includes(event.outcome) ||
         ['fault', 'reset', 'closed'].includes(event.word);
@@ -590,7 +590,7 @@ function parseLog(run) {
     return log;
 }
 
-/* The number of events that two logs have in common at their beginnings, whatever their jobs' IDs; -1: all. */
+/* Returns the index of the first event that differs between two logs, ignoring job IDs, or -1 if the logs match. */
 function firstDifference(log, other) {
     const line = (each, i) => `${each.events[i].us} ${each.shorten(each.events[i].text)}`;
     const common = Math.min(log.events.length, other.events.length);
@@ -601,11 +601,11 @@ function firstDifference(log, other) {
     return log.events.length === other.events.length ? -1 : common;
 }
 
-/* ---- Parts of the page ---- */
+/* ---- Cluster state panel ---- */
 
-/* Each node as it was at the time of an event: its queues, and its jobs by their state. */
+/* Returns elements that show each node's queues and job states at the given event index. */
 function describeState(log, index, follow) {
-    return [element('h3', {textContent: 'At that instant'}), element('dl', {className: 'state'}, ...log.nodes.slice(0, 50).flatMap((node) =>
+    return [element('h3', {textContent: 'Cluster state at this event'}), element('dl', {className: 'state'}, ...log.nodes.slice(0, 50).flatMap((node) =>
         [element('dt', {textContent: node.name}), element('dd', {}, ...describeNode(log, node, index, follow))]))];
 }
 
@@ -630,7 +630,7 @@ function describeNode(log, node, index, follow) {
 
 /* ---- Reports ---- */
 
-/* The runs that follow this page, if it is a report. */
+/* Returns the runs embedded in a report, or an empty array if the page is not a report. */
 function readReport() {
     const runs = [];
 
@@ -638,7 +638,7 @@ function readReport() {
         try {
             runs.push(JSON.parse(block.textContent));
         } catch {
-            break; // the file was cut off here
+            break; // the file is truncated
         }
     }
     return runs;
@@ -650,7 +650,7 @@ document.addEventListener('DOMContentLoaded', () => {
     const runs = readReport(), isComplete = runs.length > 0 && last(runs).end === true;
     const {table} = isComplete ? runs.pop() : {};
 
-    if (table !== undefined) // each case passes if its job is lost or doubled, as it says
+    if (table !== undefined) // a scenario from `scn survive` passes when it reproduces the lost or duplicate job
         runs.filter((run) => run.result === 'passed').forEach((run) => run.result = 'found');
     if (runs.length === 0 && !isComplete)
         page.showWelcome();

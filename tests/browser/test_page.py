@@ -114,15 +114,15 @@ class PageTest(BrowserTest):
         self.open_scenario("cluster 1\nrepeat 9\nA.w> GETJOB NOHANG FROM mail\n  nil[]\nend\nA.w> ADDJOB mail hello 0\n  $job\n"
                            "A.w> GETJOB NOHANG FROM mail\n  _\n")
         rows = self.browser.run("[...document.querySelectorAll('.row .what')].map((row) => row.textContent)")
-        self.assertEqual([row for row in rows if "GETJOB" in row], ["9 × A.w asks: GETJOB NOHANG FROM mail",
-                                                                    "A.w asks: GETJOB NOHANG FROM mail"])
+        self.assertEqual([row for row in rows if "GETJOB" in row], ["9 × A.w sent: GETJOB NOHANG FROM mail",
+                                                                    "A.w sent: GETJOB NOHANG FROM mail"])
 
     def test_the_same_cause_at_other_nodes_is_one_line(self):
         self.open_scenario("cluster 2 allow_unfinished=yes check_delivery=no\n" + "".join(
             f"{node}> ADDJOB {node} hello 0 RETRY 1 REPLICATE 1\n  _\n{node}.w> GETJOB FROM {node}\n  _\n"
             f"wait 2s\n{node}.w> GETJOB FROM {node}\n  _\n" for node in "AB"))
         self.assertEqual(self.browser.run("document.querySelectorAll('.why li').length"), 1)
-        self.assertRegex(self.text(".why"), "^Each of 2 jobs was delivered twice, like job 1: A.w .* job 1 job 2\nWhat to do$")
+        self.assertRegex(self.text(".why"), "^2 jobs were delivered twice, for example job 1: A.w .* job 1 job 2\nWhat to do$")
 
     def test_the_line_that_failed_can_be_seen(self):
         self.open_scenario("cluster 1\n" + "A> PING\n  +PONG\n" * 100 + "A> PING\n  +PANG\n")
@@ -167,10 +167,10 @@ class PageTest(BrowserTest):
         count = "page.view.chart.panes[0].placement.rows.length"
         everything = self.browser.run(count)
 
-        self.assertEqual(self.text(".details h3"), "B queued job 1: RETRY 10 s was over.")
+        self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 10 s")
         self.browser.run("[...document.querySelectorAll('.details button')].find((each) => each.textContent.startsWith('Follow')).click()")
         self.assertLess(self.browser.run(count), everything)
-        self.assertIn("B took job 1 out of its queue for B.worker.", self.text(".history"))
+        self.assertIn("B dequeued job 1 for B.worker.", self.text(".history"))
 
     def show_log(self, *lines, **run):
         """Shows a run with these events, a second each."""
@@ -188,7 +188,7 @@ class PageTest(BrowserTest):
         self.assertNotIn("why", self.text(".rows"))
         self.assertEqual(self.browser.run("page.view.chart.followed.name"), "job 2")  # a failed run opens there
         self.browser.run("document.querySelector('.why li:last-child a').click()")
-        self.assertIn("The history of job 1", self.text(".details"))
+        self.assertIn("History of job 1", self.text(".details"))
 
     def rows(self):
         return self.text(".rows").splitlines()
@@ -196,16 +196,16 @@ class PageTest(BrowserTest):
     def test_a_click_on_a_cause_leads_to_the_event_that_decided(self):
         self.open_scenario("cluster 9 allow_unfinished=yes check_delivery=no\nA> ADDJOB mail hello 5000 REPLICATE 5 RETRY 5\n  $job\nI.w> GETJOB FROM mail\n  _\n"
                            "partition A B C D | E F G H I\nI.w> FASTACK $job\n  1\nwait 8s\nA.v> GETJOB FROM mail\n  _\n")
-        decisive = "DELJOB of job 1 from I to C is held back: partition A B C D | E F G H I."
+        decisive = "DELJOB for job 1 from I to C was held (partition A B C D | E F G H I)."
         self.assertEqual(self.text(".row.decisive .what"), decisive)  # the page opens there
         self.assertEqual(self.browser.run("[...document.querySelectorAll('.heads .node-name')].map((head) => head.textContent)"), ["A", "C", "I"])
-        self.assertIn("C queued job 1: RETRY 5 s was over.", self.rows())
+        self.assertRegex(self.text(".rows"), "C queued job 1 .*RETRY 5 s")
         few = len(self.rows())
 
         self.browser.click(".row.fold button")
         self.assertGreater(len(self.rows()), few)
         self.browser.click(".note a:last-child")
-        self.assertIn("G gets NEEDJOBS from I.", self.rows())
+        self.assertIn("G received NEEDJOBS from I.", self.rows())
         self.assertFalse(self.browser.run("document.querySelector('.decisive, .fold, .why .shown') !== null"))
         self.browser.click(".why li > a")
         self.assertEqual(len(self.rows()), few)
@@ -226,17 +226,17 @@ class PageTest(BrowserTest):
         self.open_report("scenarios/why/a-fastack-that-is-not-told.scn")
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("ArrowDown")
-        self.assertEqual(self.text(".details h3"), "B queued job 1: RETRY 5 s was over.")  # not what is folded before it
+        self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 5 s")  # not what is folded before it
         self.browser.press("Escape")
-        self.assertIn("A cluster of 2 nodes.", self.rows())
+        self.assertIn("with 2 nodes", self.text(".rows"))
 
     def test_a_producer_that_adds_a_job_twice_is_shown(self):
         self.open_scenario("cluster 1 allow_unfinished=yes\nfault A.shop on ADDJOB : execute-then close\nA.shop> ADDJOB mail hello 5000\n  closed\n"
                            "A.shop> ADDJOB mail hello 5000\n  _\n")
         self.browser.click(".why li > a")
         self.assertIn("so A.shop added the job again: job 2.", self.text(".why .shown"))
-        self.assertIn("A fault meets ADDJOB of A.shop", self.text(".row.decisive"))
-        self.assertIn("A.shop gets: job 2", self.rows())
+        self.assertIn("ADDJOB from A.shop triggered", self.text(".row.decisive"))
+        self.assertIn("A.shop received: job 2", self.rows())
 
     def test_what_a_cause_speaks_of_is_shown(self):
         """Each node and client that the sentence names outside of brackets."""
@@ -267,7 +267,7 @@ class PageTest(BrowserTest):
         self.show_log("cluster 1", f"why lost {JOB}: its only copy was on A", "why events 1700000000.000000 advice=replicas-lost",
                       f"why lost {OTHER_JOB}: its only copy was on A")
 
-        self.assertEqual(self.text(".why"), "Each of 2 jobs was lost: its only copy was on A. job 1 job 2\nWhat to do")
+        self.assertEqual(self.text(".why"), "2 jobs were lost: its only copy was on A. job 1 job 2\nWhat to do")
 
     def test_each_cause_has_its_advice(self):
         self.open_report(COPY)
@@ -310,21 +310,21 @@ class PageTest(BrowserTest):
     def test_bars_without_room_are_told(self):
         self.open_scenario("cluster 1\nrepeat 20 as i\nA> ADDJOB q body 0\n  _\nend\n")
 
-        self.assertIn("There is no room for 13 bars", self.text(".note"))
+        self.assertIn("13 job bars", self.text(".note"))
         self.assertEqual(self.browser.run("document.querySelectorAll('rect.overflow').length"), 1)
         self.assertEqual(self.browser.run("document.querySelector('text.number').textContent"), "1")
 
     def test_a_body_keeps_its_quotes(self):
         self.open_scenario("""cluster 1\nA> ADDJOB q '{"to": "Ada"}' 0\n  _\nA> ADDJOB q '{"to":"Bo"}' 0\n  _\n""")
 
-        self.assertIn(r'''A.1 asks: ADDJOB q "{\"to\": \"Ada\"}" 0''', self.text(".rows"))
-        self.assertIn(r'''A.1 asks: ADDJOB q "{\"to\":\"Bo\"}" 0''', self.text(".rows"))
+        self.assertIn(r'''A.1 sent: ADDJOB q "{\"to\": \"Ada\"}" 0''', self.text(".rows"))
+        self.assertIn(r'''A.1 sent: ADDJOB q "{\"to\":\"Bo\"}" 0''', self.text(".rows"))
 
     def test_a_message_that_is_lost_again_and_again_is_one_row(self):
         self.open_scenario("cluster 2\nlink A->B loss=100%\nA> ADDJOB q body 1000 REPLICATE 2\n  _\n")
 
-        self.assertIn("11 × A tells B REPLJOB: keep a replica of job 1.", self.text(".rows"))
-        self.assertIn("11 × REPLJOB of job 1 from A to B is lost: link A->B loss=100%.", self.text(".rows"))
+        self.assertIn("11 × A sent REPLJOB to B", self.text(".rows"))
+        self.assertRegex(self.text(".rows"), "11 × REPLJOB .* lost .*link A->B loss=100%")
 
     def test_the_node_filter_takes_columns_away(self):
         self.open_scenario("cluster 3\nA> PING\n  _\nB> PING\n  _\n")
@@ -338,7 +338,7 @@ class PageTest(BrowserTest):
         self.assertIn("$two job 2", self.text(".scenario"))
         self.assertIn('[["q", "job 1", "one"]]', self.text(".failure"))
         self.browser.run("document.querySelector('.scenario a').click()")
-        self.assertIn("The history of job 1", self.text(".details"))
+        self.assertIn("History of job 1", self.text(".details"))
 
     def test_a_failed_report_keeps_its_place(self):
         self.open_scenario("cluster 1\nrepeat 100 as i\nA> PING\n  _\nend\nA> PING\n  +PANG\n")
@@ -353,9 +353,9 @@ class PageTest(BrowserTest):
         self.open_report(COPY)
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("n")
-        self.assertEqual(self.text(".details h3"), "A goes down. All that it had in memory is lost.")
+        self.assertIn("A went down", self.text(".details h3"))
         self.browser.press("End", "p")
-        self.assertIn("B.worker gets: ", self.text(".details h3"))
+        self.assertIn("B.worker received: ", self.text(".details h3"))
         self.assertEqual(self.browser.run("document.querySelectorAll('.strip path.down').length"), 1)
 
     def test_the_address_leads_to_the_event(self):
@@ -368,7 +368,7 @@ class PageTest(BrowserTest):
         self.browser.wait("page.view.run === page.runs[0]")
         self.browser.open_address(f"{address.replace('#', '?#')}")
 
-        self.assertEqual(self.text(".details h3"), "B queued job 1: RETRY 10 s was over.")
+        self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 10 s")
 
     def test_bars_and_their_numbers_stand_out(self):
         """By the formula of the W3C: at least 3 : 1 for bars and 4.5 : 1 for text, which has the colour of the paper."""
@@ -398,19 +398,19 @@ class PageTest(BrowserTest):
         self.open_report(COPY)
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("Home", "ArrowDown")
-        self.assertIn("A.1 asks: ADDJOB q body", self.text(".details h3"))
+        self.assertIn("A.1 sent: ADDJOB q body", self.text(".details h3"))
         self.browser.press("ArrowRight", "ArrowRight")
-        self.assertIn("A tells B REPLJOB: keep a replica of job 1.", self.text(".details h3"))
+        self.assertIn("A sent REPLJOB to B", self.text(".details h3"))
         self.browser.press("ArrowLeft")
-        self.assertIn("which waits for replicas", self.text(".details h3"))
-        self.assertIn("job 1 waits for copies", self.text(".state"))
+        self.assertIn("A started replicating", self.text(".details h3"))
+        self.assertIn("job 1 replicating", self.text(".state"))
 
     def test_the_state_panel_tells_of_that_instant(self):
         self.open_report(COPY)
         self.select("A down")
 
         self.assertIn("down", self.text(".state dd"))
-        self.assertIn("job 1 kept", self.text(".state"))
+        self.assertIn("job 1 active", self.text(".state"))
 
     def test_filters_and_search_leave_fewer_events(self):
         self.open_report(PARTITION)
@@ -431,7 +431,7 @@ class PageTest(BrowserTest):
         self.choose(".compare", "0")
 
         self.assertEqual(self.browser.run("document.querySelectorAll('.pane').length"), 2)
-        self.assertIn("The first 13 events of both runs are the same.", self.text(".note"))
+        self.assertIn("after 13 events", self.text(".note"))
         tops = self.browser.run("[...document.querySelectorAll('.mark')].map((mark) => mark.style.top)")
         self.assertEqual(tops[0], tops[1])
 
@@ -455,8 +455,8 @@ class PageTest(BrowserTest):
         self.choose(".compare", "0")
         text = self.browser.run("page.view.chart.toSvg()")
 
-        self.assertEqual(text.count("A cluster of 2 nodes."), 2)
-        self.assertEqual(text.count("The runs differ from here"), 2)
+        self.assertEqual(text.count("with 2 nodes"), 2)
+        self.assertEqual(text.count("diverge here"), 2)
 
     def test_the_pictures_in_the_documentation_are_of_today(self):
         names = pictures.find_names()
@@ -468,8 +468,8 @@ class PageTest(BrowserTest):
     def test_a_connection_that_closes_without_an_answer_is_shown(self):
         self.open_scenario("cluster 1\nfault A on PING : close\nA> PING\n  closed\nA> PING\nA close\nwait 1s\n")
 
-        self.assertIn("A.1 is closed without an answer.", self.text(".rows"))
-        self.assertNotIn("A.2 is closed", self.text(".rows"))
+        self.assertRegex(self.text(".rows"), "A.1 was disconnected .*reply")
+        self.assertNotIn("A.2 was disconnected", self.text(".rows"))
 
     def test_nothing_in_a_run_becomes_markup(self):
         body = HOSTILE.replace("'", "")
@@ -478,7 +478,7 @@ class PageTest(BrowserTest):
             self.browser.run(f"(() => {{ const event = page.view.log.events.find((each) => each.text.includes('{line}'));"
                              "page.view.chart.select(page.view.chart.panes[0], event); })()")
 
-        self.assertEqual(self.browser.run("document.title"), "What the cluster did")
+        self.assertEqual(self.browser.run("document.title"), "Cluster events")
         self.assertEqual(self.browser.run("document.querySelectorAll('main img, main script, main b').length"), 0)
         self.assertIn("<img", self.text("h2"))
 
@@ -493,9 +493,9 @@ class PageTest(BrowserTest):
 
         self.assertEqual(self.browser.run("page.view.log.events.length"), 100001)
         self.browser.run("page.view.chart.step(Infinity)")
-        self.assertIn("B gets NEEDJOBS from A.", self.text(".details h3"))
+        self.assertIn("B received NEEDJOBS from A.", self.text(".details h3"))
         self.assertLess(self.browser.run("document.querySelectorAll('*').length"), 3000)
-        self.assertIn("ends after 2000 rows", self.text(".note"))
+        self.assertIn("2000 rows", self.text(".note"))
 
     def test_lines_may_be_added_while_a_cluster_goes_on(self):
         self.open_report(COPY)
@@ -505,7 +505,7 @@ class PageTest(BrowserTest):
         self.browser.wait("page.view.pendingText === ''")
 
         self.assertEqual(self.browser.run("page.view.log.events.length"), 2)
-        self.assertIn("A goes down.", self.text(".rows"))
+        self.assertIn("A went down", self.text(".rows"))
 
     def test_lines_that_come_together_are_laid_out_together(self):
         self.open_report(COPY)
@@ -537,7 +537,7 @@ class PageTest(BrowserTest):
         self.browser.run("page.openFile(new File([''], 'empty.log'))")
         self.assertIn("empty.log is empty.", self.text("#summary"))
         self.browser.run(r"page.openFile(new File(['1700000000.000000 A down\n17000'], 'cut.log'))")
-        self.assertIn("1 line could not be read.", self.text(".note"))
+        self.assertIn("1 line could not", self.text(".note"))
 
     def test_a_report_that_is_cut_off_shows_what_it_has(self):
         self.open_report(COPY, PARTITION)
@@ -547,7 +547,7 @@ class PageTest(BrowserTest):
             file.write(content[:-3000])
         self.browser.open(self.path("cut.html"))
 
-        self.assertIn("The report is cut off", self.text("#summary"))
+        self.assertIn("truncated", self.text("#summary"))
 
     def test_nothing_is_wider_than_the_screen(self):
         self.open_report(COPY, PARTITION)

@@ -29,7 +29,7 @@ class WebTest(BrowserTest):
         self.ports = [node["port"] for node in ready["nodes"]]
         self.address = f"http://localhost:{ready['web']}/"
         self.browser.open_address(self.address)
-        self.wait_for_text(".rows", "A cluster of 3 nodes.")
+        self.wait_for_text(".rows", "with 3 nodes")
 
     def wait_for_text(self, selector, text):
         self.browser.wait(f"document.querySelector({json.dumps(selector)})?.innerText.includes({json.dumps(text)})")
@@ -49,7 +49,7 @@ class WebTest(BrowserTest):
         self.start()
         self.click(".nodes li:nth-child(2)", "Crash")
 
-        self.wait_for_text(".rows", "B goes down.")
+        self.wait_for_text(".rows", "B went down")
         self.wait_for_text(".nodes li:nth-child(2)", "down")
         self.assertEqual(self.browser.run("document.querySelectorAll('.chart .incident.down').length"), 1)
         self.assertEqual(self.browser.run("[...document.querySelectorAll('.nodes li:nth-child(2) button:enabled')]"
@@ -71,17 +71,17 @@ class WebTest(BrowserTest):
         self.start()
         self.click(".nodes li:nth-child(1)", "Add job")
         self.wait_for_text(".nodes li:nth-child(1)", "job 1 queued")
-        self.wait_for_text(".nodes li:nth-child(3)", "job 1 kept")
+        self.wait_for_text(".nodes li:nth-child(3)", "job 1 active")
 
         self.click(".nodes li:nth-child(1)", "Get job")
-        self.wait_for_text(".rows", "A took job 1 out of its queue for A.consumer.")
+        self.wait_for_text(".rows", "A dequeued job 1 for A.consumer.")
 
     def test_messages_are_held_and_released(self):
         self.start()
         self.click("#steps .links", "Hold")
         self.wait_for_text("#steps output", "hold *->*: OK")
         self.click(".nodes li:nth-child(1)", "Add job")
-        self.wait_for_text(".nodes li:nth-child(1)", "job 1 waits for copies")
+        self.wait_for_text(".nodes li:nth-child(1)", "job 1 replicating")
 
         self.click("#steps .links", "Release")
         self.wait_for_text(".nodes li:nth-child(1)", "job 1 queued")
@@ -97,7 +97,7 @@ class WebTest(BrowserTest):
         self.start()
         self.enter("new 2")
 
-        self.wait_for_text(".rows", "A cluster of 2 nodes.")
+        self.wait_for_text(".rows", "with 2 nodes")
         self.assertEqual(self.browser.run("document.querySelectorAll('.nodes li').length"), 2)
 
     def test_a_pause_leaves_the_diagram_as_it_is(self):
@@ -106,10 +106,10 @@ class WebTest(BrowserTest):
         self.wait_for_text("#summary", "Paused.")
         self.enter("crash A")
         self.wait_for_text("#steps output", "crash A: OK")
-        self.assertNotIn("A goes down.", self.browser.run("document.querySelector('.rows').innerText"))
+        self.assertNotIn("A went down", self.browser.run("document.querySelector('.rows').innerText"))
 
         self.click(".top", "Resume")
-        self.wait_for_text(".rows", "A goes down.")
+        self.wait_for_text(".rows", "A went down")
 
     def test_a_chosen_event_stays_where_it_is(self):
         self.start()
@@ -152,7 +152,7 @@ class WebTest(BrowserTest):
         self.wait_for_text(".why", "Job 1 was delivered twice: A.consumer")
         self.browser.wait(IS_AT_END)
         self.browser.click(".why li > a")
-        self.assertIn("queued job 1: RETRY 5 s was over.", self.text(".row.decisive"))
+        self.assertRegex(self.text(".row.decisive"), "queued job 1 .*RETRY 5 s")
 
     def test_buttons_do_not_move(self):
         self.start()
@@ -175,7 +175,7 @@ class WebTest(BrowserTest):
         self.wait_for_text(".rows", "job 20")
         self.enter("crash B")
 
-        self.wait_for_text(".rows", "B goes down.")
+        self.wait_for_text(".rows", "B went down")
         self.browser.wait(IS_AT_END)
 
     def test_a_node_that_went_down_long_ago_is_still_down(self):
@@ -208,7 +208,7 @@ class WebTest(BrowserTest):
         self.wait_for_text(".nodes li:nth-child(1)", "job 1 queued")
 
         self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)
-        self.assertEqual(self.browser.run("document.title"), "A running cluster")
+        self.assertEqual(self.browser.run("document.title"), "Live cluster")
 
     def test_nothing_is_wider_than_the_screen(self):
         self.start("--clock", "manual")
