@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Calls of the C library, many at a time, while its nodes fail. The input is a program: each byte says what
- * to do, and with what. Whatever it is, all calls end in time, and the assertions of the library hold. */
+/* Fuzzes the client library with concurrent calls and injected faults. Each pair of input bytes encodes an
+ * operation and its argument. Every call must finish in bounded time without failing an assertion. */
 #include "client/lab/lab.h"
 
 #include <stdio.h>
@@ -9,11 +9,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { NODES = 4, IDS = 8, WANTED_MAX = 16, STEPS_MAX = 300 };
+enum { NODES = 4, IDS = 8, HANDLES_MAX = 16, STEPS_MAX = 300 };
 
-#define ENDS_WITHIN_US INT64_C(120000000)
+#define FINISH_TIMEOUT_US INT64_C(120000000)
 
-/* With the letters of one or two nodes. */
+/* Fault step templates. Each %c is replaced with a node name. */
 static const char *const steps[] = {
     "crash %c for 300ms",
     "stop %c for 9s",
@@ -40,71 +40,72 @@ struct fuzz_state {
     size_t id_count;
 };
 
-static void require(bool is_true)
+static void require(bool condition)
 {
-    if (!is_true)
+    if (!condition)
         abort();
 }
 
-static void note_id(struct fuzz_state *world, const char *id)
+static void record_id(struct fuzz_state *state, const char *id)
 {
     if (id[0] != '\0')
-        strcpy(world->ids[world->id_count++ % IDS], id);
+        strcpy(state->ids[state->id_count++ % IDS], id);
 }
 
-static void finish_calls(struct fuzz_state *world)
+static void finish_calls(struct fuzz_state *state)
 {
-    while (disq_pending(world->client) > 0 && disq_is_done(world->client)) {
+    while (disq_pending(state->client) > 0 && disq_is_done(state->client)) {
         char id[DISQ_ID_SIZE + 1] = "";
         struct disq_job *jobs;
 
-        if (disq_finish_jobs(world->client, &jobs) == DISQ_INVALID && /* a result of another type */
-            disq_finish_id(world->client, id) == DISQ_INVALID)
-            disq_finish(world->client);
-        note_id(world, id);
+        if (disq_finish_jobs(state->client, &jobs) == DISQ_INVALID && /* wrong result type for this call */
+            disq_finish_id(state->client, id) == DISQ_INVALID)
+            disq_finish(state->client);
+        record_id(state, id);
         for (const struct disq_job *job = jobs; job != NULL; job = job->next)
-            note_id(world, job->id);
-        disq_jobs_free(world->client, jobs);
+            record_id(state, job->id);
+        disq_jobs_free(state->client, jobs);
     }
 }
 
-static void wait_for_replies(struct fuzz_state *world, int64_t duration_us)
+static void wait_for_replies(struct fuzz_state *state, int64_t duration_us)
 {
-    const struct disq_env *env = &world->lab->env;
-    int64_t until_us = disq_now_us(world->client) + duration_us;
-    int64_t deadline_us = disq_next_deadline(world->client);
-    struct disq_ready ready[WANTED_MAX];
+    const struct disq_env *env = &state->lab->env;
+    int64_t until_us = disq_now_us(state->client) + duration_us;
+    int64_t deadline_us = disq_next_deadline(state->client);
+    struct disq_ready ready[HANDLES_MAX];
 
-    env->wait(env->ctx, ready, disq_poll_handles(world->client, ready, WANTED_MAX),
+    env->wait(env->ctx, ready, disq_poll_handles(state->client, ready, HANDLES_MAX),
               deadline_us < until_us ? deadline_us : until_us);
-    disq_process(world->client);
-    finish_calls(world);
+    disq_process(state->client);
+    finish_calls(state);
 }
 
-static void do_step(struct fuzz_state *world, unsigned what, unsigned with)
+static void run_step(struct fuzz_state *state, unsigned opcode, unsigned operand)
 {
-    const char *const ids[] = {world->ids[with % IDS], world->ids[with / IDS % IDS]};
+    const char *const ids[] = {state->ids[operand % IDS], state->ids[operand / IDS % IDS]};
     const size_t id_count = ids[0][0] != '\0' && ids[1][0] != '\0' ? 2 : 0;
-    struct disq *client = world->client;
+    struct disq *client = state->client;
     char line[100];
 
-    switch (what % 16) {
+    switch (opcode % 16) {
     case 0:
     case 1:
-        snprintf(line, sizeof(line), steps[with % (sizeof(steps) / sizeof(steps[0]))], 'A' + with / 64,
-                 'A' + with / 16 % NODES);
-        (void)!mockd_step(world->lab->cluster, line);
+        snprintf(line, sizeof(line), steps[operand % (sizeof(steps) / sizeof(steps[0]))], 'A' + operand / 64,
+                 'A' + operand / 16 % NODES);
+        (void)!mockd_step(state->lab->cluster, line);
         break;
     case 2:
         disq_addjob_start(client, "q", "x", 1,
-                          &(struct disq_addjob_options){.replicate = with % 4, .retry_s = 1});
+                          &(struct disq_addjob_options){.replicate = operand % 4, .retry_s = 1});
         break;
     case 3:
         disq_addjob_start(client, "q", "x", 1, &(struct disq_addjob_options){.allow_resend = true});
         break;
     case 4:
     case 5:
-        disq_getjob_start(client, "q", &(struct disq_getjob_options){.timeout_ms = 1 + 8 * with, .count = 3});
+        disq_getjob_start(client, "q",
+                          &(struct disq_getjob_options){.timeout_ms = 1 + 8 * operand, .count = 3});
         break;
     case 6:
     case 7:
@@ -120,23 +121,23 @@ static void do_step(struct fuzz_state *world, unsigned what, unsigned with)
         disq_hello_start(client);
         break;
     case 11:
-        if (with % 8 == 0)
+        if (operand % 8 == 0)
             disq_cancel(client);
         break;
     default:
-        wait_for_replies(world, INT64_C(1) << with % 24);
+        wait_for_replies(state, INT64_C(1) << operand % 24);
         break;
     }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_state world = {.lab = lab_new(&(struct mockd_options){.nodes = NODES, .seed = 7})};
+    struct fuzz_state state = {.lab = lab_new(&(struct mockd_options){.nodes = NODES, .seed = 7})};
     bool is_counting = size > 0 && data[0] % 2 == 1;
     int64_t start_us;
 
-    world.client = disq_new(&(struct disq_options){.nodes = "A,127.0.0.1:7712",
-                                                   .env = &world.lab->env,
+    state.client = disq_new(&(struct disq_options){.nodes = "A,127.0.0.1:7712",
+                                                   .env = &state.lab->env,
                                                    .count_origins = is_counting,
                                                    .move_min_jobs = 1,
                                                    .move_margin_percent = -1,
@@ -145,14 +146,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                                    .call_timeout_ms = 1000,
                                                    .hello_interval_ms = 500});
     for (size_t i = 1; i + 1 < size && i < STEPS_MAX; i += 2)
-        do_step(&world, data[i], data[i + 1]);
-    start_us = disq_now_us(world.client);
-    while (disq_pending(world.client) > 0) {
-        disq_wait(world.client);
-        finish_calls(&world);
+        run_step(&state, data[i], data[i + 1]);
+    start_us = disq_now_us(state.client);
+    while (disq_pending(state.client) > 0) {
+        disq_wait(state.client);
+        finish_calls(&state);
     }
-    require(disq_now_us(world.client) - start_us < ENDS_WITHIN_US);
-    disq_free(world.client);
-    lab_free(world.lab);
+    require(disq_now_us(state.client) - start_us < FINISH_TIMEOUT_US);
+    disq_free(state.client);
+    lab_free(state.lab);
     return 0;
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* Any commands with any arguments, from any clients, to a cluster of three nodes. The input is a program: a
- * byte that says what to do, then bytes that say with what. Whatever it is, all that nodes answer is the
- * protocol, nobody gets more replies than he may, the cluster comes to rest, and in the end every node that
- * is up serves a new client. */
+/* Fuzzes a three-node cluster with arbitrary commands from multiple clients. The input is a sequence of
+ * opcodes, each followed by its operands. All replies must be valid RESP and of bounded size, the cluster
+ * must not livelock, and every running node must still serve a new client at the end. */
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
 #include "mockd/command/command.h"
@@ -17,14 +16,14 @@ enum {
     NODES = 3,
     CLIENTS = 6,
     IDS = 16,
-    ID_SIZE = 40, /* of a job or a node: "D-" and so on, or 40 hex characters */
+    ID_SIZE = 40, /* length of a job ID or node ID */
     ARGS_MAX = 9,
     STEPS_MAX = 400,
     REPLIES_MAX = 1 << 20,
 };
 
-/* Beyond the names of commands: what an argument may be. */
-static const char *const words[] = {
+/* Dictionary of command arguments. */
+static const char *const dictionary[] = {
     "q",
     "q2",
     "",
@@ -108,8 +107,8 @@ static const char *const words[] = {
     "appendonly",
 };
 
-/* Microseconds that may pass. */
-static const int64_t pauses_us[] = {0, 999, 1000, 50000, 100000, 1000000, 10000000, 61000000, 3600000000};
+/* Durations by which a step can advance the clock, in microseconds. */
+static const int64_t durations_us[] = {0, 999, 1000, 50000, 100000, 1000000, 10000000, 61000000, 3600000000};
 
 struct program {
     const uint8_t *at;
@@ -120,45 +119,45 @@ struct fuzz_state {
     struct mockd *cluster;
     struct mockd_conn *clients[CLIENTS];
     struct buffer replies[CLIENTS];
-    char ids[IDS][ID_SIZE]; /* the latest that were seen */
+    char ids[IDS][ID_SIZE]; /* ring buffer of recently seen job IDs */
     size_t id_count;
-    bool may_be_silent; /* somebody may have told a node to pause or to sleep */
+    bool may_be_paused; /* whether a client may have sent a PAUSE or SLEEP command */
 };
 
-static void require(bool is_true)
+static void require(bool condition)
 {
-    if (!is_true)
+    if (!condition)
         abort();
 }
 
-static unsigned take(struct program *program, unsigned below)
+static unsigned consume_int(struct program *program, unsigned limit)
 {
-    return program->at < program->end ? *program->at++ % below : 0;
+    return program->at < program->end ? *program->at++ % limit : 0;
 }
 
-static struct bytes take_bytes(struct program *program, unsigned below)
+static struct bytes consume_bytes(struct program *program, unsigned limit)
 {
-    struct bytes taken = {.size = take(program, below)};
+    struct bytes result = {.size = consume_int(program, limit)};
 
-    if (taken.size > (size_t)(program->end - program->at))
-        taken.size = (size_t)(program->end - program->at);
-    taken.data = (const char *)program->at;
-    program->at += taken.size;
-    return taken;
+    if (result.size > (size_t)(program->end - program->at))
+        result.size = (size_t)(program->end - program->at);
+    result.data = (const char *)program->at;
+    program->at += result.size;
+    return result;
 }
 
-static void note_ids(struct fuzz_state *world, struct bytes reply)
+static void record_ids(struct fuzz_state *state, struct bytes reply)
 {
     for (size_t i = 0; i + ID_SIZE <= reply.size; i++) {
         if (memcmp(reply.data + i, "D-", 2) == 0) {
-            memcpy(world->ids[world->id_count++ % IDS], reply.data + i, ID_SIZE);
+            memcpy(state->ids[state->id_count++ % IDS], reply.data + i, ID_SIZE);
             i += ID_SIZE - 1;
         }
     }
 }
 
-/* Takes whole replies off the front; what is left waits for the rest. */
-static void check_replies(struct fuzz_state *world, struct buffer *replies)
+/* Validates and consumes all complete replies, leaving any partial reply in the buffer. */
+static void check_replies(struct fuzz_state *state, struct buffer *replies)
 {
     struct arena arena = {0};
     struct value value;
@@ -170,7 +169,7 @@ static void check_replies(struct fuzz_state *world, struct buffer *replies)
 
         if ((size = value_parse(rest, &arena, &value)) <= 0)
             break;
-        note_ids(world, (struct bytes){rest.data, (size_t)size});
+        record_ids(state, (struct bytes){rest.data, (size_t)size});
         done += (size_t)size;
     }
     arena_fini(&arena);
@@ -179,37 +178,37 @@ static void check_replies(struct fuzz_state *world, struct buffer *replies)
     replies->size -= done;
 }
 
-static void close_client(struct fuzz_state *world, int client)
+static void close_client(struct fuzz_state *state, int client)
 {
-    mockd_close(world->clients[client]);
-    world->clients[client] = NULL;
-    buffer_fini(&world->replies[client]);
-    world->replies[client] = (struct buffer){0};
+    mockd_close(state->clients[client]);
+    state->clients[client] = NULL;
+    buffer_fini(&state->replies[client]);
+    state->replies[client] = (struct buffer){0};
 }
 
-static void read_replies(struct fuzz_state *world, int client)
+static void read_replies(struct fuzz_state *state, int client)
 {
     char bytes[4096];
     ssize_t n = 0;
 
-    while (world->clients[client] != NULL &&
-           (n = mockd_recv(world->clients[client], bytes, sizeof(bytes))) > 0) {
-        buffer_add_bytes(&world->replies[client], (struct bytes){bytes, (size_t)n});
-        require(world->replies[client].size <= REPLIES_MAX);
-        check_replies(world, &world->replies[client]);
+    while (state->clients[client] != NULL &&
+           (n = mockd_recv(state->clients[client], bytes, sizeof(bytes))) > 0) {
+        buffer_add_bytes(&state->replies[client], (struct bytes){bytes, (size_t)n});
+        require(state->replies[client].size <= REPLIES_MAX);
+        check_replies(state, &state->replies[client]);
     }
     if (n != MOCKD_AGAIN)
-        close_client(world, client);
+        close_client(state, client);
 }
 
-static void let_pass(struct fuzz_state *world, int64_t duration_us)
+static void advance_clock(struct fuzz_state *state, int64_t duration_us)
 {
-    require(mockd_advance(world->cluster, duration_us) == 0);
+    require(mockd_advance(state->cluster, duration_us) == 0);
     for (int client = 0; client < CLIENTS; client++)
-        read_replies(world, client);
+        read_replies(state, client);
 }
 
-static bool has_word(struct bytes bytes, const char *word)
+static bool contains_nocase(struct bytes bytes, const char *word)
 {
     size_t size = strlen(word);
 
@@ -220,53 +219,53 @@ static bool has_word(struct bytes bytes, const char *word)
     return false;
 }
 
-static void submit(struct fuzz_state *world, int client, struct bytes bytes)
+static void submit(struct fuzz_state *state, int client, struct bytes bytes)
 {
-    const char *node = mockd_node_name(world->cluster, client % NODES);
+    const char *node = mockd_node_name(state->cluster, client % NODES);
 
-    if (world->clients[client] == NULL)
-        world->clients[client] = mockd_connect(world->cluster, node);
-    if (world->clients[client] == NULL)
+    if (state->clients[client] == NULL)
+        state->clients[client] = mockd_connect(state->cluster, node);
+    if (state->clients[client] == NULL)
         return;
-    mockd_send(world->clients[client], bytes.data, bytes.size);
-    world->may_be_silent |= has_word(bytes, "pause") || has_word(bytes, "sleep");
+    mockd_send(state->clients[client], bytes.data, bytes.size);
+    state->may_be_paused |= contains_nocase(bytes, "pause") || contains_nocase(bytes, "sleep");
 }
 
-static struct bytes take_argument(const struct fuzz_state *world, struct program *program)
+static struct bytes consume_argument(const struct fuzz_state *state, struct program *program)
 {
-    size_t known = world->id_count < IDS ? world->id_count : IDS;
+    size_t known = state->id_count < IDS ? state->id_count : IDS;
 
-    switch (take(program, 4)) {
+    switch (consume_int(program, 4)) {
     case 0:
         if (known > 0)
-            return (struct bytes){world->ids[take(program, (unsigned)known)], ID_SIZE};
+            return (struct bytes){state->ids[consume_int(program, (unsigned)known)], ID_SIZE};
         return bytes_of("D-");
     case 1:
-        return bytes_of(mockd_node_id(world->cluster, (int)take(program, NODES)));
+        return bytes_of(mockd_node_id(state->cluster, (int)consume_int(program, NODES)));
     case 2:
-        return take_bytes(program, 16);
+        return consume_bytes(program, 16);
     default:
-        return bytes_of(words[take(program, ARRAY_LEN(words))]);
+        return bytes_of(dictionary[consume_int(program, ARRAY_LEN(dictionary))]);
     }
 }
 
-static void send_request(struct fuzz_state *world, struct program *program)
+static void send_request(struct fuzz_state *state, struct program *program)
 {
-    int client = (int)take(program, CLIENTS);
-    const char *name = command_table[take(program, (unsigned)command_count)].name;
-    unsigned args = take(program, ARGS_MAX);
+    int client = (int)consume_int(program, CLIENTS);
+    const char *name = command_table[consume_int(program, (unsigned)command_count)].name;
+    unsigned args = consume_int(program, ARGS_MAX);
     struct buffer request = {0};
 
     reply_array(&request, args + 1);
     reply_text(&request, name);
     while (args-- > 0)
-        reply_bulk(&request, take_argument(world, program));
-    submit(world, client, buffer_bytes(&request));
+        reply_bulk(&request, consume_argument(state, program));
+    submit(state, client, buffer_bytes(&request));
     buffer_fini(&request);
 }
 
-/* What bytes would seldom get together by chance. */
-static void send_line(struct fuzz_state *world, struct program *program)
+/* Sends one of several valid commands that random mutation would be unlikely to produce. */
+static void send_line(struct fuzz_state *state, struct program *program)
 {
     static const char *const lines[] = {
         "ADDJOB q body 0\r\n",
@@ -281,67 +280,67 @@ static void send_line(struct fuzz_state *world, struct program *program)
         "JSCAN REPLY all\r\n",
         "INFO all\r\n",
     };
-    int client = (int)take(program, CLIENTS);
+    int client = (int)consume_int(program, CLIENTS);
 
-    submit(world, client, bytes_of(lines[take(program, ARRAY_LEN(lines))]));
+    submit(state, client, bytes_of(lines[consume_int(program, ARRAY_LEN(lines))]));
 }
 
-static void send_bytes(struct fuzz_state *world, struct program *program)
+static void send_bytes(struct fuzz_state *state, struct program *program)
 {
-    int client = (int)take(program, CLIENTS);
+    int client = (int)consume_int(program, CLIENTS);
 
-    submit(world, client, take_bytes(program, 64));
+    submit(state, client, consume_bytes(program, 64));
 }
 
-static void do_step(struct fuzz_state *world, struct program *program)
+static void run_step(struct fuzz_state *state, struct program *program)
 {
-    switch (take(program, 8)) {
+    switch (consume_int(program, 8)) {
     case 0:
-        close_client(world, (int)take(program, CLIENTS));
+        close_client(state, (int)consume_int(program, CLIENTS));
         break;
     case 1:
-        send_bytes(world, program);
+        send_bytes(state, program);
         break;
     case 2:
-        let_pass(world, pauses_us[take(program, ARRAY_LEN(pauses_us))]);
+        advance_clock(state, durations_us[consume_int(program, ARRAY_LEN(durations_us))]);
         break;
     case 3:
     case 4:
-        send_line(world, program);
+        send_line(state, program);
         break;
     default:
-        send_request(world, program);
+        send_request(state, program);
         break;
     }
 }
 
-/* A new client is answered, if only that it must give a password or that there are too many. */
-static void check_node(struct fuzz_state *world, int node)
+/* Checks that the node replies to a new client. An error such as NOAUTH counts as a reply. */
+static void check_node(struct fuzz_state *state, int node)
 {
-    struct mockd_conn *client = mockd_connect(world->cluster, mockd_node_name(world->cluster, node));
+    struct mockd_conn *client = mockd_connect(state->cluster, mockd_node_name(state->cluster, node));
     char byte = '\0';
 
     if (client == NULL)
         return;
     mockd_send(client, "PING\r\n", 6);
-    let_pass(world, 10000000);
-    require(mockd_recv(client, &byte, 1) == 1 ? byte == '+' || byte == '-' : world->may_be_silent);
+    advance_clock(state, 10000000);
+    require(mockd_recv(client, &byte, 1) == 1 ? byte == '+' || byte == '-' : state->may_be_paused);
     mockd_close(client);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_state world = {0};
+    struct fuzz_state state = {0};
     struct program program = {data, data + size};
 
-    world.cluster = mockd_new(&(struct mockd_options){.nodes = NODES, .seed = 7});
+    state.cluster = mockd_new(&(struct mockd_options){.nodes = NODES, .seed = 7});
     for (int step = 0; step < STEPS_MAX && program.at < program.end; step++)
-        do_step(&world, &program);
-    let_pass(&world, 0);
+        run_step(&state, &program);
+    advance_clock(&state, 0);
     for (int node = 0; node < NODES; node++)
-        check_node(&world, node);
+        check_node(&state, node);
     for (int client = 0; client < CLIENTS; client++)
-        close_client(&world, client);
-    mockd_free(world.cluster);
+        close_client(&state, client);
+    mockd_free(state.cluster);
     return 0;
 }

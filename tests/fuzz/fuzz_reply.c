@@ -1,18 +1,19 @@
 /* SPDX-License-Identifier: MIT */
-/* Matches any reply with any pattern. The input is a pattern, a NUL and a reply. */
+/* Fuzzes the reply parser and pattern matcher. The input is a pattern and a reply, separated by a NUL
+ * byte. */
 #include "scenarios/scn/runner/match.h"
 
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool is_true)
+static void require(bool condition)
 {
-    if (!is_true)
+    if (!condition)
         abort();
 }
 
-/* Bytes after the reply make no difference, and without its last byte it is not complete. */
+/* Checks that parsing ignores trailing bytes and reports a truncated reply as incomplete. */
 static void check_size(struct arena *arena, struct bytes bytes, ssize_t size)
 {
     struct value value;
@@ -25,7 +26,7 @@ static void check_size(struct arena *arena, struct bytes bytes, ssize_t size)
     buffer_fini(&text);
 }
 
-static void compare(struct arena *arena, struct bytes expected, const struct value *value)
+static void check_match(struct arena *arena, struct bytes expected, const struct value *value)
 {
     struct vars names = {0}, vars = {0};
     struct cursor cursor = {
@@ -44,8 +45,8 @@ static void compare(struct arena *arena, struct bytes expected, const struct val
     vars_fini(&vars);
 }
 
-/* True if a regex may repeat a repetition, as a++ does. With each one regcomp takes twice as long. */
-static bool may_take_long(struct bytes expected)
+/* Detects regexes that may stack many quantifiers (as in a++), for which regcomp takes exponential time. */
+static bool may_compile_slowly(struct bytes expected)
 {
     int repetitions = 0;
 
@@ -67,9 +68,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (nul != NULL)
         reply = (struct bytes){(const char *)nul + 1, size - expected.size - 1};
-    if (expected.size > 0 && !may_take_long(expected) && (used = value_parse(reply, &arena, &value)) > 0) {
+    if (expected.size > 0 && !may_compile_slowly(expected) &&
+        (used = value_parse(reply, &arena, &value)) > 0) {
         check_size(&arena, reply, used);
-        compare(&arena, expected, &value);
+        check_match(&arena, expected, &value);
     }
     arena_fini(&arena);
     return 0;

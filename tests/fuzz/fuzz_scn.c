@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Scenarios from any bytes: a scenario, or an error at a place that is in the file. */
+/* Fuzzes the scenario parser, which must return a valid scenario or an error with a valid location. */
 #include "scenarios/scn/runner/steps.h"
 
 #include <stdio.h>
@@ -7,9 +7,9 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void require(bool is_true)
+static void require(bool condition)
 {
-    if (!is_true)
+    if (!condition)
         abort();
 }
 

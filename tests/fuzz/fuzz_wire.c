@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Messages from any bytes. Those that are valid are written as they were read, and a node that gets them from
- * a node it knows goes on. */
+/* Fuzzes the cluster bus decoder. Valid messages must survive an encode/decode round trip, and no message
+ * from a known peer may crash the receiving node. */
 #include "mockd/node/wire.h"
 #include "tests/support/nodes.h"
 
@@ -8,11 +8,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { END_MS = 3000 };
+enum { SETTLE_MS = 3000 };
 
-static void require(bool is_true)
+static void require(bool condition)
 {
-    if (!is_true)
+    if (!condition)
         abort();
 }
 
@@ -21,24 +21,24 @@ static void free_message(struct message *message)
     message->base.free(&message->base);
 }
 
-static void check_rewritten(const struct message *message)
+static void check_round_trip(const struct message *message)
 {
     struct buffer first = {0}, second = {0};
-    struct message *again;
+    struct message *decoded;
 
     wire_write(&first, message);
     require(wire_size(first.data) == first.size);
-    again = wire_read(buffer_bytes(&first));
-    require(again->type == message->type);
-    wire_write(&second, again);
+    decoded = wire_read(buffer_bytes(&first));
+    require(decoded->type == message->type);
+    wire_write(&second, decoded);
     require(bytes_equal(buffer_bytes(&first), buffer_bytes(&second)));
-    free_message(again);
+    free_message(decoded);
     buffer_fini(&first);
     buffer_fini(&second);
 }
 
-/* From memory of exactly this size, so that a sanitizer sees a read beyond it. */
-static struct message *read_exactly(const char *data, size_t size)
+/* Decodes a message from a buffer of exactly `size` bytes, so that ASan detects out-of-bounds reads. */
+static struct message *decode_exact_copy(const char *data, size_t size)
 {
     char *copy = xmemdup(data, size);
     struct message *message = wire_read((struct bytes){copy, size});
@@ -56,15 +56,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     nodes_join(nodes);
     while (rest.size >= WIRE_START_SIZE && (next = wire_size(rest.data)) != 0 && next <= rest.size) {
-        struct message *message = read_exactly(rest.data, next);
+        struct message *message = decode_exact_copy(rest.data, next);
 
         if (message->type != MSG_IGNORED)
-            check_rewritten(message);
+            check_round_trip(message);
         message_send(sender, peer_find(sender, nodes->at[0]->self->id.text), message);
         nodes_advance(nodes, 2);
         rest = (struct bytes){rest.data + next, rest.size - next};
     }
-    nodes_advance(nodes, END_MS);
+    nodes_advance(nodes, SETTLE_MS);
     nodes_free(nodes);
     return 0;
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs a program as a test of `scn sweep --spawn SPAWN`, behind the same proxy, and lets it ask the proxy
- * itself: its control port is in the variable DISQUE_CONTROL. usage: behind_proxy SPAWN PROGRAM ARGUMENT ...
- */
+/* Runs a program behind the fault proxy that `scn sweep --spawn SPAWN` uses. DISQUE_CONTROL is set to the
+ * address of the proxy's control port. Usage: behind_proxy SPAWN PROGRAM [ARG...] */
 #include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/sweep/server.h"
 

@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_CLIENT_FIXTURE_H
 #define TESTS_SUPPORT_CLIENT_FIXTURE_H
 
-/* The fixture for tests of the client: three scripted nodes of one cluster, a:1, b:1 and c:1, and a client
+/* Fixture for client tests. It provides a cluster of three scripted nodes (a:1, b:1 and c:1) and a client
  * whose events are recorded. */
 
 #include "tests/support/scripted_env.h"
@@ -13,27 +13,26 @@
 struct client_fixture {
     struct scripted *world;
     struct scripted_server *a, *b, *c;
-    struct disq *client;        /* NULL until fixture_client */
-    struct disq_worker *worker; /* set by the test; freed before the client */
-    char events[8192];          /* "connected a:1|moved a:1 b:1 leaving|", without DISQ_EVENT_DONE */
-    int calls_done;             /* number of DISQ_EVENT_DONE */
-    struct disq_event last[DISQ_EVENT_DONE + 1]; /* of each kind */
+    struct disq *client;                         /* NULL until fixture_client is called */
+    struct disq_worker *worker;                  /* optional; teardown frees it before the client */
+    char events[8192];                           /* event log, e.g. "connected a:1|moved a:1 b:1 leaving|" */
+    int calls_done;                              /* count of DISQ_EVENT_DONE events, which are not logged */
+    struct disq_event last[DISQ_EVENT_DONE + 1]; /* most recent event of each kind */
 };
 
-/* For cmocka: *state is a struct play. */
+/* cmocka setup and teardown functions. `*state` points to a struct client_fixture. */
 int fixture_setup(void **state);
 int fixture_teardown(void **state);
 
-/* Creates the client and frees the previous one. options.nodes is "a:1" by default. */
+/* Creates the fixture's client, freeing any previous client. `options.nodes` defaults to "a:1". */
 struct disq *fixture_client(struct client_fixture *f, struct disq_options options);
 
-/* The same, but the client is connected to a, and the requests and events so far are cleared. */
+/* Like fixture_client, but also connects to node a, then clears that node's request log and the event log. */
 struct disq *fixture_connected(struct client_fixture *f, struct disq_options options);
 
-/* Clears the events. */
 void fixture_forget(struct client_fixture *f);
 
-/* The time since the start. */
+/* Returns the virtual time in milliseconds since the fixture was created. */
 int64_t fixture_ms(const struct client_fixture *f);
 
 #endif

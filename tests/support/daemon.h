@@ -8,22 +8,22 @@
 #include <sys/socket.h>
 #include <sys/types.h>
 
-/* A daemon as a process, and clients of it. Functions fail the test where something is not as they say. */
+/* Helpers for running a daemon as a child process and connecting to it. Errors and timeouts fail the test. */
 enum { NODES_MAX = 8, NODE_PORT_MAX = 55535, CLIENTS_MAX = 64 };
 
 struct daemon_fixture {
-    pid_t pid; /* 0: none runs */
+    pid_t pid; /* 0 if no daemon is running */
     int out;
     int err;
-    const char *program; /* which the next one is called as; NULL: mockd */
-    int in;              /* its standard input; -1: that of this process */
+    const char *program; /* path of the executable to start, or NULL for mockd */
+    int in;              /* descriptor for the daemon's stdin, or -1 to inherit the test's stdin */
     int ports[NODES_MAX];
-    int control; /* 0: none */
-    int web;     /* 0: none */
+    int control; /* control port, or 0 if disabled */
+    int web;     /* web UI port, or 0 if disabled */
     int clients[CLIENTS_MAX];
     int client_count;
-    char dir[64];       /* for files of the test */
-    bool starts_in_dir; /* the next one does, not in the folder of this process */
+    char dir[64];       /* temporary directory for the test's files */
+    bool starts_in_dir; /* whether to start the daemon with `dir` as its working directory */
 };
 
 int daemon_setup(void **state);
@@ -31,70 +31,69 @@ int daemon_teardown(void **state);
 
 #define DAEMON_TEST(name) cmocka_unit_test_setup_teardown(name, daemon_setup, daemon_teardown)
 
-/* Starts one with these words, which end with NULL. */
-void start_process(struct daemon_fixture *world, const char *const *words);
+/* Starts the daemon with a NULL-terminated argument list, without waiting for it to become ready. */
+void start_process(struct daemon_fixture *f, const char *const *args);
 
-/* The same, and waits until it is ready: ports, control and web are set. */
-void start(struct daemon_fixture *world, const char *const *words);
+/* Starts the daemon, waits until it is ready, and fills in `ports`, `control` and `web`. */
+void start(struct daemon_fixture *f, const char *const *args);
 
-#define START(world, ...) start(world, (const char *const[]){__VA_ARGS__, NULL})
+#define START(f, ...) start(f, (const char *const[]){__VA_ARGS__, NULL})
 
-void read_ports(struct daemon_fixture *world, const char *ready);
+void read_ports(struct daemon_fixture *f, const char *ready);
 
-/* Waits until it has ended, and reads what it has said on standard error. Its exit code, or -1. */
-int end_of(struct daemon_fixture *world, char *err, size_t err_size);
+/* Waits for the daemon to exit and stores its stderr in `err`. Returns its exit code, or -1 if killed. */
+int end_of(struct daemon_fixture *f, char *err, size_t err_size);
 
-void close_streams(struct daemon_fixture *world);
+void close_streams(struct daemon_fixture *f);
 
-/* Sends it a signal, of which it ends without a word. */
-void assert_clean_shutdown(struct daemon_fixture *world, int number);
+/* Sends a signal to the daemon and asserts that it exits with status 0 and writes nothing to stderr. */
+void assert_clean_shutdown(struct daemon_fixture *f, int signo);
 
-/* Waits until one of poll's events is there. */
+/* Waits until poll(2) reports one of `events` on `fd`. */
 void wait_for(int fd, short events);
 
-/* Reads until that text has come, or the end of the stream; NULL is that end. */
-void read_until(int fd, const char *text, char *got, size_t got_size);
+/* Reads from `fd` until `text` has been received or the stream ends. If `text` is NULL, reads until EOF. */
+void read_until(int fd, const char *text, char *buf, size_t buf_size);
 
-/* Reads so many bytes. */
 void read_bytes(int fd, char *bytes, size_t size);
 
-/* A connection to a node or to a port; the world closes it. */
-int new_client(struct daemon_fixture *world, int node);
-int connect_to(struct daemon_fixture *world, const struct sockaddr *address, socklen_t size);
-int connect_port(struct daemon_fixture *world, int port);
-int connect_v6_port(struct daemon_fixture *world, int port);
+/* These functions connect to a node, address or port and return the socket, which teardown closes. */
+int new_client(struct daemon_fixture *f, int node);
+int connect_to(struct daemon_fixture *f, const struct sockaddr *address, socklen_t size);
+int connect_port(struct daemon_fixture *f, int port);
+int connect_v6_port(struct daemon_fixture *f, int port);
 void assert_refused(int port);
 
-/* Returns the first of `count` ports in a row that nobody uses, nor the bus ports that belong to them. No
- * other test gets them before this process ends. */
+/* Reserves `count` consecutive unused ports and their cluster bus ports, and returns the first port. The
+ * reservation lasts until this process exits. */
 int free_ports(int count);
 
-/* The first of NODES_MAX such ports, as the word after --port; valid until the next call. For tests in which
- * a port is to be refused or opened again: port 0 gives one that another process may use by then. */
+/* Reserves NODES_MAX ports and returns the first as a --port argument, valid until the next call. Use this
+ * instead of port 0 if the test closes a port, because another process could take an ephemeral port. */
 const char *own_ports(void);
 
-/* Has this machine IPv6 at all? */
+/* Returns true if the IPv6 loopback address is available. */
 bool has_v6(void);
 
 void say(int fd, const char *text);
 void assert_reply(int fd, const char *expected);
 
-/* Sends a line, and gets exactly that. */
+/* Sends a command line and asserts that the reply is exactly `expected`. */
 void assert_roundtrip(int fd, const char *line, const char *expected);
 
-/* Sends a line, and gets an error that starts with this code and has this text in it. */
+/* Sends a command line and asserts that the reply is an error that starts with `code` and contains `text`. */
 void assert_error(int fd, const char *line, const char *code, const char *text);
 
 void assert_end(int fd);
 
-/* Closes the newest client with a reset instead of an end. */
-void reset_newest(struct daemon_fixture *world);
-void close_clients(struct daemon_fixture *world);
+/* Closes the most recently opened client connection with a TCP reset. */
+void reset_newest(struct daemon_fixture *f);
+void close_clients(struct daemon_fixture *f);
 
-/* The path of a file in the world's folder, which goes with it. */
-const char *path_in(struct daemon_fixture *world, const char *name, char *path, size_t path_size);
+/* Builds the path of `name` in the fixture's temporary directory and returns `path`. */
+const char *path_in(struct daemon_fixture *f, const char *name, char *path, size_t path_size);
 
-/* What a file holds; false if it is not there. */
-bool read_file(const char *path, char *got, size_t got_size);
+/* Reads a file into a NUL-terminated buffer. Returns false if the file cannot be opened. */
+bool read_file(const char *path, char *buf, size_t buf_size);
 
 #endif

@@ -1,20 +1,20 @@
-# For scripts that need the daemon: `. tests/support/daemon.sh`, then `start_daemon PROGRAM NODES [OPTION...]`, which sets
-# $addresses to HOST:PORT,… of the nodes, on ports that the system chose; `stop_daemon` demands a clean end.
+# Source this file to run a daemon from a test script. `start_daemon PROGRAM NODES [OPTION...]` listens on ephemeral ports
+# and sets $addresses to a comma-separated HOST:PORT list. `stop_daemon` fails unless the daemon exits cleanly.
 
 folder=$(mktemp -d)
 daemon=
 trap 'test -z "$daemon" || kill "$daemon" 2>/dev/null; rm -rf "$folder"' EXIT
 
 start_daemon() {
-    rm -f "$folder/says"
-    mkfifo "$folder/says"
+    rm -f "$folder/stdout"
+    mkfifo "$folder/stdout"
     program=$1 nodes=$2
     shift 2
-    "$program" --nodes "$nodes" --port 0 "$@" >"$folder/says" &
+    "$program" --nodes "$nodes" --port 0 "$@" >"$folder/stdout" &
     daemon=$!
-    exec 3<"$folder/says"
-    read -r ready <&3 # one line of JSON, once it listens
-    # shellcheck disable=SC2034 # for who sources this
+    exec 3<"$folder/stdout"
+    read -r ready <&3 # the daemon prints one line of JSON once it is listening
+    # shellcheck disable=SC2034 # used by the script that sources this file
     addresses=$(echo "$ready" | grep -o '"port": [0-9]*' | sed 's/.* /127.0.0.1:/' | paste -sd,)
 }
 

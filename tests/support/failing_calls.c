@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Linked into a daemon by --wrap. One of its calls fails, once: FAIL="write 3" is the third write to a file.
- * It says so on standard error. */
+/* System call wrappers, linked into the daemon with --wrap, that make a single call fail and report it on
+ * stderr. For example, FAIL="write 3" fails the third write to a regular file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -23,20 +23,20 @@ int __wrap_fsync(int fd);
 int __wrap_ftruncate(int fd, off_t size);
 int __wrap_rename(const char *from, const char *to);
 
-static bool fails(const char *call)
+static bool should_fail(const char *call)
 {
     static int count;
-    const char *wanted = getenv("FAIL");
+    const char *spec = getenv("FAIL");
     size_t size = strlen(call);
 
-    if (wanted == NULL || strncmp(wanted, call, size) != 0 || ++count != atoi(wanted + size))
+    if (spec == NULL || strncmp(spec, call, size) != 0 || ++count != atoi(spec + size))
         return false;
-    fprintf(stderr, "%s fails\n", wanted);
+    fprintf(stderr, "%s fails\n", spec);
     errno = EIO;
     return true;
 }
 
-static bool is_file(int fd)
+static bool is_regular_file(int fd)
 {
     struct stat status;
 
@@ -51,13 +51,13 @@ int __wrap_open(const char *path, int flags, ...)
     va_start(args, flags);
     mode = (flags & O_CREAT) != 0 ? va_arg(args, int) : 0;
     va_end(args);
-    return fails("open") ? -1 : __real_open(path, flags, mode);
+    return should_fail("open") ? -1 : __real_open(path, flags, mode);
 }
 
-/* Half of it is written, as on a full disk. */
+/* Simulates a full disk by writing half of the data and then failing with ENOSPC. */
 ssize_t __wrap_write(int fd, const void *bytes, size_t size)
 {
-    if (!is_file(fd) || !fails("write"))
+    if (!is_regular_file(fd) || !should_fail("write"))
         return __real_write(fd, bytes, size);
     if (__real_write(fd, bytes, size / 2) < 0)
         perror("write");
@@ -65,18 +65,18 @@ ssize_t __wrap_write(int fd, const void *bytes, size_t size)
     return -1;
 }
 
-/* The test ends the process, not the machine, so nothing is really synced: that takes long. */
+/* Skips the real fsync, which is slow and unnecessary because the tests only simulate process crashes. */
 int __wrap_fsync(int fd)
 {
-    return fails("fsync") ? -1 : 0;
+    return should_fail("fsync") ? -1 : 0;
 }
 
 int __wrap_ftruncate(int fd, off_t size)
 {
-    return fails("ftruncate") ? -1 : __real_ftruncate(fd, size);
+    return should_fail("ftruncate") ? -1 : __real_ftruncate(fd, size);
 }
 
 int __wrap_rename(const char *from, const char *to)
 {
-    return fails("rename") ? -1 : __real_rename(from, to);
+    return should_fail("rename") ? -1 : __real_rename(from, to);
 }

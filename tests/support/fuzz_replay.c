@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Gives a fuzz target every file of its corpus, so that each test run does what the fuzzer once found worth
- * keeping, with any compiler. */
+/* Runs a fuzz target on every file in its corpus. This turns the corpus into a regression test that works
+ * with any compiler, without libFuzzer. */
 #include <dirent.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -10,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* In memory of exactly the file's size, so that a sanitizer sees a read beyond it. */
+/* Reads a file into a buffer of exactly its size, so that ASan detects out-of-bounds reads. */
 static uint8_t *read_all(FILE *file, size_t *size)
 {
     long end;
@@ -52,8 +52,8 @@ static int is_visible(const struct dirent *entry)
     return entry->d_name[0] != '.';
 }
 
-/* How many files there were, or -1. */
-static int replay_folder(const char *dir)
+/* Replays every file in `dir`. Returns the number of files, or -1 on error. */
+static int replay_dir(const char *dir)
 {
     struct dirent **entries;
     int count = scandir(dir, &entries, is_visible, alphasort);
@@ -77,7 +77,7 @@ static int replay_folder(const char *dir)
 int main(int argc, char **argv)
 {
     for (int i = 1; i < argc; i++) {
-        int count = replay_folder(argv[i]);
+        int count = replay_dir(argv[i]);
 
         if (count <= 0) {
             fprintf(stderr, "%s: nothing to replay\n", argv[i]);

@@ -57,9 +57,9 @@ void nodes_advance(struct nodes *nodes, int64_t duration_ms)
     clock_move(nodes->clock, until_us);
 }
 
-struct peer *nodes_seen(const struct nodes *nodes, int by, int other)
+struct peer *nodes_seen(const struct nodes *nodes, int observer, int other)
 {
-    const struct node *node = nodes->at[by];
+    const struct node *node = nodes->at[observer];
 
     for (size_t i = 0; i < node->known_count; i++)
         if (node->known[i]->address.bus_index == other)

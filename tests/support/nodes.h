@@ -6,7 +6,7 @@
 
 enum { NODES_MAX = 5 };
 
-/* Nodes without sockets, in virtual time that starts at 1000 s. */
+/* A set of in-memory nodes for unit tests. Their virtual clock starts at 1000 s. */
 struct nodes {
     struct clock *clock;
     struct bus *bus;
@@ -15,19 +15,18 @@ struct nodes {
     struct disk disks[NODES_MAX];
 };
 
-/* The nodes do not know each other. They listen at 127.0.0.1:7711 and the following ports. */
+/* Creates `count` nodes that have not yet joined a cluster, at 127.0.0.1 on consecutive ports from 7711. */
 struct nodes *nodes_new(int count, uint64_t seed);
 
-/* Makes all of them know each other. */
 void nodes_join(struct nodes *nodes);
 
-/* Accepts NULL. */
+/* Frees the nodes. Does nothing if `nodes` is NULL. */
 void nodes_free(struct nodes *nodes);
 
-/* Lets time pass. */
+/* Advances the clock by `duration_ms`, firing timers as they become due. */
 void nodes_advance(struct nodes *nodes, int64_t duration_ms);
 
-/* What node `by` knows about the node that is at the present address of `other`, or NULL. */
-struct peer *nodes_seen(const struct nodes *nodes, int by, int other);
+/* Returns node `observer`'s peer entry for the current address of node `other`, or NULL if there is none. */
+struct peer *nodes_seen(const struct nodes *nodes, int observer, int other);
 
 #endif

@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* A line has an offset, words of hexadecimal digits, and a comment. */
-static void add_line(struct buffer *bytes, char *line)
+/* Parses one line of a hex dump, which consists of an offset followed by groups of hex digits. */
+static void parse_hex_line(struct buffer *bytes, char *line)
 {
     char *word = strtok(line, " ");
 
@@ -18,7 +18,7 @@ static void add_line(struct buffer *bytes, char *line)
     }
 }
 
-static void begin_message(struct recording *recording, const char *title)
+static void add_message(struct recording *recording, const char *title)
 {
     recording->messages =
         xrealloc(recording->messages, (recording->count + 1) * sizeof(*recording->messages));
@@ -38,9 +38,9 @@ struct recording recording_read(const char *name)
     while (fgets(line, sizeof(line), file) != NULL) {
         line[strcspn(line, "#\n")] = '\0';
         if (line[0] == '@')
-            begin_message(&recording, line + 2);
+            add_message(&recording, line + 2);
         else if (line[0] != '\0')
-            add_line(&recording.messages[recording.count - 1].bytes, line);
+            parse_hex_line(&recording.messages[recording.count - 1].bytes, line);
     }
     fclose(file);
     return recording;

@@ -4,16 +4,16 @@
 
 #include "mockd/base/bytes.h"
 
-/* The messages of tests/recordings/NAME.txt, which real nodes have sent. */
+/* Cluster bus messages captured from real Disque nodes, loaded from tests/recordings/NAME.txt. */
 struct recording {
     size_t count;
     struct recorded {
-        char *title; /* such as "+25 ms  A -> B on the link that A opened: MEET, 144 bytes" */
+        char *title; /* e.g. "+25 ms  A -> B on the link that A opened: MEET, 144 bytes" */
         struct buffer bytes;
     } * messages;
 };
 
-/* The working directory must be the top of the source tree. */
+/* Loads the named recording. The working directory must be the root of the source tree. */
 struct recording recording_read(const char *name);
 
 void recording_fini(struct recording *recording);

@@ -10,58 +10,58 @@
 
 static int64_t env_now_us(void *ctx)
 {
-    struct scripted *world = ctx;
+    struct scripted *net = ctx;
 
-    return world->now_us;
+    return net->now_us;
 }
 
 static uint64_t env_random(void *ctx)
 {
-    const struct scripted *world = ctx;
+    const struct scripted *net = ctx;
 
-    return world->random;
+    return net->random;
 }
 
-static void note_dial(struct scripted *world, const char *address)
+static void log_connect_attempt(struct scripted *net, const char *address)
 {
-    int64_t now_ms = (world->now_us - SCRIPTED_START_US) / 1000;
-    size_t used = strlen(world->dial_text);
-    int size = snprintf(world->dial_text + used, sizeof(world->dial_text) - used, "%" PRId64 ".%03d %s|",
+    int64_t now_ms = (net->now_us - SCRIPTED_START_US) / 1000;
+    size_t used = strlen(net->dial_log);
+    int size = snprintf(net->dial_log + used, sizeof(net->dial_log) - used, "%" PRId64 ".%03d %s|",
                         now_ms / 1000, (int)(now_ms % 1000), address);
 
-    scripted_need((size_t)size < sizeof(world->dial_text) - used, "too many dials");
+    scripted_require((size_t)size < sizeof(net->dial_log) - used, "too many connection attempts");
 }
 
-static struct scripted_server *server_at(const struct scripted *world, const char *address)
+static struct scripted_server *find_server(const struct scripted *net, const char *address)
 {
-    for (size_t i = 0; i < world->server_count; i++) {
-        if (strcmp(world->servers[i]->address, address) == 0)
-            return world->servers[i];
+    for (size_t i = 0; i < net->server_count; i++) {
+        if (strcmp(net->servers[i]->address, address) == 0)
+            return net->servers[i];
     }
     return NULL;
 }
 
 static int env_connect(void *ctx, const char *address)
 {
-    struct scripted *world = ctx;
-    struct scripted_server *server = server_at(world, address);
+    struct scripted *net = ctx;
+    struct scripted_server *server = find_server(net, address);
     int handle = 0;
 
-    note_dial(world, address);
+    log_connect_attempt(net, address);
     if (server == NULL || server->mode == SERVER_REFUSES)
         return DISQ_REFUSED;
-    while (handle < SCRIPTED_HANDLES && world->wires[handle] != NULL)
+    while (handle < SCRIPTED_HANDLES && net->wires[handle] != NULL)
         handle++;
-    scripted_need(handle < SCRIPTED_HANDLES, "too many connections");
-    world->wires[handle] = wire_new(server);
-    world->wires[handle]->is_refused = server->mode == SERVER_REFUSES_LATE;
+    scripted_require(handle < SCRIPTED_HANDLES, "too many connections");
+    net->wires[handle] = wire_new(server);
+    net->wires[handle]->is_refused = server->mode == SERVER_REFUSES_LATE;
     return handle;
 }
 
 static int env_resolve(void *ctx, const char *address, char (*found)[DISQ_ADDRESS_SIZE], int size)
 {
-    const struct scripted *world = ctx;
-    const char *at = strcmp(address, world->name) == 0 ? world->name_addresses : address;
+    const struct scripted *net = ctx;
+    const char *at = strcmp(address, net->name) == 0 ? net->name_addresses : address;
     int count = 0;
 
     while (*at != '\0' && count < size) {
@@ -73,13 +73,13 @@ static int env_resolve(void *ctx, const char *address, char (*found)[DISQ_ADDRES
     return count;
 }
 
-static size_t chunk(const struct scripted *world, size_t size)
+static size_t limit_to_chunk(const struct scripted *net, size_t size)
 {
-    return world->chunk > 0 && world->chunk < size ? world->chunk : size;
+    return net->chunk > 0 && net->chunk < size ? net->chunk : size;
 }
 
-/* How many of these bytes the server receives before its connections are reset. */
-static size_t until_break(struct wire *wire, size_t size)
+/* Returns the number of bytes to deliver, and resets the connection if they reach the `break_after` limit. */
+static size_t apply_break_limit(struct wire *wire, size_t size)
 {
     size_t *break_after = &wire->server->break_after;
 
@@ -95,22 +95,22 @@ static size_t until_break(struct wire *wire, size_t size)
 
 static ssize_t env_send(void *ctx, int handle, const void *bytes, size_t size)
 {
-    struct scripted *world = ctx;
-    struct wire *wire = world->wires[handle];
+    struct scripted *net = ctx;
+    struct wire *wire = net->wires[handle];
 
-    world->sends++;
+    net->sends++;
     if (wire->is_refused)
         return DISQ_REFUSED;
     if (wire->is_reset)
         return DISQ_RESET;
-    if (world->room > 0) {
-        size = size < world->room_left ? size : world->room_left;
-        world->room_left -= size;
+    if (net->send_buffer_size > 0) {
+        size = size < net->send_buffer_free ? size : net->send_buffer_free;
+        net->send_buffer_free -= size;
         if (size == 0)
             return DISQ_AGAIN;
     }
-    size = until_break(wire, chunk(world, size));
-    scripted_need(wire->in_size + size <= sizeof(wire->in), "too long a request");
+    size = apply_break_limit(wire, limit_to_chunk(net, size));
+    scripted_require(wire->in_size + size <= sizeof(wire->in), "request is too long");
     memcpy(wire->in + wire->in_size, bytes, size);
     wire->in_size += size;
     server_serve(wire->server, wire);
@@ -119,79 +119,79 @@ static ssize_t env_send(void *ctx, int handle, const void *bytes, size_t size)
 
 static ssize_t env_recv(void *ctx, int handle, void *bytes, size_t size)
 {
-    struct scripted *world = ctx;
-    struct wire *wire = world->wires[handle];
+    struct scripted *net = ctx;
+    struct wire *wire = net->wires[handle];
 
     if (wire->is_refused || wire->is_reset)
         return wire->is_refused ? DISQ_REFUSED : DISQ_RESET;
     if (wire_is_flooded(wire))
-        world->now_us += 1000;
-    return wire_receive(wire, world->now_us, bytes, chunk(world, size));
+        net->now_us += 1000;
+    return wire_receive(wire, net->now_us, bytes, limit_to_chunk(net, size));
 }
 
 static void env_close(void *ctx, int handle)
 {
-    struct scripted *world = ctx;
+    struct scripted *net = ctx;
 
-    wire_free(world->wires[handle]);
-    world->wires[handle] = NULL;
+    wire_free(net->wires[handle]);
+    net->wires[handle] = NULL;
 }
 
 /* ---- Waiting ---- */
 
-static unsigned readiness(struct scripted *world, const struct disq_ready *ready)
+static unsigned ready_events(struct scripted *net, const struct disq_ready *ready)
 {
-    const struct wire *wire = world->wires[ready->handle];
-    unsigned got = ready->events & DISQ_WRITABLE;
+    const struct wire *wire = net->wires[ready->handle];
+    unsigned revents = ready->events & DISQ_WRITABLE;
 
-    if (got != 0)
-        world->room_left = world->room;
+    if (revents != 0)
+        net->send_buffer_free = net->send_buffer_size;
     if (wire->is_refused || wire->is_reset)
         return DISQ_READABLE | DISQ_WRITABLE;
-    if (wire_next_at_us(wire) <= world->now_us)
-        got |= ready->events & DISQ_READABLE;
-    return got;
+    if (wire_next_at_us(wire) <= net->now_us)
+        revents |= ready->events & DISQ_READABLE;
+    return revents;
 }
 
-static int look(struct scripted *world, struct disq_ready *ready, size_t count)
+static int poll_handles(struct scripted *net, struct disq_ready *ready, size_t count)
 {
     int n = 0;
 
     for (size_t i = 0; i < count; i++) {
-        ready[i].revents = readiness(world, &ready[i]);
+        ready[i].revents = ready_events(net, &ready[i]);
         n += ready[i].revents != 0;
     }
     return n;
 }
 
-/* Moves the clock to the next packet or to the deadline. */
-static void pass_time(struct scripted *world, const struct disq_ready *ready, size_t count,
-                      int64_t deadline_us)
+/* Advances the clock to the next packet's arrival time or the deadline, whichever is earlier. */
+static void advance_to_next_event(struct scripted *net, const struct disq_ready *ready, size_t count,
+                                  int64_t deadline_us)
 {
     int64_t until_us = deadline_us;
 
     for (size_t i = 0; i < count; i++) {
-        int64_t at_us = wire_next_at_us(world->wires[ready[i].handle]);
+        int64_t at_us = wire_next_at_us(net->wires[ready[i].handle]);
 
         if (at_us < until_us)
             until_us = at_us;
     }
-    scripted_need(until_us != DISQ_NEVER, "the client waits for ever");
-    if (until_us > world->now_us)
-        world->now_us = until_us;
+    scripted_require(until_us != DISQ_NEVER, "the client would block forever");
+    if (until_us > net->now_us)
+        net->now_us = until_us;
 }
 
 static int env_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
-    struct scripted *world = ctx;
+    struct scripted *net = ctx;
     int n;
 
-    if (world->wait_rc != 0)
-        return world->wait_rc;
-    if ((n = look(world, ready, count)) > 0)
+    if (net->wait_rc != 0)
+        return net->wait_rc;
+    if ((n = poll_handles(net, ready, count)) > 0)
         return n;
-    pass_time(world, ready, count, deadline_us);
-    return look(world, ready, count);
+    advance_to_next_event(net, ready, count, deadline_us);
+    return poll_handles(net, ready, count);
 }
 
 static ssize_t env_recv_until(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us)
@@ -204,15 +204,15 @@ static ssize_t env_recv_until(void *ctx, int handle, void *bytes, size_t size, i
     return rc == 0 ? DISQ_AGAIN : rc;
 }
 
-/* ---- The world ---- */
+/* ---- Setup and inspection ---- */
 
 struct scripted *scripted_new(void)
 {
-    struct scripted *world = scripted_take(sizeof(*world));
+    struct scripted *net = scripted_alloc(sizeof(*net));
 
-    world->now_us = SCRIPTED_START_US;
-    world->env = (struct disq_env){
-        .ctx = world,
+    net->now_us = SCRIPTED_START_US;
+    net->env = (struct disq_env){
+        .ctx = net,
         .now_us = env_now_us,
         .random = env_random,
         .connect = env_connect,
@@ -223,76 +223,76 @@ struct scripted *scripted_new(void)
         .resolve = env_resolve,
         .recv_until = env_recv_until,
     };
-    return world;
+    return net;
 }
 
-void scripted_free(struct scripted *world)
+void scripted_free(struct scripted *net)
 {
     for (int i = 0; i < SCRIPTED_HANDLES; i++) {
-        if (world->wires[i] != NULL)
-            wire_free(world->wires[i]);
+        if (net->wires[i] != NULL)
+            wire_free(net->wires[i]);
     }
-    for (size_t i = 0; i < world->server_count; i++)
-        server_free(world->servers[i]);
-    free(world);
+    for (size_t i = 0; i < net->server_count; i++)
+        server_free(net->servers[i]);
+    free(net);
 }
 
-const struct disq_env *scripted_env(struct scripted *world)
+const struct disq_env *scripted_env(struct scripted *net)
 {
-    return &world->env;
+    return &net->env;
 }
 
-void scripted_set_random(struct scripted *world, uint64_t bits)
+void scripted_set_random(struct scripted *net, uint64_t bits)
 {
-    world->random = bits;
+    net->random = bits;
 }
 
-void scripted_fail_wait(struct scripted *world, int rc)
+void scripted_fail_wait(struct scripted *net, int rc)
 {
-    world->wait_rc = rc;
+    net->wait_rc = rc;
 }
 
-void scripted_advance(struct scripted *world, int64_t duration_us)
+void scripted_advance(struct scripted *net, int64_t duration_us)
 {
-    world->now_us += duration_us;
+    net->now_us += duration_us;
 }
 
-void scripted_set_room(struct scripted *world, size_t size)
+void scripted_set_room(struct scripted *net, size_t size)
 {
-    world->room = world->room_left = size;
+    net->send_buffer_size = net->send_buffer_free = size;
 }
 
-int64_t scripted_now_us(const struct scripted *world)
+int64_t scripted_now_us(const struct scripted *net)
 {
-    return world->now_us;
+    return net->now_us;
 }
 
-void scripted_name(struct scripted *world, const char *name, const char *addresses)
+void scripted_name(struct scripted *net, const char *name, const char *addresses)
 {
-    snprintf(world->name, sizeof(world->name), "%s", name);
-    snprintf(world->name_addresses, sizeof(world->name_addresses), "%s", addresses);
+    snprintf(net->name, sizeof(net->name), "%s", name);
+    snprintf(net->name_addresses, sizeof(net->name_addresses), "%s", addresses);
 }
 
-void scripted_set_chunk(struct scripted *world, size_t size)
+void scripted_set_chunk(struct scripted *net, size_t size)
 {
-    world->chunk = size;
+    net->chunk = size;
 }
 
-int scripted_open_count(const struct scripted *world)
+int scripted_open_count(const struct scripted *net)
 {
     int count = 0;
 
     for (int i = 0; i < SCRIPTED_HANDLES; i++)
-        count += world->wires[i] != NULL;
+        count += net->wires[i] != NULL;
     return count;
 }
 
-const char *scripted_dials(const struct scripted *world)
+const char *scripted_dials(const struct scripted *net)
 {
-    return world->dial_text;
+    return net->dial_log;
 }
 
-int scripted_send_count(const struct scripted *world)
+int scripted_send_count(const struct scripted *net)
 {
-    return world->sends;
+    return net->sends;
 }

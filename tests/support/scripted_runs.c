@@ -14,25 +14,25 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { RUNS_MAX = 300, WORDS_MAX = 30, STEP_MS = 100, LONG_MS = 10000 };
+enum { RUNS_MAX = 300, ARGS_MAX = 30, STEP_MS = 100, LONG_MS = 10000 };
 
 struct test_run {
-    const struct behavior *act;
+    const struct behavior *behavior;
     char fault[100], step[100];
-    int64_t start_us, chatted_ms;
+    int64_t start_us, printed_ms;
     bool is_killed;
-    struct exit_info ending;
+    struct exit_info exit_info;
 };
 
-/* The functions that are replaced have no other way to it. */
+/* Mock state. It is global because the mocked functions take no context argument. */
 static struct {
-    struct sweep_fixture *world;
-    struct test_run runs[RUNS_MAX]; /* the supervisor of a command is the index */
+    struct sweep_fixture *fixture;
+    struct test_run runs[RUNS_MAX]; /* indexed by subprocess.supervisor */
     int count;
-    char step[100]; /* the fault in the latest cluster */
-} all;
+    char step[100]; /* fault step of the most recently created cluster */
+} mock;
 
-/* ---- Time ---- */
+/* ---- Mock clock and terminal ---- */
 
 int64_t __wrap_real_now_us(void);
 int __wrap_poll(struct pollfd *files, nfds_t count, int timeout_ms);
@@ -40,99 +40,101 @@ int __wrap_isatty(int fd);
 
 int64_t __wrap_real_now_us(void)
 {
-    return all.world->now_us;
+    return mock.fixture->now_us;
 }
 
 int __wrap_poll(struct pollfd *files, nfds_t count, int timeout_ms)
 {
-    int64_t stop_us = all.world->stop_ms * 1000, before_us = all.world->now_us;
+    int64_t stop_us = mock.fixture->stop_ms * 1000, before_us = mock.fixture->now_us;
 
-    all.world->now_us += timeout_ms * INT64_C(1000);
-    if (before_us < stop_us && all.world->now_us >= stop_us)
-        raise(all.world->signal);
+    mock.fixture->now_us += timeout_ms * INT64_C(1000);
+    if (before_us < stop_us && mock.fixture->now_us >= stop_us)
+        raise(mock.fixture->signal);
     return 0;
 }
 
 int __wrap_isatty(int fd)
 {
-    return all.world->is_terminal;
+    return mock.fixture->is_terminal;
 }
 
-/* ---- The test ---- */
+/* ---- Mock test process ---- */
 
-static int64_t ran_ms(const struct test_run *run)
+static int64_t elapsed_ms(const struct test_run *run)
 {
-    return (all.world->now_us - run->start_us) / 1000;
+    return (mock.fixture->now_us - run->start_us) / 1000;
 }
 
-static bool fits(const struct behavior *act, const char *fault, int turn)
+static bool behavior_matches(const struct behavior *behavior, const char *fault, int run_number)
 {
-    return (act->fault == NULL ||
-            (act->fault[0] == '\0' ? fault[0] == '\0' : bytes_has_prefix(bytes_of(fault), act->fault))) &&
-           (act->from == 0 || (turn >= act->from && turn <= act->to));
+    return (behavior->fault == NULL ||
+            (behavior->fault[0] == '\0' ? fault[0] == '\0'
+                                        : bytes_has_prefix(bytes_of(fault), behavior->fault))) &&
+           (behavior->from == 0 || (run_number >= behavior->from && run_number <= behavior->to));
 }
 
-static const struct behavior *find_act(const char *fault)
+static const struct behavior *find_behavior(const char *fault)
 {
-    const struct behavior *act = all.world->acts;
-    int turn = 1;
+    const struct behavior *behavior = mock.fixture->acts;
+    int run_number = 1;
 
-    for (int i = 0; i < all.count; i++)
-        turn += strcmp(all.runs[i].fault, fault) == 0;
-    while (!fits(act, fault, turn))
-        act++;
-    return act;
+    for (int i = 0; i < mock.count; i++)
+        run_number += strcmp(mock.runs[i].fault, fault) == 0;
+    while (!behavior_matches(behavior, fault, run_number))
+        behavior++;
+    return behavior;
 }
 
 int subprocess_start(struct subprocess *command, char *const *argv, bool shows_output)
 {
-    struct test_run *run = &all.runs[all.count];
+    struct test_run *run = &mock.runs[mock.count];
 
-    if (all.count == RUNS_MAX)
+    if (mock.count == RUNS_MAX)
         return ENOMEM;
-    *run = (struct test_run){.act = find_act(getenv("SCN_FAULT")), .start_us = all.world->now_us};
+    *run =
+        (struct test_run){.behavior = find_behavior(getenv("SCN_FAULT")), .start_us = mock.fixture->now_us};
     snprintf(run->fault, sizeof(run->fault), "%s", getenv("SCN_FAULT"));
-    snprintf(run->step, sizeof(run->step), "%s", all.step);
-    all.world->advanced_ms = 0;
-    buffer_printf(&all.world->begun, "%s%s", all.count > 0 ? ", " : "",
+    snprintf(run->step, sizeof(run->step), "%s", mock.step);
+    mock.fixture->advanced_ms = 0;
+    buffer_printf(&mock.fixture->begun, "%s%s", mock.count > 0 ? ", " : "",
                   run->fault[0] != '\0' ? run->fault : "-");
-    command->supervisor = all.count++;
-    command->exit_info = &run->ending;
+    command->supervisor = mock.count++;
+    command->exit_info = &run->exit_info;
     command->output.size = 0;
-    buffer_add_text(&command->output, run->act->prints != NULL ? run->act->prints : "");
+    buffer_add_text(&command->output, run->behavior->prints != NULL ? run->behavior->prints : "");
     return 0;
 }
 
 bool subprocess_has_exited(struct subprocess *command)
 {
-    struct test_run *run = &all.runs[command->supervisor];
-    int64_t takes_ms = run->act->takes_ms == 0 ? 50 : run->act->takes_ms;
+    struct test_run *run = &mock.runs[command->supervisor];
+    int64_t duration_ms = run->behavior->takes_ms == 0 ? 50 : run->behavior->takes_ms;
 
-    while (run->act->chats_from_ms + run->chatted_ms + STEP_MS <= ran_ms(run) &&
-           run->chatted_ms < run->act->chats_for_ms) {
+    while (run->behavior->chats_from_ms + run->printed_ms + STEP_MS <= elapsed_ms(run) &&
+           run->printed_ms < run->behavior->chats_for_ms) {
         buffer_add_char(&command->output, '.');
-        run->chatted_ms += STEP_MS;
+        run->printed_ms += STEP_MS;
     }
-    if (!run->is_killed && run->act->error == 0 && (takes_ms < 0 || ran_ms(run) < takes_ms))
+    if (!run->is_killed && run->behavior->error == 0 && (duration_ms < 0 || elapsed_ms(run) < duration_ms))
         return false;
-    run->ending = (struct exit_info){
-        .status = run->is_killed ? 0 : run->act->status, .error = run->act->error, .done = true};
-    buffer_printf(&all.world->ended, "%s: %" PRId64 " to %" PRId64 "%s\n", run->fault, run->start_us / 1000,
-                  all.world->now_us / 1000, run->is_killed ? ", killed" : "");
+    run->exit_info = (struct exit_info){
+        .status = run->is_killed ? 0 : run->behavior->status, .error = run->behavior->error, .done = true};
+    buffer_printf(&mock.fixture->ended, "%s: %" PRId64 " to %" PRId64 "%s\n", run->fault,
+                  run->start_us / 1000, mock.fixture->now_us / 1000, run->is_killed ? ", killed" : "");
     return true;
 }
 
 void subprocess_kill(const struct subprocess *command)
 {
-    all.runs[command->supervisor].is_killed = true;
+    mock.runs[command->supervisor].is_killed = true;
 }
 
-void subprocess_observe(pid_t process, struct cpu_usage *activity)
+void subprocess_observe(pid_t process, struct cpu_usage *usage)
 {
-    const struct test_run *run = &all.runs[process];
+    const struct test_run *run = &mock.runs[process];
 
-    activity->is_ready = run->act->is_held_up;
-    activity->ran_us = ran_ms(run) * (run->act->is_computing ? 1000 : 10); /* or a hundredth of the time */
+    usage->is_ready = run->behavior->is_held_up;
+    usage->ran_us = elapsed_ms(run) * (run->behavior->is_computing ? 1000 : 10); /* 100% or 1% CPU usage */
 }
 
 void subprocess_fini(struct subprocess *command)
@@ -140,7 +142,7 @@ void subprocess_fini(struct subprocess *command)
     buffer_fini(&command->output);
 }
 
-/* ---- Its cluster ---- */
+/* ---- Mock server ---- */
 
 bool server_start(struct server *server, const char *spawn, struct buffer *error)
 {
@@ -159,61 +161,62 @@ bool server_new_cluster(struct server *server, const char *options, const char *
     server->nodes.size = server->names.size = 0;
     buffer_add_text(&server->nodes, server->spawn != NULL ? "127.0.0.1:1" : "127.0.0.1:1,127.0.0.1:2");
     buffer_add_text(&server->names, server->spawn != NULL ? "A" : "A B");
-    snprintf(all.step, sizeof(all.step), "%s", step);
-    server->process = all.count; /* which subprocess_start is about to start */
+    snprintf(mock.step, sizeof(mock.step), "%s", step);
+    server->process = mock.count; /* index of the run that subprocess_start creates next */
     return true;
 }
 
-char **subprocess_expand(const struct vars *places, char *const *argv, struct arena *arena)
+char **subprocess_expand(const struct vars *placeholders, char *const *argv, struct arena *arena)
 {
     return (char **)(uintptr_t)argv;
 }
 
-struct sent {
+struct mock_request {
     char name[24];
     int connection, depth;
-    int64_t opened_after; /* so many requests */
-    bool is_struck;
+    int64_t opened_after; /* number of requests sent before this request's connection was opened */
+    bool is_hit;
 };
 
-/* Reads "2:GET/1". */
-static struct sent read_request(struct bytes text)
+/* Parses a request in the form CONNECTION:COMMAND[/DEPTH], such as "2:GET/1". */
+static struct mock_request parse_request(struct bytes text)
 {
-    struct sent sent = {.connection = text.data[0] - '0'};
+    struct mock_request request = {.connection = text.data[0] - '0'};
     struct bytes name;
 
     text = bytes_after(text, 2);
     name = bytes_cut(&text, '/');
-    snprintf(sent.name, sizeof(sent.name), "%.*s", BYTES_ARG(name));
-    sent.depth = text.size > 0 ? text.data[0] - '0' : 0;
-    return sent;
+    snprintf(request.name, sizeof(request.name), "%.*s", BYTES_ARG(name));
+    request.depth = text.size > 0 ? text.data[0] - '0' : 0;
+    return request;
 }
 
-/* Returns what the test has sent until now, and stores how much that is. The caller frees it. */
-static struct sent *list_requests(const struct test_run *run, size_t *count)
+/* Returns the requests that the test has sent so far and sets `*count`. The caller must free the array. */
+static struct mock_request *list_requests(const struct test_run *run, size_t *count)
 {
-    const struct behavior *act = run->act;
-    int64_t asked_ms = act->asks == NULL ? 0 : ran_ms(run), left;
-    struct sent *list = xcalloc(strlen(act->sends) + (size_t)(asked_ms / STEP_MS) + 1, sizeof(*list));
+    const struct behavior *behavior = run->behavior;
+    int64_t polled_ms = behavior->asks == NULL ? 0 : elapsed_ms(run), left;
+    struct mock_request *list =
+        xcalloc(strlen(behavior->sends) + (size_t)(polled_ms / STEP_MS) + 1, sizeof(*list));
     const char *on = strstr(run->step, " on "), *after = strstr(run->step, " after ");
     const char *connection = strstr(run->step, " conn=");
-    struct bytes rest = bytes_of(on != NULL ? on + 4 : ""), struck = bytes_cut(&rest, ' ');
+    struct bytes rest = bytes_of(on != NULL ? on + 4 : ""), target = bytes_cut(&rest, ' ');
 
-    rest = bytes_of(act->sends);
+    rest = bytes_of(behavior->sends);
     for (*count = 0; rest.size > 0; ++*count)
-        list[*count] = read_request(bytes_cut(&rest, ' '));
-    for (int64_t ms = STEP_MS; ms <= asked_ms; ms += STEP_MS)
-        list[(*count)++] = read_request(bytes_of(act->asks));
+        list[*count] = parse_request(bytes_cut(&rest, ' '));
+    for (int64_t ms = STEP_MS; ms <= polled_ms; ms += STEP_MS)
+        list[(*count)++] = parse_request(bytes_of(behavior->asks));
     left = after != NULL ? atoi(after + 7) : 0;
     for (size_t i = 0; i < *count; i++) {
-        struct sent *sent = &list[i];
+        struct mock_request *request = &list[i];
 
-        while (list[sent->opened_after].connection != sent->connection)
-            sent->opened_after++;
-        if (bytes_is(struck, sent->name) && (sent->depth > 0 || strstr(run->step, "kill") == NULL))
-            sent->is_struck = left-- == 0 && !act->is_missed;
+        while (list[request->opened_after].connection != request->connection)
+            request->opened_after++;
+        if (bytes_is(target, request->name) && (request->depth > 0 || strstr(run->step, "kill") == NULL))
+            request->is_hit = left-- == 0 && !behavior->is_missed;
         if (connection != NULL)
-            sent->is_struck = sent->connection == atoi(connection + 6);
+            request->is_hit = request->connection == atoi(connection + 6);
     }
     return list;
 }
@@ -221,20 +224,20 @@ static struct sent *list_requests(const struct test_run *run, size_t *count)
 static void add_requests(const struct test_run *run, struct buffer *out)
 {
     size_t count;
-    struct sent *list = list_requests(run, &count);
+    struct mock_request *list = list_requests(run, &count);
 
     reply_array(out, count);
     for (size_t i = 0; i < count; i++) {
         reply_array(out, 18);
         reply_named_text(out, "node", list[i].connection % 2 == 1 ? "A" : "B");
         reply_named_text(out, "command", list[i].name);
-        reply_named_text(out, "fault", list[i].is_struck ? run->step : "");
+        reply_named_text(out, "fault", list[i].is_hit ? run->step : "");
         reply_named_integer(out, "conn", list[i].connection);
         reply_named_integer(out, "opened-after", list[i].opened_after);
         reply_named_integer(out, "process", list[i].connection);
         reply_named_integer(out, "depth", list[i].depth);
         reply_named_integer(out, "is-queued", 0);
-        reply_named_integer(out, "is-chosen", list[i].is_struck);
+        reply_named_integer(out, "is-chosen", list[i].is_hit);
     }
     free(list);
 }
@@ -243,10 +246,10 @@ static void add_transcript(const struct test_run *run, struct buffer *out)
 {
     struct buffer text = {0};
     size_t count;
-    struct sent *list = list_requests(run, &count);
+    struct mock_request *list = list_requests(run, &count);
 
     for (size_t i = 0; i < count; i++) {
-        if (list[i].is_struck)
+        if (list[i].is_hit)
             buffer_printf(&text, "# Hit by %s\n", run->step);
         buffer_printf(&text, "A.%d> %s\n  _\n", list[i].connection, list[i].name);
     }
@@ -257,7 +260,7 @@ static void add_transcript(const struct test_run *run, struct buffer *out)
 
 static void add_jobs(const struct test_run *run, struct buffer *out)
 {
-    const char *jobs = run->act->jobs != NULL ? run->act->jobs : "";
+    const char *jobs = run->behavior->jobs != NULL ? run->behavior->jobs : "";
 
     reply_array(out, strlen(jobs));
     for (; *jobs != '\0'; jobs++) {
@@ -269,25 +272,25 @@ static void add_jobs(const struct test_run *run, struct buffer *out)
     }
 }
 
-/* Notes a question that changes something. */
-static void note(const struct test_run *run, const char *line)
+/* Logs a state-changing control command. Clock advances shorter than LONG_MS are summed instead. */
+static void log_command(const struct test_run *run, const char *line)
 {
     int64_t advanced_ms = bytes_has_prefix(bytes_of(line), "advance ") ? atoll(line + 8) : LONG_MS;
 
     if (advanced_ms < LONG_MS)
-        all.world->advanced_ms += advanced_ms;
+        mock.fixture->advanced_ms += advanced_ms;
     else
-        buffer_printf(&all.world->asked, "%" PRId64 ": %s\n", run < all.runs + all.count ? ran_ms(run) : 0,
-                      line);
+        buffer_printf(&mock.fixture->asked, "%" PRId64 ": %s\n",
+                      run < mock.runs + mock.count ? elapsed_ms(run) : 0, line);
 }
 
 bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply)
 {
-    const struct test_run *run = &all.runs[server->process];
+    const struct test_run *run = &mock.runs[server->process];
     struct buffer text = {0};
 
-    if (strcmp(line, "requests") == 0 && run->act->floods_after_ms > 0 &&
-        ran_ms(run) >= run->act->floods_after_ms)
+    if (strcmp(line, "requests") == 0 && run->behavior->floods_after_ms > 0 &&
+        elapsed_ms(run) >= run->behavior->floods_after_ms)
         reply_nil_array(&text);
     else if (strcmp(line, "requests") == 0)
         add_requests(run, &text);
@@ -296,13 +299,13 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
     else if (strcmp(line, "jobs") == 0)
         add_jobs(run, &text);
     else if (strcmp(line, "why") == 0)
-        reply_lines(&text, bytes_of(run->act->why != NULL ? run->act->why : ""));
+        reply_lines(&text, bytes_of(run->behavior->why != NULL ? run->behavior->why : ""));
     else if (strcmp(line, "write-commands") == 0)
         reply_lines(&text, bytes_of("SET\nINCR\n"));
     else if (strcmp(line, "unsupported") == 0)
-        reply_lines(&text, bytes_of(all.world->unsupported != NULL ? all.world->unsupported : ""));
+        reply_lines(&text, bytes_of(mock.fixture->unsupported != NULL ? mock.fixture->unsupported : ""));
     else
-        note(run, line);
+        log_command(run, line);
     if (text.size == 0)
         reply_status(&text, "OK");
     value_parse(buffer_bytes(&text), arena, reply);
@@ -310,51 +313,50 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
     return server->error->size == 0;
 }
 
-/* ---- The sweep ---- */
+/* ---- Running a sweep ---- */
 
-static void note_signal(int number)
+static void on_signal(int number)
 {
-    all.world->was_stopped = true;
+    mock.fixture->was_stopped = true;
 }
 
-/* An empty text. */
-static void clear(struct buffer *text)
+static void clear_text(struct buffer *text)
 {
     text->size = 0;
     buffer_add_text(text, "");
 }
 
-/* Prints to the file from now on. Returns where the stream went before. */
-static int replace(FILE *stream, FILE *file)
+/* Redirects `stream` to `file`. Returns a duplicate of the original descriptor for restore_stream. */
+static int redirect_stream(FILE *stream, FILE *file)
 {
-    int before;
+    int saved_fd;
 
     fflush(stream);
-    before = dup(fileno(stream));
+    saved_fd = dup(fileno(stream));
     dup2(fileno(file), fileno(stream));
-    return before;
+    return saved_fd;
 }
 
-/* Ends that, and stores what was printed. */
-static void restore(FILE *stream, FILE *file, int before, struct buffer *text)
+/* Undoes redirect_stream, stores the captured output in `text` and closes `file`. */
+static void restore_stream(FILE *stream, FILE *file, int saved_fd, struct buffer *text)
 {
     char part[4096];
     size_t size;
 
     fflush(stream);
-    dup2(before, fileno(stream));
-    close(before);
+    dup2(saved_fd, fileno(stream));
+    close(saved_fd);
     rewind(file);
-    clear(text);
+    clear_text(text);
     while ((size = fread(part, 1, sizeof(part), file)) > 0)
         buffer_add_bytes(text, (struct bytes){part, size});
     fclose(file);
 }
 
-int sweep_in(struct sweep_fixture *world, const char *arguments)
+int sweep_in(struct sweep_fixture *f, const char *arguments)
 {
     static char name[] = "sweep", end[] = "--", test[] = "./test";
-    char *words = strdup(arguments), *rest = words, *argv[WORDS_MAX] = {name};
+    char *words = strdup(arguments), *rest = words, *argv[ARGS_MAX] = {name};
     FILE *output = tmpfile(), *errors = tmpfile();
     int output_fd, errors_fd, code, count = 1;
 
@@ -363,30 +365,30 @@ int sweep_in(struct sweep_fixture *world, const char *arguments)
             *at = *at == '~' ? ' ' : *at;
     argv[count] = end;
     argv[count + 1] = test;
-    all.world = world;
-    all.count = 0;
-    world->now_us = 0;
-    world->was_stopped = false;
-    clear(&world->begun);
-    clear(&world->ended);
-    clear(&world->asked);
-    world->signal = world->signal != 0 ? world->signal : SIGTERM;
-    signal(world->signal, world->is_ignored ? SIG_IGN : note_signal);
-    output_fd = replace(stdout, output);
-    errors_fd = replace(stderr, errors);
+    mock.fixture = f;
+    mock.count = 0;
+    f->now_us = 0;
+    f->was_stopped = false;
+    clear_text(&f->begun);
+    clear_text(&f->ended);
+    clear_text(&f->asked);
+    f->signal = f->signal != 0 ? f->signal : SIGTERM;
+    signal(f->signal, f->is_ignored ? SIG_IGN : on_signal);
+    output_fd = redirect_stream(stdout, output);
+    errors_fd = redirect_stream(stderr, errors);
     code = sweep(argv);
-    restore(stdout, output, output_fd, &world->output);
-    restore(stderr, errors, errors_fd, &world->errors);
-    signal(world->signal, SIG_DFL);
+    restore_stream(stdout, output, output_fd, &f->output);
+    restore_stream(stderr, errors, errors_fd, &f->errors);
+    signal(f->signal, SIG_DFL);
     free(words);
     return code;
 }
 
-void sweep_fixture_fini(struct sweep_fixture *world)
+void sweep_fixture_fini(struct sweep_fixture *f)
 {
-    buffer_fini(&world->begun);
-    buffer_fini(&world->ended);
-    buffer_fini(&world->asked);
-    buffer_fini(&world->output);
-    buffer_fini(&world->errors);
+    buffer_fini(&f->begun);
+    buffer_fini(&f->ended);
+    buffer_fini(&f->asked);
+    buffer_fini(&f->output);
+    buffer_fini(&f->errors);
 }

@@ -2,52 +2,52 @@
 #ifndef TESTS_SUPPORT_SCRIPTED_RUNS_H
 #define TESTS_SUPPORT_SCRIPTED_RUNS_H
 
-/* `scn sweep` without other processes: here are all functions of server.h and command.h, so that their files
- * are not linked. The test that is swept does what a table says. Time passes only while scn polls. */
+/* Runs `scn sweep` in-process by replacing the functions of sweep/server.h and runner/subprocess.h with
+ * mocks. A table defines how the test command behaves. Virtual time advances only when scn calls poll. */
 
 #include "mockd/base/bytes.h"
 
-/* What the test does in some of its runs. Times are those of the run. */
+/* Behavior of the mock test command in matching runs. Times are relative to the start of the run. */
 struct behavior {
-    const char *fault; /* what the name of the fault begins with; "": there is none; NULL: all runs */
-    int from, to;      /* only in these of the runs with the same fault, from 1 on; 0: in all */
-    int64_t takes_ms;  /* 0: 50; -1: it never ends */
-    int status;        /* see waitpid */
-    int error;         /* errno if it cannot be started */
-    const char *sends; /* at once: "1:SET 2:GET/1" is SET on connection 1, then GET on 2, sent by a worker */
-    const char *jobs;  /* a letter for each job, its queue. Nobody takes those in capital letters */
-    const char *why;   /* the lines of the reply to `why` */
+    const char *fault; /* fault name prefix to match; "" matches baseline runs and NULL matches all runs */
+    int from, to;      /* 1-based range of runs to match among those with the same fault, or 0 for all */
+    int64_t takes_ms;  /* run time; 0 means 50 ms, and -1 means that the command never exits */
+    int status;        /* wait status, as returned by waitpid */
+    int error;         /* errno value if the command should fail to start */
+    const char *sends; /* initial requests as CONNECTION:COMMAND[/WORKER_DEPTH], e.g. "1:SET 2:GET/1" */
+    const char *jobs;  /* one letter per job, naming its queue; uppercase if the job is never delivered */
+    const char *why;   /* reply to the `why` control command */
     const char *prints;
-    const char *asks;                    /* a request that it sends again every 100 ms */
-    int64_t chats_from_ms, chats_for_ms; /* it prints something every 100 ms, for so long */
-    int64_t floods_after_ms;             /* it has sent more requests than mockd keeps; 0: never */
-    bool is_held_up;                     /* it gets little time from the processor */
-    bool is_computing;                   /* it uses all the time */
-    bool is_missed;                      /* the fault strikes nothing */
+    const char *asks;                    /* request to repeat every 100 ms */
+    int64_t chats_from_ms, chats_for_ms; /* interval in which the command prints every 100 ms */
+    int64_t floods_after_ms;             /* time at which mockd's request log overflows, or 0 for never */
+    bool is_held_up;                     /* whether the process is runnable but starved of CPU time */
+    bool is_computing;                   /* whether the process uses 100% of a CPU */
+    bool is_missed;                      /* whether the fault fails to trigger */
 };
 
 struct sweep_fixture {
-    const struct behavior *acts; /* the first that fits is taken. One of them always does */
-    const char *unsupported; /* a fault that the real server cannot have, and in the next line why; or NULL */
-    int64_t stop_ms;         /* when a signal comes; 0: never */
-    int signal;              /* which; 0: SIGTERM */
-    bool is_ignored;         /* as by nohup */
-    bool is_terminal;        /* scn prints to one */
+    const struct behavior *acts; /* behavior table; the first match applies, and every run must match */
+    const char *unsupported;     /* unsupported fault and the reason on separate lines, or NULL */
+    int64_t stop_ms;             /* time at which to raise `signal`, or 0 for never */
+    int signal;                  /* signal number, or 0 for SIGTERM */
+    bool is_ignored;             /* whether `signal` is ignored, as under nohup */
+    bool is_terminal;            /* value returned by isatty */
 
-    /* What has happened. */
+    /* The remaining fields record the results of the sweep. */
     int64_t now_us;
-    struct buffer begun;  /* the faults of all runs, with commas between them; "-": none */
-    struct buffer ended;  /* a line for each run: "closed at GETJOB 1: 120 to 170", in ms */
-    struct buffer asked;  /* a line for each question that changes something: "300: advance 120000ms" */
-    int64_t advanced_ms;  /* the sum of the others that advance time, in the latest run */
-    struct buffer output; /* what scn has printed to standard output */
-    struct buffer errors; /* the same to standard error */
-    bool was_stopped;     /* the signal has come through in the end */
+    struct buffer begun;  /* comma-separated fault names of all started runs; "-" for a baseline run */
+    struct buffer ended;  /* start and end of each run in ms, e.g. "closed at GETJOB 1: 120 to 170" */
+    struct buffer asked;  /* state-changing control commands, e.g. "300: advance 120000ms" */
+    int64_t advanced_ms;  /* sum of the clock advances under 10 s in the most recent run */
+    struct buffer output; /* captured stdout */
+    struct buffer errors; /* captured stderr */
+    bool was_stopped;     /* whether `signal` reached the handler installed before the sweep */
 };
 
-/* Runs `scn sweep` with these arguments and the command `./test`. Returns the exit status. Blanks are between
- * the arguments; in one of them `~` stands for a blank. */
-int sweep_in(struct sweep_fixture *world, const char *arguments);
-void sweep_fixture_fini(struct sweep_fixture *world);
+/* Runs `scn sweep ARGUMENTS -- ./test` and returns its exit status. `arguments` is split at spaces. Use `~`
+ * for a literal space within an argument. */
+int sweep_in(struct sweep_fixture *f, const char *arguments);
+void sweep_fixture_fini(struct sweep_fixture *f);
 
 #endif

@@ -13,20 +13,20 @@ static const char *node_id(char c)
         ['c'] = "cccccccccccccccccccccccccccccccccccccccc",
     };
 
-    scripted_need(c >= 'a' && c <= 'c', "nodes are a, b and c");
+    scripted_require(c >= 'a' && c <= 'c', "node ID must be a, b or c");
     return ids[(unsigned char)c];
 }
 
-struct scripted_server *scripted_listen(struct scripted *world, const char *address, char id)
+struct scripted_server *scripted_listen(struct scripted *net, const char *address, char id)
 {
-    struct scripted_server *server = scripted_take(sizeof(*server));
+    struct scripted_server *server = scripted_alloc(sizeof(*server));
     const char *colon = strrchr(address, ':');
     char row[DISQ_ADDRESS_SIZE + 16];
 
-    scripted_need(world->server_count < SCRIPTED_SERVERS, "too many servers");
-    server->world = world;
+    scripted_require(net->server_count < SCRIPTED_SERVERS, "too many servers");
+    server->net = net;
     strcpy(server->address, address);
-    world->servers[world->server_count++] = server;
+    net->servers[net->server_count++] = server;
     snprintf(row, sizeof(row), "%c %.*s %s 1", id, (int)(colon - address), address, colon + 1);
     scripted_table(server, row);
     return server;
@@ -42,54 +42,54 @@ void server_free(struct scripted_server *server)
     free(server);
 }
 
-/* ---- Serving ---- */
+/* ---- Request handling ---- */
 
-static void give(const struct reply *reply, struct wire *wire, int64_t now_us)
+static void queue_reply(const struct reply *reply, struct wire *wire, int64_t now_us)
 {
-    size_t step = reply->every_us > 0 ? 1 : reply->size;
+    size_t step = reply->interval_us > 0 ? 1 : reply->size;
     int64_t at_us = now_us + reply->delay_us;
 
     for (size_t at = 0; at < reply->size; at += step) {
-        at_us += reply->every_us;
-        wire_add(wire, at_us, PACKET_BYTES, reply->bytes + at, step);
+        at_us += reply->interval_us;
+        wire_queue_packet(wire, at_us, PACKET_BYTES, reply->bytes + at, step);
     }
     if (reply->ending != PACKET_BYTES)
-        wire_add(wire, at_us, reply->ending, "", 0);
+        wire_queue_packet(wire, at_us, reply->ending, "", 0);
     if (wire->server->flood != NULL)
-        wire_add(wire, at_us, PACKET_FLOOD, wire->server->flood, strlen(wire->server->flood));
+        wire_queue_packet(wire, at_us, PACKET_FLOOD, wire->server->flood, strlen(wire->server->flood));
 }
 
 void server_serve(struct scripted_server *server, struct wire *wire)
 {
-    int64_t now_us = server->world->now_us;
+    int64_t now_us = server->net->now_us;
     size_t size;
 
     while (server->mode != SERVER_IS_FROZEN && wire->in_size > 0) {
-        char *words = server->requests + strlen(server->requests);
+        char *request = server->requests + strlen(server->requests);
 
-        size = wire_request(wire, words, (size_t)(server->requests + sizeof(server->requests) - words));
+        size = wire_format_request(wire, request,
+                                   (size_t)(server->requests + sizeof(server->requests) - request));
         if (size == 0) {
-            words[0] = '\0';
+            request[0] = '\0';
             return;
         }
-        if (strcmp(words, "HELLO|") == 0)
-            give(&(struct reply){.bytes = server->hello, .size = strlen(server->hello)}, wire, now_us);
+        if (strcmp(request, "HELLO|") == 0)
+            queue_reply(&(struct reply){.bytes = server->hello, .size = strlen(server->hello)}, wire, now_us);
         else if (server->reply_next < server->reply_count)
-            give(&server->replies[server->reply_next++], wire, now_us);
-        wire_drop(wire, size);
+            queue_reply(&server->replies[server->reply_next++], wire, now_us);
+        wire_consume_input(wire, size);
     }
 }
 
-/* ---- The script ---- */
+/* ---- Scripting ---- */
 
-/* Sends this to the clients on all its connections. */
-static void for_wires(struct scripted_server *server, void (*act)(struct wire *wire))
+static void for_each_wire(struct scripted_server *server, void (*fn)(struct wire *wire))
 {
     for (int i = 0; i < SCRIPTED_HANDLES; i++) {
-        struct wire *wire = server->world->wires[i];
+        struct wire *wire = server->net->wires[i];
 
         if (wire != NULL && wire->server == server)
-            act(wire);
+            fn(wire);
     }
 }
 
@@ -98,15 +98,15 @@ static void reset_wire(struct wire *wire)
     wire->is_reset = true;
 }
 
-static void end_wire(struct wire *wire)
+static void close_wire(struct wire *wire)
 {
-    wire_add(wire, wire->server->world->now_us, PACKET_END, "", 0);
+    wire_queue_packet(wire, wire->server->net->now_us, PACKET_END, "", 0);
 }
 
 void scripted_refuse(struct scripted_server *server, bool is_late)
 {
     server->mode = is_late ? SERVER_REFUSES_LATE : SERVER_REFUSES;
-    for_wires(server, reset_wire);
+    for_each_wire(server, reset_wire);
 }
 
 void scripted_accept(struct scripted_server *server)
@@ -121,7 +121,7 @@ void scripted_freeze(struct scripted_server *server)
 
 void scripted_close_all(struct scripted_server *server)
 {
-    for_wires(server, end_wire);
+    for_each_wire(server, close_wire);
 }
 
 void scripted_break_after(struct scripted_server *server, size_t size)
@@ -132,7 +132,7 @@ void scripted_break_after(struct scripted_server *server, size_t size)
 void scripted_hello(struct scripted_server *server, const char *bytes)
 {
     free(server->hello);
-    server->hello = scripted_copy(bytes, strlen(bytes));
+    server->hello = scripted_memdup(bytes, strlen(bytes));
 }
 
 void scripted_table(struct scripted_server *server, const char *rows)
@@ -147,7 +147,7 @@ void scripted_table(struct scripted_server *server, const char *rows)
     for (const char *row = rows; count-- > 0; row += strcspn(row, ",") + 1) {
         char id, ip[200], port[8], priority[8];
 
-        scripted_need(sscanf(row, "%c %199s %7s %7[0-9]", &id, ip, port, priority) == 4, "not a row");
+        scripted_require(sscanf(row, "%c %199s %7s %7[0-9]", &id, ip, port, priority) == 4, "invalid row");
         if (strcmp(ip, "-") == 0)
             ip[0] = '\0';
         at += sprintf(at, "*4\r\n$40\r\n%s\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n", node_id(id),
@@ -161,25 +161,25 @@ static void add_reply(struct scripted_server *server, struct reply reply)
     size_t count = server->reply_count + 1;
 
     server->replies = realloc(server->replies, count * sizeof(*server->replies));
-    scripted_need(server->replies != NULL, "out of memory");
-    reply.bytes = scripted_copy(reply.bytes, reply.size);
+    scripted_require(server->replies != NULL, "out of memory");
+    reply.bytes = scripted_memdup(reply.bytes, reply.size);
     server->replies[server->reply_count++] = reply;
 }
 
-/* The bytes are copied. */
-static struct reply reply_of(const char *bytes)
+/* Returns a reply that borrows `bytes`. Casting away const is safe because add_reply makes a copy. */
+static struct reply make_reply(const char *bytes)
 {
     return (struct reply){.bytes = (char *)(uintptr_t)bytes, .size = strlen(bytes)};
 }
 
 void scripted_reply(struct scripted_server *server, const char *bytes)
 {
-    add_reply(server, reply_of(bytes));
+    add_reply(server, make_reply(bytes));
 }
 
 void scripted_reply_after(struct scripted_server *server, int64_t delay_us, const char *bytes)
 {
-    struct reply reply = reply_of(bytes);
+    struct reply reply = make_reply(bytes);
 
     reply.delay_us = delay_us;
     add_reply(server, reply);
@@ -187,24 +187,24 @@ void scripted_reply_after(struct scripted_server *server, int64_t delay_us, cons
 
 void scripted_reply_bytes(struct scripted_server *server, const char *bytes, size_t size)
 {
-    struct reply reply = reply_of("");
+    struct reply reply = make_reply("");
 
     reply.bytes = (char *)(uintptr_t)bytes;
     reply.size = size;
     add_reply(server, reply);
 }
 
-void scripted_dribble(struct scripted_server *server, int64_t every_us, const char *bytes)
+void scripted_dribble(struct scripted_server *server, int64_t interval_us, const char *bytes)
 {
-    struct reply reply = reply_of(bytes);
+    struct reply reply = make_reply(bytes);
 
-    reply.every_us = every_us;
+    reply.interval_us = interval_us;
     add_reply(server, reply);
 }
 
 void scripted_cut(struct scripted_server *server, const char *bytes)
 {
-    struct reply reply = reply_of(bytes);
+    struct reply reply = make_reply(bytes);
 
     reply.ending = PACKET_END;
     add_reply(server, reply);
@@ -212,7 +212,7 @@ void scripted_cut(struct scripted_server *server, const char *bytes)
 
 void scripted_reset(struct scripted_server *server)
 {
-    struct reply reply = reply_of("");
+    struct reply reply = make_reply("");
 
     reply.ending = PACKET_RESET;
     add_reply(server, reply);
@@ -220,7 +220,7 @@ void scripted_reset(struct scripted_server *server)
 
 void scripted_vanish(struct scripted_server *server)
 {
-    struct reply reply = reply_of("");
+    struct reply reply = make_reply("");
 
     reply.ending = PACKET_REFUSED;
     add_reply(server, reply);
@@ -228,18 +228,18 @@ void scripted_vanish(struct scripted_server *server)
 
 void scripted_silence(struct scripted_server *server)
 {
-    add_reply(server, reply_of(""));
+    add_reply(server, make_reply(""));
 }
 
 void scripted_flood(struct scripted_server *server, const char *bytes)
 {
     free(server->flood);
-    server->flood = bytes != NULL ? scripted_copy(bytes, strlen(bytes)) : NULL;
+    server->flood = bytes != NULL ? scripted_memdup(bytes, strlen(bytes)) : NULL;
 }
 
-const char *scripted_job_id(struct scripted *world, char origin, int number)
+const char *scripted_job_id(struct scripted *net, char origin, int number)
 {
-    char *id = world->job_ids[world->job_id_count++ % SCRIPTED_JOB_IDS];
+    char *id = net->job_ids[net->job_id_count++ % SCRIPTED_JOB_IDS];
 
     snprintf(id, DISQ_ID_SIZE + 1, "D-%.8s-%024d-05a1", node_id(origin), number);
     return id;
@@ -250,7 +250,7 @@ void scripted_job(struct scripted_server *server, char origin, int number)
     char reply[256];
 
     snprintf(reply, sizeof(reply), "*1\r\n*3\r\n$4\r\nmail\r\n$40\r\n%s\r\n$5\r\nhello\r\n",
-             scripted_job_id(server->world, origin, number));
+             scripted_job_id(server->net, origin, number));
     scripted_reply(server, reply);
 }
 

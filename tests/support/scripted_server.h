@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_SCRIPTED_SERVER_H
 #define TESTS_SUPPORT_SCRIPTED_SERVER_H
 
-/* The inside of the scripted environment: the servers. */
+/* Internal definitions shared by scripted_env.c and scripted_server.c. */
 
 #include "tests/support/scripted_env.h"
 #include "tests/support/scripted_wire.h"
@@ -15,24 +15,24 @@ enum {
 
 struct reply {
     int64_t delay_us;
-    int64_t every_us; /* between two bytes. 0: all bytes at once */
+    int64_t interval_us; /* delay between bytes, or 0 to send the reply in one packet */
     char *bytes;
     size_t size;
-    enum packet_kind ending; /* after the bytes. PACKET_BYTES: nothing */
+    enum packet_kind ending; /* packet that follows the reply, or PACKET_BYTES for none */
 };
 
 enum server_mode { SERVER_ACCEPTS, SERVER_REFUSES, SERVER_REFUSES_LATE, SERVER_IS_FROZEN };
 
 struct scripted_server {
-    struct scripted *world;
+    struct scripted *net;
     char address[DISQ_ADDRESS_SIZE];
     enum server_mode mode;
     char *hello;
-    char *flood; /* NULL: none */
+    char *flood; /* data to repeat endlessly after a reply, or NULL */
     struct reply *replies;
     size_t reply_count;
     size_t reply_next;
-    size_t break_after; /* bytes. 0: never */
+    size_t break_after; /* bytes left until the connection is reset, or 0 if disabled */
     char requests[SCRIPTED_TEXT_MAX];
 };
 
@@ -42,12 +42,12 @@ struct scripted {
     uint64_t random;
     int wait_rc;
     size_t chunk;
-    size_t room; /* what can be sent between two waits. 0: no limit */
-    size_t room_left;
+    size_t send_buffer_size; /* size of the simulated send buffer, or 0 for no limit */
+    size_t send_buffer_free;
     char name[DISQ_ADDRESS_SIZE];
     char name_addresses[DISQ_ADDRESS_SIZE];
     int sends;
-    char dial_text[4096];
+    char dial_log[4096];
     struct scripted_server *servers[SCRIPTED_SERVERS];
     size_t server_count;
     struct wire *wires[SCRIPTED_HANDLES];
@@ -55,7 +55,7 @@ struct scripted {
     size_t job_id_count;
 };
 
-/* Replies to all complete requests that arrived on this connection. */
+/* Processes all complete requests buffered on `wire` and queues their replies. */
 void server_serve(struct scripted_server *server, struct wire *wire);
 
 void server_free(struct scripted_server *server);

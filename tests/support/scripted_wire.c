@@ -7,25 +7,25 @@
 #include <stdlib.h>
 #include <string.h>
 
-void scripted_need(bool holds, const char *what)
+void scripted_require(bool condition, const char *message)
 {
-    if (holds)
+    if (condition)
         return;
-    fprintf(stderr, "scripted environment: %s\n", what);
+    fprintf(stderr, "scripted environment: %s\n", message);
     abort();
 }
 
-void *scripted_take(size_t size)
+void *scripted_alloc(size_t size)
 {
-    void *taken = calloc(1, size);
+    void *memory = calloc(1, size);
 
-    scripted_need(taken != NULL, "out of memory");
-    return taken;
+    scripted_require(memory != NULL, "out of memory");
+    return memory;
 }
 
-char *scripted_copy(const char *bytes, size_t size)
+char *scripted_memdup(const char *bytes, size_t size)
 {
-    char *copied = scripted_take(size + 1);
+    char *copied = scripted_alloc(size + 1);
 
     memcpy(copied, bytes, size);
     return copied;
@@ -33,7 +33,7 @@ char *scripted_copy(const char *bytes, size_t size)
 
 struct wire *wire_new(struct scripted_server *server)
 {
-    struct wire *wire = scripted_take(sizeof(*wire));
+    struct wire *wire = scripted_alloc(sizeof(*wire));
 
     wire->server = server;
     return wire;
@@ -47,14 +47,15 @@ void wire_free(struct wire *wire)
     free(wire);
 }
 
-void wire_add(struct wire *wire, int64_t at_us, enum packet_kind kind, const char *bytes, size_t size)
+void wire_queue_packet(struct wire *wire, int64_t at_us, enum packet_kind kind, const char *bytes,
+                       size_t size)
 {
     wire->packets = realloc(wire->packets, (wire->count + 1) * sizeof(*wire->packets));
-    scripted_need(wire->packets != NULL, "out of memory");
+    scripted_require(wire->packets != NULL, "out of memory");
     wire->packets[wire->count++] = (struct packet){
         .at_us = at_us,
         .kind = kind,
-        .bytes = scripted_copy(bytes, size),
+        .bytes = scripted_memdup(bytes, size),
         .size = size,
     };
 }
@@ -72,8 +73,8 @@ bool wire_is_flooded(const struct wire *wire)
 static ssize_t read_flood(struct packet *packet, char *bytes, size_t size)
 {
     for (size_t i = 0; i < size; i++) {
-        bytes[i] = packet->bytes[packet->taken++];
-        packet->taken %= packet->size;
+        bytes[i] = packet->bytes[packet->offset++];
+        packet->offset %= packet->size;
     }
     return (ssize_t)size;
 }
@@ -91,53 +92,53 @@ ssize_t wire_receive(struct wire *wire, int64_t now_us, char *bytes, size_t size
         return DISQ_REFUSED;
     if (packet->kind != PACKET_BYTES)
         return packet->kind == PACKET_END ? 0 : DISQ_RESET;
-    if (size > packet->size - packet->taken)
-        size = packet->size - packet->taken;
-    memcpy(bytes, packet->bytes + packet->taken, size);
-    packet->taken += size;
-    wire->next += packet->taken == packet->size;
+    if (size > packet->size - packet->offset)
+        size = packet->size - packet->offset;
+    memcpy(bytes, packet->bytes + packet->offset, size);
+    packet->offset += size;
+    wire->next += packet->offset == packet->size;
     return (ssize_t)size;
 }
 
 /* ---- Requests ---- */
 
-/* Parses "$N\r\n" or "*N\r\n". Returns its size in bytes, or 0 if it is incomplete. */
-static size_t read_number(const char *bytes, size_t size, char type, size_t *number)
+/* Parses a "$N\r\n" or "*N\r\n" header. Returns its length in bytes, or 0 if it is incomplete. */
+static size_t parse_header(const char *bytes, size_t size, char type, size_t *number)
 {
     const char *end = memchr(bytes, '\n', size);
 
     if (size > 0)
-        scripted_need(bytes[0] == type, "not a request");
+        scripted_require(bytes[0] == type, "malformed request");
     if (end == NULL)
         return 0;
     *number = strtoul(bytes + 1, NULL, 10);
     return (size_t)(end - bytes) + 1;
 }
 
-size_t wire_request(const struct wire *wire, char *words, size_t words_max)
+size_t wire_format_request(const struct wire *wire, char *text, size_t text_size)
 {
     const char *bytes = wire->in;
     size_t count = 0, word_size = 0, used = 0;
-    size_t at = read_number(bytes, wire->in_size, '*', &count);
+    size_t at = parse_header(bytes, wire->in_size, '*', &count);
 
     for (size_t i = 0; at > 0 && i < count; i++) {
-        size_t head = read_number(bytes + at, wire->in_size - at, '$', &word_size);
+        size_t head = parse_header(bytes + at, wire->in_size - at, '$', &word_size);
 
         if (head == 0 || wire->in_size - at - head < word_size + 2)
             return 0;
-        scripted_need(used + word_size + 3 < words_max, "too many requests");
+        scripted_require(used + word_size + 3 < text_size, "request log is full");
         if (i > 0)
-            words[used++] = ' ';
-        memcpy(words + used, bytes + at + head, word_size);
+            text[used++] = ' ';
+        memcpy(text + used, bytes + at + head, word_size);
         used += word_size;
         at += head + word_size + 2;
     }
     if (at > 0)
-        strcpy(words + used, "|");
+        strcpy(text + used, "|");
     return at;
 }
 
-void wire_drop(struct wire *wire, size_t size)
+void wire_consume_input(struct wire *wire, size_t size)
 {
     memmove(wire->in, wire->in + size, wire->in_size - size);
     wire->in_size -= size;

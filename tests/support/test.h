@@ -2,18 +2,18 @@
 #ifndef TESTS_SUPPORT_TEST_H
 #define TESTS_SUPPORT_TEST_H
 
-/* cmocka, the headers that it needs before its own, and tests that need no list:
+/* Includes cmocka and its prerequisite headers, and defines macros that register tests automatically:
  *
  *     #define SET_UP    fixture_setup
  *     #define TEAR_DOWN fixture_teardown
  *
- *     TEST(a_node_that_refuses_is_skipped, struct play *play)
+ *     TEST(refusing_node_is_skipped, struct client_fixture *f)
  *     {
  *     }
  *
  *     RUN_TESTS
  *
- * The argument is *state; it may be left out. Tests run in their order. */
+ * The optional parameter receives cmocka's `*state`. Tests run in the order in which they are defined. */
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -21,21 +21,21 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#define CMOCKA_DISABLE_DEPRECTATION_WARNINGS /* spelt so; cmocka 2 warns of assert_in_range */
+#define CMOCKA_DISABLE_DEPRECTATION_WARNINGS /* sic; silences cmocka 2's assert_in_range warning */
 #include <cmocka.h>
-#undef stop /* a name for functions of tests */
+#undef stop /* cmocka's stop macro would clash with test functions of the same name */
 
 #ifndef ARRAY_LEN
 #define ARRAY_LEN(array) (sizeof(array) / sizeof((array)[0]))
 #endif
 
-/* cmocka ignores the elements without a name behind the last test. */
+/* Registered tests. cmocka skips the unused entries at the end because their names are NULL. */
 static __attribute__((unused)) struct CMUnitTest test_list[256];
 static __attribute__((unused)) size_t test_count;
 
 #define TEST(name, ...) TEST_WITH(name, SET_UP, TEAR_DOWN, __VA_ARGS__)
 
-/* One without a fixture. */
+/* Defines a test that has no setup or teardown function. */
 #define TEST_NO_FIXTURE(name) TEST_WITH(name, NULL, NULL)
 
 #define TEST_WITH(test, set_up, tear_down, ...)                                                              \
@@ -47,7 +47,7 @@ static __attribute__((unused)) size_t test_count;
     static __attribute__((constructor)) void list_##test(void)                                               \
     {                                                                                                        \
         if (test_count == ARRAY_LEN(test_list))                                                              \
-            abort(); /* make it larger */                                                                    \
+            abort(); /* test_list is full */                                                                 \
         test_list[test_count++] = (struct CMUnitTest){#test, run_##test, set_up, tear_down, NULL};           \
     }                                                                                                        \
     static void test(void **state __VA_OPT__(, ) __VA_ARGS__)
