@@ -20,8 +20,8 @@ static int tear_down(void **state)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-/* Each row: a step; the index of its wrong word; and a part of the message. */
-TEST(an_error_has_the_index_of_the_wrong_word)
+/* Each row contains an invalid step, the index of the offending token and a substring of the error. */
+TEST(error_identifies_offending_token)
 {
     static const struct {
         const char *line;
@@ -48,10 +48,10 @@ TEST(an_error_has_the_index_of_the_wrong_word)
         {"link A->B delay=3s..", 2, "delay=3s.."},
         {"link A->B delay=9999999999999999s", 2, "delay=9999999999999999s"},
         {"link A->B delay=999999999999999d", 2, "delay=999999999999999d"},
-        {"link A->B delay=213503983d", 2, "delay=213503983d"}, /* more than 2^64 us, by 16 hours */
+        {"link A->B delay=213503983d", 2, "delay=213503983d"}, /* overflows 2^64 us by 16 hours */
         {"link A->B delay=3s..2s", 2, "delay=3s..2s"},
         {"link A->B loss=101%", 2, "loss=101%"},
-        {"link A->B loss=429497%", 2, "loss=429497%"}, /* more than 2^32 of the smallest unit */
+        {"link A->B loss=429497%", 2, "loss=429497%"}, /* overflows 32 bits when scaled */
         {"link A->B loss=100.1%", 2, "loss=100.1%"},
         {"link A->B loss=1.00001%", 2, "loss=1.00001%"},
         {"link A->B loss=.5%", 2, "loss=.5%"},
@@ -190,7 +190,7 @@ TEST(an_error_has_the_index_of_the_wrong_word)
     }
 }
 
-TEST(an_error_in_a_value_has_its_place)
+TEST(value_error_reports_offset)
 {
     static const struct {
         const char *value;
@@ -207,7 +207,7 @@ TEST(an_error_in_a_value_has_its_place)
     }
 }
 
-TEST(steps_at_the_ends_of_their_ranges_are_valid)
+TEST(accepts_boundary_values)
 {
     static const char *const lines[] = {
         "link A->AB LOSS=12.3456% delay=1ms..2ms only=ping,Pong",
@@ -234,8 +234,8 @@ TEST(steps_at_the_ends_of_their_ranges_are_valid)
     assert_null(mockd_unfinished(*state));
 }
 
-/* As in scenarios: see scenarios/client-faults/reply-value-syntax.scn. */
-TEST(a_value_is_read_as_in_a_scenario)
+/* Reply values use the same syntax as in scenarios; see scenarios/client-faults/reply-value-syntax.scn. */
+TEST(reply_value_uses_scenario_syntax)
 {
     static const struct {
         const char *value;
@@ -264,9 +264,9 @@ TEST(a_value_is_read_as_in_a_scenario)
     mockd_close(conn);
 }
 
-/* Each row: a step, and what it expected and got. If that is NULL it succeeds, and later steps do not count
- * the requests again. Those without arguments need no recording. */
-TEST_NO_FIXTURE(expect_compares_the_number_of_requests)
+/* Each row contains a step and its expected and actual counts, which are NULL if the step passes. A passing
+ * step consumes the requests that it matches. Only steps that match arguments require recording. */
+TEST_NO_FIXTURE(expect_compares_request_count)
 {
     static const char *const rows[][3] = {
         {"expect A PING within 5s", "ping x1 on A", "x2"},
@@ -290,14 +290,14 @@ TEST_NO_FIXTURE(expect_compares_the_number_of_requests)
         {"expect A QLEN x0", NULL, NULL},
     };
 
-    for (int is_recorded = 0; is_recorded < 2; is_recorded++) {
-        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .record = is_recorded});
+    for (int record = 0; record < 2; record++) {
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .record = record});
         struct mockd_conn *a = mockd_connect(cluster, "A"), *b = mockd_connect(cluster, "B");
 
         mockd_send(a, "PING\r\nQLEN 5\r\nPING\r\nQLEN //\r\n", 29);
         mockd_send(b, "PING\r\nQLEN Mail\r\nQLEN 0\r\n", 25);
         assert_int_equal(mockd_advance(cluster, 1000), 0);
-        for (size_t i = 0; i < (is_recorded ? ARRAY_LEN(rows) : 8); i++) {
+        for (size_t i = 0; i < (record ? ARRAY_LEN(rows) : 8); i++) {
             int rc = mockd_step(cluster, rows[i][0]);
 
             if (rc != (rows[i][1] == NULL ? 0 : MOCKD_FAILED) ||
@@ -306,19 +306,18 @@ TEST_NO_FIXTURE(expect_compares_the_number_of_requests)
                 fail_msg("%s: %s, got %s", rows[i][0], mockd_last_message(cluster),
                          mockd_last_actual(cluster));
         }
-        assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 1000); /* more do not get fewer */
-        assert_int_equal(mockd_step(cluster, "expect A GETJOB q"),
-                         is_recorded ? MOCKD_FAILED : MOCKD_INVALID);
+        assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 1000); /* excess requests fail immediately */
+        assert_int_equal(mockd_step(cluster, "expect A GETJOB q"), record ? MOCKD_FAILED : MOCKD_INVALID);
         mockd_free(cluster);
     }
 }
 
-/* Each row: a step, a request to A, and why the cluster has not converged right after them. It does so when
- * the last step has run; but not yet if that is empty. */
-TEST_NO_FIXTURE(check_converged_says_what_is_missing)
+/* Each row runs a step or sends a request to A, and lists why the cluster has not converged. The `recovery`
+ * step restores convergence. It is NULL if no step is needed, or "" if the cluster stays unconverged. */
+TEST_NO_FIXTURE(check_converged_reports_reason)
 {
     static const struct {
-        const char *step, *request, *got, *end;
+        const char *step, *request, *reason, *recovery;
     } rows[] = {
         {NULL, "PING", "A does not know B", ""},
         {NULL, "CLUSTER MEET 127.0.0.1 7712", "A does not know B", NULL},
@@ -349,19 +348,19 @@ TEST_NO_FIXTURE(check_converged_says_what_is_missing)
             assert_int_equal(mockd_advance(cluster, 0), 0);
         }
         assert_int_equal(mockd_step(cluster, "check converged"), MOCKD_FAILED);
-        if (strstr(mockd_last_actual(cluster), rows[i].got) == NULL)
+        if (strstr(mockd_last_actual(cluster), rows[i].reason) == NULL)
             fail_msg("row %zu: %s", i, mockd_last_actual(cluster));
         mockd_close(conn);
-        if (rows[i].end != NULL && rows[i].end[0] != '\0')
-            assert_int_equal(mockd_step(cluster, rows[i].end), 0);
-        if (rows[i].end == NULL || rows[i].end[0] != '\0')
+        if (rows[i].recovery != NULL && rows[i].recovery[0] != '\0')
+            assert_int_equal(mockd_step(cluster, rows[i].recovery), 0);
+        if (rows[i].recovery == NULL || rows[i].recovery[0] != '\0')
             assert_int_equal(mockd_step(cluster, "check converged within 1m"), 0);
     }
     mockd_free(cluster);
 }
 
-/* Sends requests to A and ignores the replies. */
-static void ask(struct mockd *cluster, const char *request)
+/* Sends requests to node A and discards the replies. */
+static void send_requests(struct mockd *cluster, const char *request)
 {
     struct mockd_conn *conn = mockd_connect(cluster, "A");
 
@@ -370,11 +369,11 @@ static void ask(struct mockd *cluster, const char *request)
     mockd_close(conn);
 }
 
-/* The job was delivered three times. */
-TEST_NO_FIXTURE(check_delivery_tells_the_first_finding_that_is_not_allowed)
+/* The test delivers one job three times, which counts as two duplicates. */
+TEST_NO_FIXTURE(check_delivery_reports_first_violation)
 {
     static const struct {
-        const char *step, *why, *got; /* how it begins; NULL: the check succeeds */
+        const char *step, *message, *actual; /* `actual` is a prefix, or NULL if the check passes */
     } rows[] = {
         {"check delivery", "1 added, 1 delivered, duplicates=2", NULL},
         {"check delivery duplicates=2", "1 added, 1 delivered, duplicates=2", NULL},
@@ -388,29 +387,29 @@ TEST_NO_FIXTURE(check_delivery_tells_the_first_finding_that_is_not_allowed)
     };
     struct mockd *cluster = mockd_new(&(struct mockd_options){.check_delivery = true});
 
-    ask(cluster, "ADDJOB q body 0 RETRY 1\r\nGETJOB FROM q\r\n");
+    send_requests(cluster, "ADDJOB q body 0 RETRY 1\r\nGETJOB FROM q\r\n");
     for (int i = 0; i < 2; i++) {
         assert_int_equal(mockd_advance(cluster, 3000000), 0);
-        ask(cluster, "GETJOB FROM q\r\n");
+        send_requests(cluster, "GETJOB FROM q\r\n");
     }
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const char *got = rows[i].got != NULL ? rows[i].got : "";
+        const char *actual = rows[i].actual != NULL ? rows[i].actual : "";
         int rc = mockd_step(cluster, rows[i].step);
 
-        if (rc != (rows[i].got != NULL ? MOCKD_FAILED : 0) ||
-            strcmp(mockd_last_message(cluster), rows[i].why) != 0 ||
-            strncmp(mockd_last_actual(cluster), got, strlen(got)) != 0 ||
-            (strlen(got) < 2 && strcmp(mockd_last_actual(cluster), got) != 0))
+        if (rc != (rows[i].actual != NULL ? MOCKD_FAILED : 0) ||
+            strcmp(mockd_last_message(cluster), rows[i].message) != 0 ||
+            strncmp(mockd_last_actual(cluster), actual, strlen(actual)) != 0 ||
+            (strlen(actual) < 2 && strcmp(mockd_last_actual(cluster), actual) != 0))
             fail_msg("%s: %s, got %s", rows[i].step, mockd_last_message(cluster), mockd_last_actual(cluster));
     }
     mockd_free(cluster);
 }
 
-/* A test should fail if one of its faults was never hit, or a client in the background still works. */
-TEST_NO_FIXTURE(the_first_step_that_is_unfinished_is_named)
+/* A step is unfinished if its fault was never triggered or its background activity is still running. */
+TEST_NO_FIXTURE(unfinished_returns_first_incomplete_step)
 {
     static const struct {
-        const char *steps[3], *unfinished, *why; /* NULL: all are finished */
+        const char *steps[3], *unfinished, *message; /* both NULL if all steps finish */
     } rows[] = {
         {{"produce A queue=q count=2 every=1s replicate=1", "consume A queue=q"},
          "produce A queue=q count=2 every=1s replicate=1",
@@ -444,13 +443,13 @@ TEST_NO_FIXTURE(the_first_step_that_is_unfinished_is_named)
             assert_null(unfinished);
         else
             assert_string_equal(unfinished, rows[i].unfinished);
-        if (rows[i].why != NULL)
-            assert_non_null(strstr(mockd_last_message(cluster), rows[i].why));
+        if (rows[i].message != NULL)
+            assert_non_null(strstr(mockd_last_message(cluster), rows[i].message));
         mockd_free(cluster);
     }
 }
 
-TEST(settle_says_what_it_waits_for)
+TEST(settle_timeout_reports_pending_work)
 {
     assert_int_equal(mockd_step(*state, "produce A queue=q count=2 every=3s"), 0);
 
@@ -463,7 +462,7 @@ TEST(settle_says_what_it_waits_for)
     assert_string_equal(mockd_last_actual(*state) + 40, " is queued on A");
 }
 
-TEST_NO_FIXTURE(chaos_cannot_disturb_links_of_a_single_node)
+TEST_NO_FIXTURE(chaos_rejects_network_faults_on_single_node)
 {
     struct mockd *cluster = mockd_new(NULL);
 

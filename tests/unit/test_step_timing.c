@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What steps do while time passes, as the event log tells it. */
+/* Tests the timing of steps by inspecting the event log. */
 #include "mockd/base/bytes.h"
 #include "mockd/mockd.h"
 #include "tests/support/test.h"
@@ -17,20 +17,20 @@ static void ignore_event(void *ctx, const char *line)
 static const struct mockd_options two_nodes = {
     .nodes = 2, .no_jitter = true, .check_delivery = true, .on_event = ignore_event};
 
-/* Runs steps, and lets so many milliseconds pass. */
+/* Creates a cluster, runs the NULL-terminated list of steps and advances the clock by `ms` milliseconds. */
 static struct mockd *run_steps(const char *const *steps, int ms)
 {
     struct mockd *cluster = mockd_new(&two_nodes);
 
     for (; *steps != NULL; steps++)
-        (void)!mockd_step(cluster, *steps); /* the log tells if it has failed */
+        (void)!mockd_step(cluster, *steps); /* failures are recorded in the event log */
     assert_int_equal(mockd_advance(cluster, ms * INT64_C(1000)), 0);
     return cluster;
 }
 
-/* Appends the events that have one of these words after their subject, with their times in milliseconds, and
- * `$` in place of each ID. */
-static void add_events(struct mockd *cluster, const char *const *words, struct buffer *out)
+/* Appends to `out` each event whose subject or verb is listed in `words`. Timestamps are converted to
+ * milliseconds, and job IDs are replaced with `$`. */
+static void format_matching_events(struct mockd *cluster, const char *const *words, struct buffer *out)
 {
     struct mockd_bytes events = mockd_events(cluster);
 
@@ -68,7 +68,7 @@ static void assert_events(const char *const *words, const struct row *rows, size
         struct mockd *cluster = run_steps(rows[i].steps, rows[i].ms);
         struct buffer events = {0};
 
-        add_events(cluster, words, &events);
+        format_matching_events(cluster, words, &events);
         if (strcmp(buffer_bytes(&events).data, rows[i].events) != 0)
             fail_msg("%s\nexpected:\n%s\ngot:\n%s", rows[i].steps[0], rows[i].events, events.data);
         buffer_fini(&events);
@@ -76,7 +76,7 @@ static void assert_events(const char *const *words, const struct row *rows, size
     }
 }
 
-TEST_NO_FIXTURE(clients_in_the_background_send_their_commands_in_time)
+TEST_NO_FIXTURE(background_clients_send_commands_on_schedule)
 {
     static const char *const words[] = {">", "<", "connected", "fault", NULL};
     static const struct row rows[] = {
@@ -188,7 +188,7 @@ TEST_NO_FIXTURE(clients_in_the_background_send_their_commands_in_time)
     assert_events(words, rows, ARRAY_LEN(rows));
 }
 
-TEST_NO_FIXTURE(nodes_fail_and_come_back_when_steps_say)
+TEST_NO_FIXTURE(steps_take_effect_at_expected_times)
 {
     static const char *const words[] = {"up",   "down",   "frozen", "thawed", "refuses", "accepts",
                                         "skew", "failed", "step",   "fault",  NULL};
@@ -263,8 +263,8 @@ TEST_NO_FIXTURE(nodes_fail_and_come_back_when_steps_say)
     assert_events(words, rows, ARRAY_LEN(rows));
 }
 
-/* The same seed repeats the same course of events; another one chooses another. */
-TEST_NO_FIXTURE(chaos_depends_on_the_seed)
+/* The same seed must produce an identical event log, and a different seed must produce a different log. */
+TEST_NO_FIXTURE(chaos_is_determined_by_seed)
 {
     struct mockd *clusters[3];
     struct mockd_bytes events[3];
@@ -283,16 +283,16 @@ TEST_NO_FIXTURE(chaos_depends_on_the_seed)
         mockd_free(clusters[i]);
 }
 
-/* Three faults in ten seconds, each for two seconds on average. Both times differ from fault to fault, and so
- * do the links. */
-TEST_NO_FIXTURE(chaos_has_the_rate_and_duration_that_it_was_given)
+/* On average, chaos should inject three faults every ten seconds, each lasting two seconds. The durations
+ * should vary, and every link should be affected at least once. */
+TEST_NO_FIXTURE(chaos_honors_rate_and_duration)
 {
     const struct mockd_options options = {.nodes = 3, .on_event = ignore_event};
     struct mockd *cluster = mockd_new(&options);
     struct mockd_bytes events;
     char from, to, links[3][3] = {{0}};
-    double begin_s[500] = {0}, sum_s = 0, longest_s = 0;
-    int begun = 0, ended = 0, number;
+    double start_s[500] = {0}, sum_s = 0, longest_s = 0;
+    int started = 0, ended = 0, number;
 
     assert_int_equal(mockd_step(cluster, "chaos for 1000s link=3/10s duration=2s"), 0);
     events = mockd_events(cluster);
@@ -301,17 +301,17 @@ TEST_NO_FIXTURE(chaos_has_the_rate_and_duration_that_it_was_given)
 
         if (sscanf(line, "%*s fault %*d begins link chaos-%d = %c->%c", &number, &from, &to) == 3) {
             links[from - 'A'][to - 'A'] = 1;
-            assert_int_equal(number, ++begun);
-            assert_true(begun < 500);
-            begin_s[number] = at_s;
+            assert_int_equal(number, ++started);
+            assert_true(started < 500);
+            start_s[number] = at_s;
         } else if (sscanf(line, "%*s chaos cancel chaos-%d", &number) == 1) {
             ended++;
-            sum_s += at_s - begin_s[number];
-            longest_s = at_s - begin_s[number] > longest_s ? at_s - begin_s[number] : longest_s;
+            sum_s += at_s - start_s[number];
+            longest_s = at_s - start_s[number] > longest_s ? at_s - start_s[number] : longest_s;
         }
     }
-    assert_in_range(begun, 230, 370);
-    assert_in_range(ended, begun - 9, begun);
+    assert_in_range(started, 230, 370);
+    assert_in_range(ended, started - 9, started);
     assert_in_range(sum_s / ended * 1000, 1500, 2500);
     assert_true(longest_s > 5);
     assert_memory_equal(links, "\0\1\1\1\0\1\1\1\0", 9);

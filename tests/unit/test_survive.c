@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Where faults strike a scenario, and what becomes of its jobs then. What the command says of that is tested
- * by tests/system/survive.sh. */
+/* Tests how `scn survive` selects injection points and classifies job outcomes. The command's output is
+ * tested by tests/system/survive.sh. */
 #include "scenarios/scn/survive/results.h"
 #include "tests/support/test.h"
 
@@ -39,8 +39,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* Reads a scenario with this cluster. */
-static void read_subject_in(struct fixture *f, const char *cluster, const char *steps)
+/* Writes a scenario file consisting of the `cluster` line and `steps`, then loads it into the fixture. */
+static void load_scenario_with_cluster(struct fixture *f, const char *cluster, const char *steps)
 {
     FILE *file = fopen(f->path, "w");
     struct buffer error = {0};
@@ -54,82 +54,82 @@ static void read_subject_in(struct fixture *f, const char *cluster, const char *
     buffer_fini(&error);
 }
 
-static void read_subject(struct fixture *f, const char *steps)
+static void load_scenario(struct fixture *f, const char *steps)
 {
-    read_subject_in(f, "cluster 2", steps);
+    load_scenario_with_cluster(f, "cluster 2", steps);
 }
 
-/* ---- What becomes of jobs ---- */
+/* ---- Job outcomes ---- */
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-/* What becomes of them if this happens before the step with this number, from 1 on, and lasts until the end.
- */
-static enum job_outcome fate_after(const struct fixture *f, int step, const char *line)
+/* Returns the job outcome when the permanent fault `line` is injected before the given step (1-based). */
+static enum job_outcome outcome_with_fault(const struct fixture *f, int step, const char *line)
 {
-    struct injection strike = {.step = step, .client = -1, .lasts_us = INT64_MAX};
+    struct injection injection = {.step = step, .client = -1, .lasts_us = INT64_MAX};
 
-    snprintf(strike.line, sizeof(strike.line), "%s", line);
-    return attempt(&f->subject, &strike, 1, NULL, NULL);
+    snprintf(injection.line, sizeof(injection.line), "%s", line);
+    return attempt(&f->subject, &injection, 1, NULL, NULL);
 }
 
-/* The same if the client with this index dies. */
-static enum job_outcome fate_without(const struct fixture *f, int step, int client)
+/* Returns the job outcome when the client with index `client` is killed before the given step. */
+static enum job_outcome outcome_with_killed_client(const struct fixture *f, int step, int client)
 {
-    const struct injection strike = {.step = step, .client = client, .lasts_us = INT64_MAX};
+    const struct injection injection = {.step = step, .client = client, .lasts_us = INT64_MAX};
 
-    return attempt(&f->subject, &strike, 1, NULL, NULL);
+    return attempt(&f->subject, &injection, 1, NULL, NULL);
 }
 
-TEST(the_worst_that_a_client_sees_is_told)
+TEST(attempt_returns_worst_observed_outcome)
 {
     struct fixture *f = *state;
 
-    read_subject(
+    load_scenario(
         f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 2\n  $job\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $job\n  1\n");
     assert_int_equal(attempt(&f->subject, NULL, 0, NULL, NULL), JOB_OUTCOME_ONCE);
-    assert_int_equal(fate_after(f, 1, "crash A"), JOB_OUTCOME_NOT_ADDED);
-    assert_int_equal(fate_after(f, 1, "fault A : execute-then reset"),
-                     JOB_OUTCOME_DUPLICATE); /* nobody knows its ID */
-    assert_int_equal(fate_after(f, 2, "crash A"), JOB_OUTCOME_LOST);
-    assert_int_equal(fate_after(f, 2, "crash B"), JOB_OUTCOME_ONCE);
-    assert_int_equal(fate_after(f, 2, "fault A : execute-then reset"),
-                     JOB_OUTCOME_ONCE); /* only one reply came */
-    assert_int_equal(fate_after(f, 3, "fault A : reset"), JOB_OUTCOME_DUPLICATE);
-    assert_int_equal(fate_after(f, 3, "fault A : execute-then reset"), JOB_OUTCOME_ONCE);
-    assert_int_equal(fate_without(f, 2, 1), JOB_OUTCOME_ONCE); /* others take the job */
-    assert_int_equal(fate_without(f, 3, 1), JOB_OUTCOME_DUPLICATE);
-    assert_int_equal(fate_without(f, 3, 0), JOB_OUTCOME_ONCE);
+    assert_int_equal(outcome_with_fault(f, 1, "crash A"), JOB_OUTCOME_NOT_ADDED);
+    assert_int_equal(outcome_with_fault(f, 1, "fault A : execute-then reset"),
+                     JOB_OUTCOME_DUPLICATE); /* the job ID is never received */
+    assert_int_equal(outcome_with_fault(f, 2, "crash A"), JOB_OUTCOME_LOST);
+    assert_int_equal(outcome_with_fault(f, 2, "crash B"), JOB_OUTCOME_ONCE);
+    assert_int_equal(outcome_with_fault(f, 2, "fault A : execute-then reset"),
+                     JOB_OUTCOME_ONCE); /* only one delivery reaches a client */
+    assert_int_equal(outcome_with_fault(f, 3, "fault A : reset"), JOB_OUTCOME_DUPLICATE);
+    assert_int_equal(outcome_with_fault(f, 3, "fault A : execute-then reset"), JOB_OUTCOME_ONCE);
+    assert_int_equal(outcome_with_killed_client(f, 2, 1),
+                     JOB_OUTCOME_ONCE); /* another worker fetches the job */
+    assert_int_equal(outcome_with_killed_client(f, 3, 1), JOB_OUTCOME_DUPLICATE);
+    assert_int_equal(outcome_with_killed_client(f, 3, 0), JOB_OUTCOME_ONCE);
 }
 
-/* Whoever adds a job without a reply does not know that it was added. */
-TEST(a_job_without_a_reply_to_its_addjob_cannot_be_lost)
+/* If the reply to ADDJOB is lost, the producer cannot assume that the job was added. */
+TEST(unconfirmed_job_is_not_counted_as_lost)
 {
-    static const struct injection strikes[] = {
+    static const struct injection injections[] = {
         {.step = 1, .client = -1, .lasts_us = INT64_MAX, .line = "fault A : execute-then reset"},
         {.step = 4, .client = 1, .lasts_us = INT64_MAX}};
     struct fixture *f = *state;
 
-    read_subject(f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 0\n  $job\nA.w> GETJOB FROM q\n  _\nwait 1s\nA.w> "
-                    "ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, &strikes[1], 1, NULL, NULL), JOB_OUTCOME_LOST);
-    assert_int_equal(attempt(&f->subject, strikes, 2, NULL, NULL), JOB_OUTCOME_NOT_ADDED);
+    load_scenario(f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 0\n  $job\nA.w> GETJOB FROM q\n  _\nwait 1s\nA.w> "
+                     "ACKJOB $job\n  1\n");
+    assert_int_equal(attempt(&f->subject, &injections[1], 1, NULL, NULL), JOB_OUTCOME_LOST);
+    assert_int_equal(attempt(&f->subject, injections, 2, NULL, NULL), JOB_OUTCOME_NOT_ADDED);
 }
 
-TEST(what_has_happened_is_a_scenario_that_passes)
+TEST(transcript_is_passing_scenario)
 {
-    struct injection strike = {.step = 2, .client = -1, .lasts_us = INT64_MAX, .line = "crash A"};
+    struct injection injection = {.step = 2, .client = -1, .lasts_us = INT64_MAX, .line = "crash A"};
     struct fixture *f = *state;
     char *script = NULL;
 
-    read_subject(
+    load_scenario(
         f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 2\n  $job\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, &strike, 1, NULL, &script), JOB_OUTCOME_LOST);
+    assert_int_equal(attempt(&f->subject, &injection, 1, NULL, &script), JOB_OUTCOME_LOST);
     assert_non_null(strstr(script, "\ncrash A\n"));
     assert_true(scenario_passes(script));
-    assert_non_null(
-        strstr(strstr(script, "\nrestart A\n"), "GETJOB NOHANG FROM q\n  nil[]\n")); /* the job is gone */
+    assert_non_null(strstr(strstr(script, "\nrestart A\n"),
+                           "GETJOB NOHANG FROM q\n  nil[]\n")); /* the crash lost the job */
     free(script);
 }
 
@@ -137,17 +137,17 @@ TEST(what_has_happened_is_a_scenario_that_passes)
 #define WORK            "client w nodes=A\n" ADD("a", "RETRY 0") "w: work q takes=2s\n  blocked\n"
 #define GET(body)       "GETJOB FROM q\n  [[_, $" body ", _]]\n"
 
-/* Each row: a scenario; faults that strike it, before the step with this number; and what happens then. That
- * is a scenario that passes. */
-TEST(clients_and_workers_go_on_after_a_fault)
+/* Each row contains a scenario, the faults to inject and the expected job outcome. The transcript of each run
+ * must itself be a passing scenario. */
+TEST(clients_and_workers_continue_after_fault)
 {
     static const struct {
         const char *steps;
-        struct injection strikes[2];
-        enum job_outcome fate;
-        const char *part; /* of what has happened; or NULL */
+        struct injection injections[2];
+        enum job_outcome outcome;
+        const char *excerpt; /* expected substring of the transcript, or NULL */
     } rows[] = {
-        /* Two clients wait. Each reads its own reply. */
+        /* Two clients are blocked, and each reads its own reply. */
         {"A.v> GETJOB FROM p\n  blocked\nA.w> GETJOB FROM q\n  blocked\n" ADD(
              "b", "RETRY 2") "A.w<\n  [[_, $b, _]]\n"
                              "A> ADDJOB p a 0 REPLICATE 1\n  $a\nA.v<\n  [[_, $a, _]]\nA.v> ACKJOB $a\n  "
@@ -155,29 +155,29 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 2, .line = "fault A on GETJOB : error -NO"}},
          JOB_OUTCOME_ONCE,
          "A.v<\n  -NO\n"},
-        /* Nobody got the first job: its reply was lost. The worker acknowledges what it was given. */
+        /* The reply containing the first job is lost, so the worker acknowledges only the second job. */
         {ADD("a", "RETRY 2") ADD("b", "RETRY 2") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\nA.w> " GET(
              "b") "A.w> ACKJOB $b\n  1\n",
          {{.step = 3, .line = "fault A on GETJOB : execute-then reset"}},
          JOB_OUTCOME_ONCE,
          "A.w> ACKJOB $job2\n  1\nwait"},
-        /* Another client got it this time. */
+        /* The second GETJOB fails, so a different client receives the redelivered job. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "wait 1500ms\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $a\n  1\n",
          {{.step = 4, .line = "fault A on GETJOB : reset"}},
          JOB_OUTCOME_DUPLICATE,
          NULL},
-        /* Nobody knows the ID of a job any more. */
+        /* GETJOB fails, so the steps that need the job ID are skipped. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "A.w> SHOW $a\n  _\nA.v> ACKJOB $a\n  1\n",
          {{.step = 2, .line = "fault A on GETJOB : reset"}},
          JOB_OUTCOME_ONCE,
          "  reset\nwait 2ms\nA.rest>"},
-        /* The job comes for the third time, and after its acknowledgement. */
+        /* The job is delivered a third time after it has been acknowledged. */
         {"A> ADDJOB q a 0 REPLICATE 2 RETRY 1\n  $a\nA.v> " GET("a") "wait 1500ms\nA.w> " GET(
              "a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 5, .line = "partition A |"}},
          JOB_OUTCOME_AFTER_ACK,
          NULL},
-        /* One of its two workers lives. */
+        /* One of the two workers that received the job survives. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "wait 1500ms\nA.w> " GET("a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 5, .client = 2}, {.step = 5, .line = "crash A"}},
          JOB_OUTCOME_DUPLICATE,
@@ -186,12 +186,12 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 5, .client = 1}, {.step = 5, .line = "crash A"}},
          JOB_OUTCOME_DUPLICATE,
          NULL},
-        /* The node is thawed at the end, and only then gives the job away. */
+        /* The frozen node delivers the job only after it is thawed at the end of the run. */
         {ADD("a", "RETRY 2") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 2, .line = "freeze A"}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* Each of several jobs is done, or acknowledged. */
+        /* A worker fetches multiple jobs, then acknowledges them or marks them as done. */
         {ADD("a", "RETRY 0")
              ADD("b", "RETRY 0") "A.w> GETJOB COUNT 2 FROM q\n  _\nA.w> ACKJOB $a $b\n  2\nA.w> PING\n",
          {{.step = 5, .client = 1}},
@@ -207,22 +207,22 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 4, .line = "partition A |"}},
          JOB_OUTCOME_AFTER_ACK,
          NULL},
-        /* The reply to bytes is not that of the next command. */
+        /* The reply to a raw write must not be mistaken for the reply to the next command. */
         {ADD("a", "RETRY 0") "A.w>> \"PING\\r\\n\"\nA.w<\n  +PONG\nA.w> " GET("a") "A.w> ACKJOB $a\n  1\n",
          {{.step = 2, .line = "heal"}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* A command that any reply but an error would do for. */
+        /* A command with no expected reply is retried until it returns something other than an error. */
         {ADD("a", "RETRY 1") "within 2s\nA> PING\n",
          {{.step = 3, .line = "fault A on PING x2 : error -NO"}},
          JOB_OUTCOME_ONCE,
          "  -NO\nwait 50ms\nA.1> PING\n  +PONG\nwait 2ms\n"},
-        /* Other workers take each job when it is queued again. */
+        /* Other workers fetch each job when it is requeued. */
         {ADD("a", "RETRY 2") ADD("b", "RETRY 5") "A.w> GETJOB COUNT 2 FROM q\n  _\nA.w> PING\n",
          {{.step = 4, .client = 1}},
          JOB_OUTCOME_DUPLICATE,
          NULL},
-        /* An error is no acknowledgement. */
+        /* An ACKJOB that returns an error does not count as an acknowledgment. */
         {ADD("a", "RETRY 1") "A.v> " GET("a") "A.v> ACKJOB $a\n  1\n",
          {{.step = 3, .line = "fault A on ACKJOB : error -NO"}},
          JOB_OUTCOME_DUPLICATE,
@@ -235,7 +235,7 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 3, .line = "fault A on QLEN x2 : reply 7"}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* Its worker acknowledges the job before the work is done. */
+        /* The worker acknowledges the job before it has finished processing it. */
         {ADD("a", "RETRY 2") "A.w> " GET("a") "A.w> ACKJOB $a\n  1\ndone $a\nA> PING\n",
          {{.step = 4, .client = 1}},
          JOB_OUTCOME_LOST,
@@ -244,24 +244,23 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 5, .client = 1}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* It has not read the reply yet. */
+        /* The worker is killed before it reads the reply to GETJOB. */
         {"A.w> GETJOB FROM q\n  blocked\n" ADD("a", "RETRY 2") "A.w<\n  [[_, $a, _]]\nA.w> ACKJOB $a\n  1\n",
          {{.step = 3}},
          JOB_OUTCOME_DUPLICATE,
          NULL},
-        /* With counters, a job has more fields. */
+        /* WITHCOUNTERS adds extra fields to each job in the reply. */
         {ADD("a", "RETRY 2") "A.w> GETJOB WITHCOUNTERS FROM q\n  _\nA.w> ACKJOB $a\n  1\n",
          {{.step = 3, .line = "fault A : reset"}},
          JOB_OUTCOME_DUPLICATE,
          NULL},
-        /* A worker of the library dies during its work, or after it, while it waits for the reply to ACKJOB.
-         */
+        /* A disq worker is killed while processing the job, or while waiting for the reply to ACKJOB. */
         {WORK "wait 1s\nw<\n  [[_, $a, _]]\n", {{.step = 5}}, JOB_OUTCOME_LOST, NULL},
         {WORK "fault A on ACKJOB : delay 2s\nwait 3s\nw<\n  [[_, $a, _]]\n",
          {{.step = 6}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* That reply never comes, and its patience is over. */
+        /* The reply to ACKJOB never arrives, so the worker times out. */
         {WORK "w<\n  [[_, $a, _]]\n",
          {{.step = 2, .line = "fault A on ACKJOB always : hang"}},
          JOB_OUTCOME_ONCE,
@@ -270,8 +269,8 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 2, .line = "fault A on ACKJOB : crash A"}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* These commands say that the work is done, so the worker may die. It does not matter who sends them.
-         */
+        /* FASTACK, DELJOB and ACKJOB from any client mark the job as processed, so killing the worker
+         * afterward does not lose the job. NACK does not mark the job as processed. */
         {ADD("a", "RETRY 0") "A.w> " GET("a") "A.w> FASTACK $a\n  1\nA.w> PING\n",
          {{.step = 4, .client = 1}},
          JOB_OUTCOME_ONCE,
@@ -288,7 +287,7 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 4, .client = 1}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* What counts is the worst of all jobs. */
+        /* The outcome of a run is the worst outcome of any of its jobs. */
         {ADD("a", "RETRY 2") "B> ADDJOB q b 0 REPLICATE 1\n",
          {{.step = 3, .line = "crash A"}},
          JOB_OUTCOME_LOST,
@@ -297,7 +296,7 @@ TEST(clients_and_workers_go_on_after_a_fault)
          {{.step = 3, .line = "crash B"}},
          JOB_OUTCOME_LOST,
          NULL},
-        /* All nodes are back in the end. */
+        /* All nodes recover at the end of the run. */
         {"A> ADDJOB q a 0 REPLICATE 2 RETRY 2\n  $a\nB> GETJOB FROM q\n  _\nB> ACKJOB $a\n  1\n",
          {{.step = 3, .line = "partition A |"}},
          JOB_OUTCOME_AFTER_ACK,
@@ -311,64 +310,65 @@ TEST(clients_and_workers_go_on_after_a_fault)
     struct fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct injection strikes[2] = {rows[i].strikes[0], rows[i].strikes[1]};
-        size_t count = strikes[1].step > 0 ? 2 : 1;
+        struct injection injections[2] = {rows[i].injections[0], rows[i].injections[1]};
+        size_t count = injections[1].step > 0 ? 2 : 1;
         char *script = NULL;
-        enum job_outcome fate;
+        enum job_outcome outcome;
 
         for (size_t j = 0; j < count; j++) {
-            strikes[j].client -= strikes[j].line[0] != '\0';
-            strikes[j].lasts_us = strikes[j].lasts_us > 0 ? strikes[j].lasts_us : INT64_MAX;
+            injections[j].client -= injections[j].line[0] != '\0';
+            injections[j].lasts_us = injections[j].lasts_us > 0 ? injections[j].lasts_us : INT64_MAX;
         }
-        read_subject_in(f, "cluster 2 reply_timeout=10s", rows[i].steps);
-        fate = attempt(&f->subject, strikes, count, NULL, &script);
-        assert_int_equal(attempt(&f->subject, strikes, count, NULL, NULL),
-                         fate); /* the first changes nothing */
-        if (fate != rows[i].fate || !scenario_passes(script) ||
-            (rows[i].part != NULL && strstr(script, rows[i].part) == NULL))
-            fail_msg("%s\n%d, expected %d; what has happened:\n%s", rows[i].steps, fate, rows[i].fate,
-                     script);
+        load_scenario_with_cluster(f, "cluster 2 reply_timeout=10s", rows[i].steps);
+        outcome = attempt(&f->subject, injections, count, NULL, &script);
+        assert_int_equal(attempt(&f->subject, injections, count, NULL, NULL),
+                         outcome); /* the result must be reproducible */
+        if (outcome != rows[i].outcome || !scenario_passes(script) ||
+            (rows[i].excerpt != NULL && strstr(script, rows[i].excerpt) == NULL))
+            fail_msg("%s\ngot outcome %d, expected %d; transcript:\n%s", rows[i].steps, outcome,
+                     rows[i].outcome, script);
         free(script);
     }
 }
 
-/* Only the first 32 can die. */
-TEST(any_number_of_clients_can_get_jobs)
+/* Only the first 32 clients can be killed, but any number of clients can fetch jobs. */
+TEST(outcome_is_tracked_beyond_32_clients)
 {
     struct buffer steps = {0};
 
     for (int i = 0; i < 40; i++)
         buffer_printf(&steps, "A.c%d> PING\n", i);
     buffer_add_text(&steps, ADD("a", "RETRY 0") "A.c39> " GET("a"));
-    read_subject(*state, steps.data);
-    assert_int_equal(fate_after(*state, 42, "crash B"), JOB_OUTCOME_ONCE);
+    load_scenario(*state, steps.data);
+    assert_int_equal(outcome_with_fault(*state, 42, "crash B"), JOB_OUTCOME_ONCE);
     buffer_fini(&steps);
 }
 
-/* Of a fault that lasts: half of RETRY, and until nodes have noticed it and the job is queued again. */
-TEST(durations_depend_on_retry_and_the_node_timeout)
+/* The short fault duration is half the longest RETRY. The long duration gives the nodes enough time to detect
+ * the failure and requeue the job. */
+TEST(durations_depend_on_retry_and_node_timeout)
 {
     struct fixture *f = *state;
 
-    read_subject(f,
-                 "A> ADDJOB q a 0 RETRY 2\nB> ADDJOB q b 0 REPLICATE 1 RETRY 6\nA> ADDJOB q c 0 RETRY 4\n");
+    load_scenario(f,
+                  "A> ADDJOB q a 0 RETRY 2\nB> ADDJOB q b 0 REPLICATE 1 RETRY 6\nA> ADDJOB q c 0 RETRY 4\n");
     assert_int_equal(f->subject.short_us, 3000000);
     assert_int_equal(f->subject.long_us, 6000000 + 15000000 + 1000000);
-    read_subject(f, "A> ADDJOB q a 0 REPLICATE 1 RETRY 0\n");
+    load_scenario(f, "A> ADDJOB q a 0 REPLICATE 1 RETRY 0\n");
     assert_int_equal(f->subject.short_us, 500000);
     assert_int_equal(f->subject.long_us, 15000000 + 1000000);
 }
 
-/* ---- Where faults strike ---- */
+/* ---- Injection points ---- */
 
-/* Returns the steps of all faults of these kinds, each with the number of the step that it comes before. */
-static const char *strikes(struct fixture *f, const struct injection_points *moments, unsigned kinds)
+/* Formats every fault in the `kinds` bit mask, one per line, prefixed with its scenario step number. */
+static const char *format_injections(struct fixture *f, const struct injection_points *points, unsigned kinds)
 {
     struct durations second = {0};
     struct injection_list all;
 
     durations_add(&second, 1000000);
-    all = injection_list_new(moments, f->subject.scenario, &second, kinds);
+    all = injection_list_new(points, f->subject.scenario, &second, kinds);
     buffer_fini(&f->text);
     for (size_t i = 0; i < all.count; i++) {
         buffer_printf(&f->text, "%d ", all.list[i].step);
@@ -383,110 +383,110 @@ static const char *strikes(struct fixture *f, const struct injection_points *mom
 enum {
     CRASH = 1 << 0,
     RESTART = 1 << 1,
-    CUT = 1 << 2,
+    PARTITION = 1 << 2,
     LEAVE = 1 << 4,
-    LOST = 1 << 5,
-    LATE = 1 << 6,
-    BREAK = 1 << 7,
-    DIE = 1 << 8
+    MESSAGE_LOST = 1 << 5,
+    MESSAGE_LATE = 1 << 6,
+    DISCONNECT = 1 << 7,
+    CLIENT_KILLED = 1 << 8
 };
 
 #define EVENT(what, at) (&(struct mockd_event){.kind = MOCKD_EVENT_##what, .node = (at)})
 #define SENT(sender, to, type)                                                                               \
     (&(struct mockd_event){.kind = MOCKD_EVENT_SENT, .from = (sender), .node = (to), .word = (type)})
 
-TEST(a_message_is_named_by_its_type_and_number)
+TEST(messages_are_identified_by_type_and_occurrence)
 {
     struct fixture *f = *state;
-    struct injection_points moments = {0};
+    struct injection_points points = {0};
     const struct injection_point now = {.step = 1, .after_us = 5000, .at_us = 5000};
 
-    read_subject(f, "A> ADDJOB q b 0\n  $job\n");
-    injection_points_add_event(&moments, SENT("A", "B", "REPLJOB"), now);
-    injection_points_add_event(&moments, SENT("A", "B", "REPLJOB"), now);
-    injection_points_add_event(&moments, SENT("B", "A", "REPLJOB"), now);
-    injection_points_add_event(&moments, SENT("A", "C", "REPLJOB"), now);
-    injection_points_add_event(&moments, SENT("A", "B", "SETACK"), now);
-    injection_points_add_event(&moments, EVENT(OTHER, "A"), now);
-    assert_string_equal(strikes(f, &moments, LOST), "1 after 4999us drop A->B REPLJOB\n"
-                                                    "1 after 4999us drop A->B REPLJOB x2\n"
-                                                    "1 after 4999us drop B->A REPLJOB\n"
-                                                    "1 after 4999us drop A->C REPLJOB\n"
-                                                    "1 after 4999us drop A->B SETACK\n");
-    injection_points_add_event(&moments, SENT("A", "B", "SETACK"),
+    load_scenario(f, "A> ADDJOB q b 0\n  $job\n");
+    injection_points_add_event(&points, SENT("A", "B", "REPLJOB"), now);
+    injection_points_add_event(&points, SENT("A", "B", "REPLJOB"), now);
+    injection_points_add_event(&points, SENT("B", "A", "REPLJOB"), now);
+    injection_points_add_event(&points, SENT("A", "C", "REPLJOB"), now);
+    injection_points_add_event(&points, SENT("A", "B", "SETACK"), now);
+    injection_points_add_event(&points, EVENT(OTHER, "A"), now);
+    assert_string_equal(format_injections(f, &points, MESSAGE_LOST), "1 after 4999us drop A->B REPLJOB\n"
+                                                                     "1 after 4999us drop A->B REPLJOB x2\n"
+                                                                     "1 after 4999us drop B->A REPLJOB\n"
+                                                                     "1 after 4999us drop A->C REPLJOB\n"
+                                                                     "1 after 4999us drop A->B SETACK\n");
+    injection_points_add_event(&points, SENT("A", "B", "SETACK"),
                                (struct injection_point){.step = 1, .after_us = 5001, .at_us = 5001});
-    assert_non_null(strstr(strikes(f, &moments, LOST), " 5ms drop A->B SETACK\n"));
-    moments.count -= 2;
-    assert_string_equal(strikes(f, &moments, LATE),
+    assert_non_null(strstr(format_injections(f, &points, MESSAGE_LOST), " 5ms drop A->B SETACK\n"));
+    points.count -= 2;
+    assert_string_equal(format_injections(f, &points, MESSAGE_LATE),
                         "1 after 4999us hold A->B for 1s\n1 after 4999us hold B->A for 1s\n"
                         "1 after 4999us hold A->C for 1s\n"
                         "1 after 4999us hold A->B for 1s\n");
-    arena_fini(&moments.arena);
+    arena_fini(&points.arena);
 }
 
-TEST(clients_that_have_begun_can_die_between_steps)
+TEST(started_clients_are_killed_between_steps)
 {
     struct fixture *f = *state;
-    struct injection_points moments = {0};
+    struct injection_points points = {0};
 
-    read_subject(f, "A> ADDJOB q b 0\n  $job\nA.w> GETJOB FROM q\nwait 1s\nA.w> PING\n");
-    attempt(&f->subject, NULL, 0, &moments, NULL);
-    for (size_t i = 0, step = 0; i < moments.count; i++) { /* `step` is the last one that has begun */
-        step = moments.list[i].what == TARGET_CLIENT ? i : step;
-        assert_int_equal(moments.list[i].at_us, moments.list[step].at_us + moments.list[i].after_us);
+    load_scenario(f, "A> ADDJOB q b 0\n  $job\nA.w> GETJOB FROM q\nwait 1s\nA.w> PING\n");
+    attempt(&f->subject, NULL, 0, &points, NULL);
+    for (size_t i = 0, step = 0; i < points.count; i++) { /* `step` indexes the start of the current step */
+        step = points.list[i].what == TARGET_CLIENT ? i : step;
+        assert_int_equal(points.list[i].at_us, points.list[step].at_us + points.list[i].after_us);
     }
-    assert_true(moments.list[moments.count - 1].at_us >= 1000000); /* after `wait` */
+    assert_true(points.list[points.count - 1].at_us >= 1000000); /* the last point follows `wait 1s` */
     assert_string_equal(
-        strikes(f, &moments, DIE),
+        format_injections(f, &points, CLIENT_KILLED),
         "2 A close\n3 A close\n3 A.w close\n4 A close\n4 A.w close\n5 A close\n5 A.w close\n");
-    arena_fini(&moments.arena);
+    arena_fini(&points.arena);
 
-    /* A client that has died cannot die again. */
-    moments = (struct injection_points){0};
-    attempt(&f->subject, &(struct injection){.step = 3, .client = 1, .lasts_us = INT64_MAX}, 1, &moments,
+    /* A client that has already been killed is no longer a target. */
+    points = (struct injection_points){0};
+    attempt(&f->subject, &(struct injection){.step = 3, .client = 1, .lasts_us = INT64_MAX}, 1, &points,
             NULL);
-    assert_string_equal(strikes(f, &moments, DIE),
+    assert_string_equal(format_injections(f, &points, CLIENT_KILLED),
                         "2 A close\n3 A close\n3 A.w close\n4 A close\n5 A close\n");
-    arena_fini(&moments.arena);
+    arena_fini(&points.arena);
 
-    /* `repeat` is a single step. */
-    moments = (struct injection_points){0};
-    read_subject(f, "A> PING\nrepeat 2\nA> ADDJOB q b 0\nend\nA> PING\n");
-    attempt(&f->subject, NULL, 0, &moments, NULL);
-    assert_string_equal(strikes(f, &moments, DIE), "2 A close\n5 A close\n6 A close\n");
-    arena_fini(&moments.arena);
+    /* A `repeat` block counts as a single step. */
+    points = (struct injection_points){0};
+    load_scenario(f, "A> PING\nrepeat 2\nA> ADDJOB q b 0\nend\nA> PING\n");
+    attempt(&f->subject, NULL, 0, &points, NULL);
+    assert_string_equal(format_injections(f, &points, CLIENT_KILLED), "2 A close\n5 A close\n6 A close\n");
+    arena_fini(&points.arena);
 }
 
-TEST(each_kind_of_fault_has_its_own_moments)
+TEST(injection_points_depend_on_fault_kind)
 {
     static const struct {
         unsigned kinds;
-        const char *strikes;
+        const char *expected;
     } rows[] = {
-        {LOST | LATE | BREAK | DIE, "1 fault A : reset\n"
-                                    "1 fault A : execute-then reset\n"
-                                    "1 drop A->B REPLJOB\n"
-                                    "1 hold A->B for 1s\n"
-                                    "1 after 999us drop B->A GOTJOB\n"
-                                    "1 after 999us hold B->A for 1s\n"
-                                    "2 A close\n"
-                                    "3 A close\n"
-                                    "3 fault B : reset\n"
-                                    "3 fault B : execute-then reset\n"
-                                    "6 A close\n"
-                                    "6 B close\n"
-                                    "7 A close\n"
-                                    "7 B close\n"
-                                    "7 fault A : reset\n"
-                                    "7 fault A : execute-then reset\n"
-                                    "7 fault A after 1 : reset\n"
-                                    "7 fault A after 1 : execute-then reset\n"
-                                    "7 after 1999us drop A->B SETACK\n"
-                                    "7 after 1999us hold A->B for 1s\n"
-                                    "7 after 2999us drop B->A GOTACK\n"
-                                    "7 after 2999us hold B->A for 1s\n"
-                                    "7 after 3999us drop A->B DELJOB\n"
-                                    "7 after 3999us hold A->B for 1s\n"},
+        {MESSAGE_LOST | MESSAGE_LATE | DISCONNECT | CLIENT_KILLED, "1 fault A : reset\n"
+                                                                   "1 fault A : execute-then reset\n"
+                                                                   "1 drop A->B REPLJOB\n"
+                                                                   "1 hold A->B for 1s\n"
+                                                                   "1 after 999us drop B->A GOTJOB\n"
+                                                                   "1 after 999us hold B->A for 1s\n"
+                                                                   "2 A close\n"
+                                                                   "3 A close\n"
+                                                                   "3 fault B : reset\n"
+                                                                   "3 fault B : execute-then reset\n"
+                                                                   "6 A close\n"
+                                                                   "6 B close\n"
+                                                                   "7 A close\n"
+                                                                   "7 B close\n"
+                                                                   "7 fault A : reset\n"
+                                                                   "7 fault A : execute-then reset\n"
+                                                                   "7 fault A after 1 : reset\n"
+                                                                   "7 fault A after 1 : execute-then reset\n"
+                                                                   "7 after 1999us drop A->B SETACK\n"
+                                                                   "7 after 1999us hold A->B for 1s\n"
+                                                                   "7 after 2999us drop B->A GOTACK\n"
+                                                                   "7 after 2999us hold B->A for 1s\n"
+                                                                   "7 after 3999us drop A->B DELJOB\n"
+                                                                   "7 after 3999us hold A->B for 1s\n"},
         {LEAVE, "1 leave A\n"
                 "1 leave B\n"
                 "1 after 1us leave A\n"
@@ -511,43 +511,43 @@ TEST(each_kind_of_fault_has_its_own_moments)
                 "7 after 5001us leave B\n"},
     };
     struct fixture *f = *state;
-    struct injection_points moments = {0};
+    struct injection_points points = {0};
 
-    read_subject(
+    load_scenario(
         f, "A> ADDJOB q b 0 REPLICATE 2 RETRY 2\n  $job\nwait 1s\nrepeat 1\nB> QLEN q\nend\ndone $job\n");
-    attempt(&f->subject, NULL, 0, &moments, NULL);
+    attempt(&f->subject, NULL, 0, &points, NULL);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const char *got = strikes(f, &moments, rows[i].kinds);
+        const char *actual = format_injections(f, &points, rows[i].kinds);
 
-        if (strcmp(got, rows[i].strikes) != 0)
-            fail_msg("%x, expected:\n%s\ngot:\n%s", rows[i].kinds, rows[i].strikes, got);
+        if (strcmp(actual, rows[i].expected) != 0)
+            fail_msg("%x, expected:\n%s\ngot:\n%s", rows[i].kinds, rows[i].expected, actual);
     }
-    arena_fini(&moments.arena);
+    arena_fini(&points.arena);
 }
 
-/* In between nothing changes. */
-TEST_NO_FIXTURE(a_fault_ends_just_before_and_after_each_event)
+/* Nothing changes between events, so ending the fault at other times would be redundant. */
+TEST_NO_FIXTURE(durations_end_just_before_and_after_events)
 {
     static const int64_t events_us[] = {900, 1100, 1102, 1300, 2001, 2100};
     static const int64_t expected_us[] = {99, 101, 103, 299, 301, 1000};
-    const struct injection strike = {.at_us = 1000, .lasts_us = 1000};
-    struct injection_points moments = {0};
+    const struct injection injection = {.at_us = 1000, .lasts_us = 1000};
+    struct injection_points points = {0};
     struct durations durations;
 
     for (size_t i = 0; i < ARRAY_LEN(events_us); i++)
-        injection_points_add(&moments, &(struct injection_point){.at_us = events_us[i]});
-    durations = durations_new(
-        &strike, &(struct injection_points){.list = moments.list + 1, .count = moments.count - 1});
-    assert_int_equal(durations.count, ARRAY_LEN(expected_us)); /* what was before makes no difference */
+        injection_points_add(&points, &(struct injection_point){.at_us = events_us[i]});
+    durations = durations_new(&injection,
+                              &(struct injection_points){.list = points.list + 1, .count = points.count - 1});
+    assert_int_equal(durations.count, ARRAY_LEN(expected_us)); /* events before the fault are irrelevant */
     arena_fini(&durations.arena);
-    durations = durations_new(&strike, &moments);
+    durations = durations_new(&injection, &points);
     assert_int_equal(durations.count, ARRAY_LEN(expected_us));
     assert_memory_equal(durations.list_us, expected_us, sizeof(expected_us));
-    arena_fini(&moments.arena);
+    arena_fini(&points.arena);
     arena_fini(&durations.arena);
 }
 
-TEST_NO_FIXTURE(two_faults_have_one_order)
+TEST_NO_FIXTURE(injections_are_totally_ordered)
 {
     const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .lasts_us = 9};
     struct injection second = first;
@@ -563,24 +563,24 @@ TEST_NO_FIXTURE(two_faults_have_one_order)
     assert_false(injection_follows(&first, &second));
 }
 
-/* ---- How far it is ---- */
+/* ---- Progress reporting ---- */
 
-TEST_NO_FIXTURE(the_time_left_is_that_of_the_faults_that_were_not_tried)
+TEST_NO_FIXTURE(progress_estimates_remaining_time)
 {
     static const struct {
-        uint64_t tried;
-        const char *said;
-    } all[] = {{1, "1 of 4 faults, 1 min 30.000 s left"},
-               {3, "3 of 4 faults, 10.000 s left"},
-               {4, "4 of 4 faults, 0.000 s left"}};
+        uint64_t completed;
+        const char *expected;
+    } rows[] = {{1, "1 of 4 faults, 1 min 30.000 s left"},
+                {3, "3 of 4 faults, 10.000 s left"},
+                {4, "4 of 4 faults, 0.000 s left"}};
     const struct search search = {.injections.count = 4, .run_us = 1000000};
 
-    for (size_t i = 0; i < ARRAY_LEN(all); i++) {
-        struct buffer said = {0};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buffer progress = {0};
 
-        search_add_progress(&search, all[i].tried, 31000000, &said);
-        assert_string_equal(said.data, all[i].said);
-        buffer_fini(&said);
+        search_add_progress(&search, rows[i].completed, 31000000, &progress);
+        assert_string_equal(progress.data, rows[i].expected);
+        buffer_fini(&progress);
     }
 }
 

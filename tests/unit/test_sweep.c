@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* What `scn sweep` runs, when, and what it says then. A run takes 50 ms, unless a table says otherwise. */
+/* Tests the scheduling and output of `scn sweep`. Simulated runs take 50 ms by default. */
 #include "scenarios/scn/runner/files.h"
 #include "tests/support/scripted_runs.h"
 #include "tests/support/test.h"
@@ -10,29 +10,31 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SHOP .sends = "1:ADDJOB 1:GETJOB", .jobs = "a"
-#define REAL .sends = "1:SET 1:GET"
+/* Requests sent by a typical Disque test and a typical Redis test. */
+#define DISQUE .sends = "1:ADDJOB 1:GETJOB", .jobs = "a"
+#define REDIS  .sends = "1:SET 1:GET"
 
 enum { FAILS = 1 << 8 }; /* exit status 1 */
 
-/* Sweeps in a new world with these acts, and checks the exit status. */
-static void run(struct sweep_fixture *world, const struct behavior *acts, const char *arguments, int code)
+/* Runs a sweep in which the test command follows `script`, and checks the sweep's exit status. */
+static void run_sweep(struct sweep_fixture *f, const struct behavior *script, const char *arguments,
+                      int status)
 {
-    int ended;
+    int actual;
 
-    world->acts = acts;
-    ended = sweep_in(world, arguments);
-    if (ended != code)
-        fail_msg("%s: ended with %d:\n%s%s", arguments, ended, world->output.data, world->errors.data);
+    f->acts = script;
+    actual = sweep_in(f, arguments);
+    if (actual != status)
+        fail_msg("%s: exit status %d:\n%s%s", arguments, actual, f->output.data, f->errors.data);
 }
 
-static void assert_has(const struct buffer *text, const char *expected)
+static void assert_contains(const struct buffer *text, const char *expected)
 {
     if (strstr(text->data, expected) == NULL)
         fail_msg("expected %s in:\n%s", expected, text->data);
 }
 
-static void assert_ends(const struct buffer *text, const char *expected)
+static void assert_ends_with(const struct buffer *text, const char *expected)
 {
     size_t size = strlen(expected);
 
@@ -40,60 +42,60 @@ static void assert_ends(const struct buffer *text, const char *expected)
         fail_msg("expected %s at the end of:\n%s", expected, text->data);
 }
 
-/* ---- Without a fault ---- */
+/* ---- Baseline runs ---- */
 
-TEST_NO_FIXTURE(the_test_must_pass_without_a_fault)
+TEST_NO_FIXTURE(baseline_run_must_pass)
 {
-#define SENT_NOTHING                                                                                         \
+#define NO_COMMANDS                                                                                          \
     "./test sent no commands to the Disque cluster; it must connect to {nodes} or DISQUE_NODES, set to "     \
     "127.0.0.1:1,127.0.0.1:2\nFor a Redis test, add --spawn 'redis-server --port {port} --bind "             \
     "127.0.0.1 --save "                                                                                      \
     "\"\"'"
     static const struct {
         const char *arguments;
-        struct behavior act;
+        struct behavior behavior;
         const char *errors;
     } cases[] = {
         {"",
-         {SHOP, .status = 3 << 8, .prints = "oh\nno\n"},
+         {DISQUE, .status = 3 << 8, .prints = "oh\nno\n"},
          "./test failed with no fault injected: exit status 3\n  oh\n  no"},
         {"",
-         {SHOP, .status = 11},
+         {DISQUE, .status = 11},
          "./test failed with no fault injected: killed by signal 11 (Segmentation fault)"},
-        {"", {SHOP, .error = 2}, "cannot run ./test: No such file or directory"},
-        {"", {.sends = "", .prints = "oh\n"}, SENT_NOTHING "\n  oh"},
+        {"", {DISQUE, .error = 2}, "cannot run ./test: No such file or directory"},
+        {"", {.sends = "", .prints = "oh\n"}, NO_COMMANDS "\n  oh"},
         {"",
          {.sends = "", .prints = "oh\n", .status = FAILS},
-         "./test failed with no fault injected: exit status 1\n  oh\n" SENT_NOTHING},
+         "./test failed with no fault injected: exit status 1\n  oh\n" NO_COMMANDS},
         {"--spawn x{port}",
          {.sends = ""},
          "./test sent no commands to the server; it must connect to {port} or REDIS_URL, set to "
          "redis://127.0.0.1:1"},
         {"",
-         {SHOP, .takes_ms = -1},
+         {DISQUE, .takes_ms = -1},
          "./test failed with no fault injected: still running after 1 min 0.110 s of real time; the test is "
          "stuck or needs a longer --timeout; it must exit on its own"},
-        {"", {SHOP, .floods_after_ms = 50}, "./test sent too many requests; try a shorter test"},
+        {"", {DISQUE, .floods_after_ms = 50}, "./test sent too many requests; try a shorter test"},
         {"--timeout 2s",
-         {SHOP, .takes_ms = -1, .asks = "1:ADDJOB"}, /* whatever it does */
+         {DISQUE, .takes_ms = -1, .asks = "1:ADDJOB"}, /* activity does not extend the timeout */
          "./test failed with no fault injected: still running after 2.110 s of real time; the test is stuck "
          "or needs a longer --timeout; it must exit on its own"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture world = {0};
+        struct sweep_fixture f = {0};
         char expected[600];
 
-        run(&world, &cases[i].act, cases[i].arguments, 2);
+        run_sweep(&f, &cases[i].behavior, cases[i].arguments, 2);
         snprintf(expected, sizeof(expected), "scn: %s\n", cases[i].errors);
-        assert_string_equal(world.errors.data, expected);
-        assert_string_equal(world.output.data, "");
-        sweep_fixture_fini(&world);
+        assert_string_equal(f.errors.data, expected);
+        assert_string_equal(f.output.data, "");
+        sweep_fixture_fini(&f);
     }
-#undef SENT_NOTHING
+#undef NO_COMMANDS
 }
 
-TEST_NO_FIXTURE(jobs_are_compared_only_if_they_are_the_same_each_time)
+TEST_NO_FIXTURE(job_comparison_requires_stable_baseline)
 {
     static const struct {
         const char *first, *second, *with_fault, *totals;
@@ -108,69 +110,71 @@ TEST_NO_FIXTURE(jobs_are_compared_only_if_they_are_the_same_each_time)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct behavior acts[] = {{.fault = "closed", .sends = "1:ADDJOB", .jobs = cases[i].with_fault},
-                                  {.from = 1, .to = 1, .sends = "1:ADDJOB", .jobs = cases[i].first},
-                                  {.sends = "1:ADDJOB", .jobs = cases[i].second}};
-        struct sweep_fixture world = {0};
+        struct behavior script[] = {{.fault = "closed", .sends = "1:ADDJOB", .jobs = cases[i].with_fault},
+                                    {.from = 1, .to = 1, .sends = "1:ADDJOB", .jobs = cases[i].first},
+                                    {.sends = "1:ADDJOB", .jobs = cases[i].second}};
+        struct sweep_fixture f = {0};
 
-        run(&world, acts, "--only closed", strstr(cases[i].totals, ": 0 passed") != NULL);
-        assert_has(&world.output, cases[i].totals);
+        run_sweep(&f, script, "--only closed", strstr(cases[i].totals, ": 0 passed") != NULL);
+        assert_contains(&f.output, cases[i].totals);
         if (cases[i].has_stable_baseline)
-            assert_string_equal(world.errors.data, "");
+            assert_string_equal(f.errors.data, "");
         else
-            assert_has(&world.errors, "job counts");
-        sweep_fixture_fini(&world);
+            assert_contains(&f.errors, "job counts");
+        sweep_fixture_fini(&f);
     }
 }
 
-/* ---- Which runs there are, and when ---- */
+/* ---- Scheduling ---- */
 
-TEST_NO_FIXTURE(a_worker_that_is_free_takes_the_next_run)
+TEST_NO_FIXTURE(free_slot_starts_next_trial)
 {
-    static const struct behavior acts[] = {{.fault = "reply-lost at ADDJOB", SHOP, .takes_ms = 120}, {SHOP}};
-    struct sweep_fixture world = {0};
+    static const struct behavior script[] = {{.fault = "reply-lost at ADDJOB", DISQUE, .takes_ms = 120},
+                                             {DISQUE}};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--jobs 2 --only closed,reply-lost,ADDJOB,GETJOB", 0);
-    assert_string_equal(strstr(world.ended.data, "closed"),
+    run_sweep(&f, script, "--jobs 2 --only closed,reply-lost,ADDJOB,GETJOB", 0);
+    assert_string_equal(strstr(f.ended.data, "closed"),
                         "closed at ADDJOB 1: 100 to 150\nclosed at GETJOB 1: 150 to 200\n"
                         "reply-lost at ADDJOB 1: 100 to 220\n"
                         "reply-lost at GETJOB 1: 200 to 250\n");
-    sweep_fixture_fini(&world);
+    sweep_fixture_fini(&f);
 }
 
-/* A run that only waits will mostly hang. With a real server, --jobs 1 still means one run at a time. */
-TEST_NO_FIXTURE(a_run_that_only_waits_makes_room_for_another_one)
+/* With a simulated cluster, an idle run is probably hung, so it does not count toward --jobs. */
+TEST_NO_FIXTURE(idle_run_does_not_count_toward_jobs)
 {
-    static const struct behavior acts[] = {{.fault = "closed at ADDJOB", SHOP, .takes_ms = 4000}, {SHOP}};
-    static const struct behavior real[] = {{.fault = "closed at SET", REAL, .takes_ms = 4000}, {REAL}};
-    struct sweep_fixture world = {0};
+    static const struct behavior script[] = {{.fault = "closed at ADDJOB", DISQUE, .takes_ms = 4000},
+                                             {DISQUE}};
+    static const struct behavior real[] = {{.fault = "closed at SET", REDIS, .takes_ms = 4000}, {REDIS}};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--jobs 1 --only closed,ADDJOB,GETJOB", 0);
-    assert_string_equal(strstr(world.ended.data, "closed"),
+    run_sweep(&f, script, "--jobs 1 --only closed,ADDJOB,GETJOB", 0);
+    assert_string_equal(strstr(f.ended.data, "closed"),
                         "closed at GETJOB 1: 1500 to 1550\nclosed at ADDJOB 1: 100 to 4100\n");
-    run(&world, real, "--jobs 1 --spawn x{port} --only closed", 0);
-    assert_string_equal(strstr(world.ended.data, "closed"),
+    run_sweep(&f, real, "--jobs 1 --spawn x{port} --only closed", 0);
+    assert_string_equal(strstr(f.ended.data, "closed"),
                         "closed at SET 1: 100 to 4100\nclosed at GET 1: 4100 to 4150\n");
-    sweep_fixture_fini(&world);
+    sweep_fixture_fini(&f);
 }
 
-/* If the first of them hangs, the others would too. */
-TEST_NO_FIXTURE(the_first_run_without_a_reply_comes_first)
+/* The first `hang` trial for a command runs early. If it hangs, the remaining ones can be skipped. */
+TEST_NO_FIXTURE(first_hang_trial_runs_first)
 {
     static const struct behavior hangs[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .takes_ms = -1},
                                             {.sends = "1:ADDJOB 1:ADDJOB"}};
     static const struct behavior fails[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
                                             {.sends = "1:ADDJOB 1:ADDJOB"}};
-    struct sweep_fixture world = {0};
+    struct sweep_fixture f = {0};
 
-    run(&world, hangs, "--jobs 1 --only closed,hang,ADDJOB", 1);
-    assert_string_equal(world.begun.data, "-, -, hang at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
-    assert_has(&world.output, "\nsilent   1 hung\nclosed   ok\n");
-    assert_has(&world.output, "\n3 runs in ");
-    run(&world, fails, "--jobs 1 --only closed,hang,ADDJOB", 1);
-    assert_string_equal(world.begun.data,
+    run_sweep(&f, hangs, "--jobs 1 --only closed,hang,ADDJOB", 1);
+    assert_string_equal(f.begun.data, "-, -, hang at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
+    assert_contains(&f.output, "\nhang     1 hung\nclosed   ok\n");
+    assert_contains(&f.output, "\n3 runs in ");
+    run_sweep(&f, fails, "--jobs 1 --only closed,hang,ADDJOB", 1);
+    assert_string_equal(f.begun.data,
                         "-, -, hang at ADDJOB 1, closed at ADDJOB 1, hang at ADDJOB 2, closed at ADDJOB 2");
-    sweep_fixture_fini(&world);
+    sweep_fixture_fini(&f);
 }
 
 /* String comparisons are a deterministic measure of the work done in planning and reporting. */
@@ -197,7 +201,7 @@ int __wrap_strcmp(const char *a, const char *b)
 static uint64_t count_comparisons(const char *arguments, int count)
 {
     struct buffer sends = {0}, jobs = {0};
-    struct sweep_fixture world = {0};
+    struct sweep_fixture f = {0};
 
     for (int i = 0; i < count; i++) {
         buffer_add_text(&sends, "1:ADDJOB ");
@@ -206,8 +210,8 @@ static uint64_t count_comparisons(const char *arguments, int count)
     for (int i = 0; i < count; i++)
         buffer_add_text(&sends, "1:GETJOB ");
     comparisons = 0;
-    run(&world, &(struct behavior){.sends = sends.data, .jobs = jobs.data}, arguments, 0);
-    sweep_fixture_fini(&world);
+    run_sweep(&f, &(struct behavior){.sends = sends.data, .jobs = jobs.data}, arguments, 0);
+    sweep_fixture_fini(&f);
     buffer_fini(&sends);
     buffer_fini(&jobs);
     return comparisons;
@@ -227,334 +231,334 @@ TEST_NO_FIXTURE(planning_is_linear_in_request_count)
 #undef ONE_RUN
 }
 
-/* ---- Time ---- */
+/* ---- Timeouts ---- */
 
-/* How long a run may do nothing new. scn looks every 100 ms, and begins to count once the run takes more than
- * twice as long as usual. */
-TEST_NO_FIXTURE(a_run_that_does_nothing_new_for_too_long_hangs)
+/* scn checks for progress every 100 ms. The no-progress timer starts once a run has taken more than twice as
+ * long as the baseline. */
+TEST_NO_FIXTURE(run_without_progress_times_out)
 {
     static const struct {
         const char *arguments;
-        struct behavior act;
+        struct behavior behavior;
         const char *ended, *asked;
         int64_t advanced_ms;
-        struct behavior usual; /* 50 ms, if it is not set */
+        struct behavior baseline; /* defaults to a 50 ms run */
     } cases[] = {
-        {"", {SHOP, .takes_ms = -1}, "100 to 10610, killed\n", "5400: advance 120000ms\n", 10500, {0}},
-        {"", {SHOP, .takes_ms = 10400}, "100 to 10500\n", "5400: advance 120000ms\n", 10300, {0}},
+        {"", {DISQUE, .takes_ms = -1}, "100 to 10610, killed\n", "5400: advance 120000ms\n", 10500, {0}},
+        {"", {DISQUE, .takes_ms = 10400}, "100 to 10500\n", "5400: advance 120000ms\n", 10300, {0}},
         {"--timeout 2s",
-         {SHOP, .takes_ms = -1},
+         {DISQUE, .takes_ms = -1},
          "100 to 2610, killed\n",
          "1400: advance 120000ms\n",
          2500,
          {0}},
-        /* To ask for jobs is nothing new, to print something is. */
+        /* Printing output counts as progress, but polling for jobs does not. */
         {"",
-         {SHOP, .takes_ms = -1, .asks = "1:GETJOB"},
+         {DISQUE, .takes_ms = -1, .asks = "1:GETJOB"},
          "100 to 10610, killed\n",
          "5400: advance 120000ms\n",
          10500,
          {0}},
         {"",
-         {SHOP, .takes_ms = -1, .chats_for_ms = 5000},
+         {DISQUE, .takes_ms = -1, .chats_for_ms = 5000},
          "100 to 15310, killed\n",
          "10100: advance 120000ms\n",
          15200,
          {0}},
-        {"--timeout 2s", {SHOP, .takes_ms = 5000, .asks = "1:ADDJOB"}, "100 to 5100\n", "", 4900, {0}},
-        /* But not for ever. */
-        {"", {SHOP, .takes_ms = -1, .chats_for_ms = 90000}, "100 to 60710, killed\n", "", 60600, {0}},
-        /* Nor is what Disque does not know. */
+        {"--timeout 2s", {DISQUE, .takes_ms = 5000, .asks = "1:ADDJOB"}, "100 to 5100\n", "", 4900, {0}},
+        /* A run that keeps making progress is still subject to an overall time limit. */
+        {"", {DISQUE, .takes_ms = -1, .chats_for_ms = 90000}, "100 to 60710, killed\n", "", 60600, {0}},
+        /* Commands that are unknown to Disque do not count as progress. */
         {"",
-         {SHOP, .takes_ms = -1, .asks = "1:"},
+         {DISQUE, .takes_ms = -1, .asks = "1:"},
          "100 to 10610, killed\n",
          "5400: advance 120000ms\n",
          10500,
          {0}},
-        /* After each sign of life, jobs have another chance to come again. */
+        /* If the test makes progress and stalls again, the clock jumps again to trigger redelivery. */
         {"",
-         {SHOP, .takes_ms = -1, .chats_from_ms = 6000, .chats_for_ms = 100},
+         {DISQUE, .takes_ms = -1, .chats_from_ms = 6000, .chats_for_ms = 100},
          "100 to 16410, killed\n",
          "5400: advance 120000ms\n11200: advance 120000ms\n",
          16300,
          {0}},
-        /* The usual time is added, but not that in which the machine was busy. */
+        /* The timeout is extended by the baseline duration, excluding time lost to machine load. */
         {"",
-         {SHOP, .takes_ms = -1},
+         {DISQUE, .takes_ms = -1},
          "6000 to 25410, killed\n",
          "12800: advance 120000ms\n",
          19400,
-         {SHOP, .takes_ms = 3000}},
+         {DISQUE, .takes_ms = 3000}},
         {"",
-         {SHOP, .takes_ms = -1},
+         {DISQUE, .takes_ms = -1},
          "6000 to 17010, killed\n",
          "5800: advance 120000ms\n",
          11000,
-         {SHOP, .takes_ms = 3000, .is_held_up = true}},
-        /* Who asks for jobs again and again has had its time, once it is slow. */
+         {DISQUE, .takes_ms = 3000, .is_held_up = true}},
+        /* A slow test that keeps polling for jobs is not considered starved of CPU, so it times out. */
         {"",
-         {SHOP, .takes_ms = -1, .asks = "1:GETJOB", .is_held_up = true},
+         {DISQUE, .takes_ms = -1, .asks = "1:GETJOB", .is_held_up = true},
          "100 to 30410, killed\n",
          "20100: advance 20100ms\n25200: advance 120000ms\n",
          10200,
          {0}},
-        /* Who sends requests without pause has no end in sight. */
-        {"", {SHOP, .takes_ms = -1, .floods_after_ms = 3000}, "100 to 3110, killed\n", "", 3000, {0}},
-        /* Who waits for a processor is slow. */
-        {"", {SHOP, .takes_ms = 15000, .is_held_up = true}, "100 to 15100\n", "", 0, {0}},
+        /* A test that floods the server with requests is killed early. */
+        {"", {DISQUE, .takes_ms = -1, .floods_after_ms = 3000}, "100 to 3110, killed\n", "", 3000, {0}},
+        /* Time spent waiting for a CPU does not count toward the timeout. */
+        {"", {DISQUE, .takes_ms = 15000, .is_held_up = true}, "100 to 15100\n", "", 0, {0}},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct behavior acts[] = {cases[i].act,
-                                  cases[i].usual.sends != NULL ? cases[i].usual : (struct behavior){SHOP}};
-        struct sweep_fixture world = {0};
+        struct behavior script[] = {cases[i].behavior, cases[i].baseline.sends != NULL
+                                                           ? cases[i].baseline
+                                                           : (struct behavior){DISQUE}};
+        struct sweep_fixture f = {0};
         char arguments[100];
 
-        acts[0].fault = "closed";
+        script[0].fault = "closed";
         snprintf(arguments, sizeof(arguments), "--only closed,GETJOB %s", cases[i].arguments);
-        run(&world, acts, arguments, strstr(cases[i].ended, "killed") != NULL);
-        assert_string_equal(strstr(world.ended.data, "closed") + strlen("closed at GETJOB 1: "),
-                            cases[i].ended);
-        assert_string_equal(world.asked.data, cases[i].asked);
-        assert_int_equal(world.advanced_ms, cases[i].advanced_ms);
-        sweep_fixture_fini(&world);
+        run_sweep(&f, script, arguments, strstr(cases[i].ended, "killed") != NULL);
+        assert_string_equal(strstr(f.ended.data, "closed") + strlen("closed at GETJOB 1: "), cases[i].ended);
+        assert_string_equal(f.asked.data, cases[i].asked);
+        assert_int_equal(f.advanced_ms, cases[i].advanced_ms);
+        sweep_fixture_fini(&f);
     }
 }
 
-/* Twice as long as the test waits for a reply is enough, and three seconds more. */
-TEST_NO_FIXTURE(the_first_run_without_a_reply_shows_how_long_others_may_wait)
+/* Later trials time out after twice the duration of the first `hang` trial, plus three seconds. */
+TEST_NO_FIXTURE(first_hang_trial_shortens_later_timeouts)
 {
-    static const struct behavior acts[] = {
-        {.fault = "hang", SHOP, .takes_ms = 1000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
-    static const struct behavior elsewhere[] = {{.fault = "hang at GETJOB", SHOP, .takes_ms = 1000},
-                                                {.fault = "closed at GETJOB", SHOP, .takes_ms = -1},
-                                                {SHOP}};
+    static const struct behavior script[] = {
+        {.fault = "hang", DISQUE, .takes_ms = 1000}, {.fault = "closed", DISQUE, .takes_ms = -1}, {DISQUE}};
+    static const struct behavior getjob_only[] = {{.fault = "hang at GETJOB", DISQUE, .takes_ms = 1000},
+                                                  {.fault = "closed at GETJOB", DISQUE, .takes_ms = -1},
+                                                  {DISQUE}};
     static const struct behavior slow[] = {
-        {.fault = "hang", SHOP, .takes_ms = 3000}, {.fault = "closed", SHOP, .takes_ms = -1}, {SHOP}};
-    struct sweep_fixture world = {0};
+        {.fault = "hang", DISQUE, .takes_ms = 3000}, {.fault = "closed", DISQUE, .takes_ms = -1}, {DISQUE}};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--jobs 1 --only hang,closed,GETJOB", 1);
-    assert_string_equal(strstr(world.ended.data, "hang"),
+    run_sweep(&f, script, "--jobs 1 --only hang,closed,GETJOB", 1);
+    assert_string_equal(strstr(f.ended.data, "hang"),
                         "hang at GETJOB 1: 100 to 1100\nclosed at GETJOB 1: 1100 to 6610, killed\n");
-    /* That at another command shows nothing. */
-    run(&world, elsewhere, "--jobs 1 --only hang,closed", 1);
-    assert_has(&world.ended, "closed at GETJOB 1: 1250 to 6760, killed\n");
-    /* Here it has not ended yet. */
-    run(&world, slow, "--jobs 1 --only hang,closed,GETJOB", 1);
-    assert_string_equal(strstr(world.ended.data, "hang"),
+    /* A `hang` trial for a different command does not affect the timeout. */
+    run_sweep(&f, getjob_only, "--jobs 1 --only hang,closed", 1);
+    assert_contains(&f.ended, "closed at GETJOB 1: 1250 to 6760, killed\n");
+    /* The default timeout applies if the `hang` trial is still running. */
+    run_sweep(&f, slow, "--jobs 1 --only hang,closed,GETJOB", 1);
+    assert_string_equal(strstr(f.ended.data, "hang"),
                         "hang at GETJOB 1: 100 to 3100\nclosed at GETJOB 1: 1500 to 12010, killed\n");
-    sweep_fixture_fini(&world);
+    sweep_fixture_fini(&f);
 }
 
-/* Else a client that sleeps until the node is back would wait for ever. */
-TEST_NO_FIXTURE(time_passes_where_nodes_refuse_connections)
+/* The clock must advance, or a client that sleeps until the node recovers would wait forever. */
+TEST_NO_FIXTURE(clock_advances_while_connections_are_refused)
 {
-    static const struct behavior acts[] = {{.fault = "refused", SHOP, .takes_ms = 3000},
-                                           {SHOP, .takes_ms = 500}};
-    struct sweep_fixture world = {0};
+    static const struct behavior script[] = {{.fault = "refused", DISQUE, .takes_ms = 3000},
+                                             {DISQUE, .takes_ms = 500}};
+    struct sweep_fixture f = {0};
 
-    /* The first request of the usual run is seen after 100 ms, so the client has tried after 200 ms. */
-    run(&world, acts, "--only refused", 0);
-    assert_string_equal(world.ended.data, ": 0 to 500\n: 500 to 1000\nrefused at connect 1: 1000 to 4000\n");
-    assert_int_equal(world.advanced_ms, 2900 - 300);
-    assert_string_equal(world.asked.data, "");
-    sweep_fixture_fini(&world);
+    /* The baseline's first request is seen at 100 ms, so scn allows 200 ms for a connection attempt. */
+    run_sweep(&f, script, "--only refused", 0);
+    assert_string_equal(f.ended.data, ": 0 to 500\n: 500 to 1000\nrefused at connect 1: 1000 to 4000\n");
+    assert_int_equal(f.advanced_ms, 2900 - 300);
+    assert_string_equal(f.asked.data, "");
+    sweep_fixture_fini(&f);
 }
 
-/* With a real server the limit is for the whole run. */
-TEST_NO_FIXTURE(a_run_with_a_real_server_hangs_after_twenty_seconds)
+/* With a real server, the timeout applies to the entire run, regardless of progress. */
+TEST_NO_FIXTURE(real_server_run_has_total_timeout)
 {
     static const struct {
         const char *arguments;
-        struct behavior act;
+        struct behavior behavior;
         const char *ended;
     } cases[] = {
-        {"", {REAL, .takes_ms = -1, .chats_for_ms = 90000}, "100 to 20310, killed\n"},
-        {"--timeout 2s", {REAL, .takes_ms = -1}, "100 to 2210, killed\n"},
-        {"", {REAL, .takes_ms = 35000, .is_held_up = true}, "100 to 35100\n"},
-        {"", {REAL, .takes_ms = -1, .is_held_up = true}, "100 to 40410, killed\n"},
+        {"", {REDIS, .takes_ms = -1, .chats_for_ms = 90000}, "100 to 20310, killed\n"},
+        {"--timeout 2s", {REDIS, .takes_ms = -1}, "100 to 2210, killed\n"},
+        {"", {REDIS, .takes_ms = 35000, .is_held_up = true}, "100 to 35100\n"},
+        {"", {REDIS, .takes_ms = -1, .is_held_up = true}, "100 to 40410, killed\n"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct behavior acts[] = {cases[i].act, {REAL}};
-        struct sweep_fixture world = {0};
+        struct behavior script[] = {cases[i].behavior, {REDIS}};
+        struct sweep_fixture f = {0};
         char arguments[100];
 
-        acts[0].fault = "closed";
+        script[0].fault = "closed";
         snprintf(arguments, sizeof(arguments), "--spawn x{port} --only closed,GET %s", cases[i].arguments);
-        run(&world, acts, arguments, strstr(cases[i].ended, "killed") != NULL);
-        assert_true(bytes_has_prefix(bytes_of(strstr(world.ended.data, "100 to ")), cases[i].ended));
-        assert_string_equal(world.asked.data, "");
-        sweep_fixture_fini(&world);
+        run_sweep(&f, script, arguments, strstr(cases[i].ended, "killed") != NULL);
+        assert_true(bytes_has_prefix(bytes_of(strstr(f.ended.data, "100 to ")), cases[i].ended));
+        assert_string_equal(f.asked.data, "");
+        sweep_fixture_fini(&f);
     }
 }
 
-/* ---- With a real server failures are repeated alone ---- */
+/* ---- Isolated reruns (real server only) ---- */
 
-#define CLOSED .fault = "closed", REAL, .status = FAILS, .prints = "Error: no\n"
+#define FAILING .fault = "closed", REDIS, .status = FAILS, .prints = "Error: no\n"
 
-TEST_NO_FIXTURE(a_failure_is_repeated_alone)
+TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
 {
-#define ONE "closed at SET 1"
+#define SET1 "closed at SET 1"
     static const struct {
         const char *only;
-        struct behavior acts[4];
-        const char *begun, *said;
+        struct behavior script[4];
+        const char *begun, *expected;
     } cases[] = {
-        {"closed,SET", {{CLOSED}, {REAL}}, ONE ", " ONE, "✗ failed in 1 run: Error: no\n"},
+        {"closed,SET", {{FAILING}, {REDIS}}, SET1 ", " SET1, "✗ failed in 1 run: Error: no\n"},
         {"closed,SET",
-         {{CLOSED, .from = 1, .to = 1}, {REAL}},
-         ONE ", " ONE ", " ONE ", " ONE ", " ONE,
+         {{FAILING, .from = 1, .to = 1}, {REDIS}},
+         SET1 ", " SET1 ", " SET1 ", " SET1 ", " SET1,
          ": 0 passed, 0 failed, 1 flaky\n"},
         {"closed,SET",
-         {{CLOSED, .from = 1, .to = 1}, {CLOSED, .from = 5, .to = 5}, {REAL}},
-         ONE ", " ONE ", " ONE ", " ONE ", " ONE,
+         {{FAILING, .from = 1, .to = 1}, {FAILING, .from = 5, .to = 5}, {REDIS}},
+         SET1 ", " SET1 ", " SET1 ", " SET1 ", " SET1,
          "✗ race in 1 run: Error: no; in isolation, it passed 3 times with this fault and then failed "
          "again\n"},
         {"closed,SET",
-         {{CLOSED, .from = 1, .to = 1}, {CLOSED, .from = 3, .to = 3}, {REAL}},
-         ONE ", " ONE ", " ONE,
+         {{FAILING, .from = 1, .to = 1}, {FAILING, .from = 3, .to = 3}, {REDIS}},
+         SET1 ", " SET1 ", " SET1,
          "✗ race in 1 run: Error: no; in isolation, it passed 1 time with this fault and then failed "
          "again\n"},
         {"closed,SET",
-         {{CLOSED, .from = 1, .to = 1}, {CLOSED, .takes_ms = -1}, {REAL}},
-         ONE ", " ONE,
+         {{FAILING, .from = 1, .to = 1}, {FAILING, .takes_ms = -1}, {REDIS}},
+         SET1 ", " SET1,
          "\nclosed   1 hung\n"},
-        /* Of two failures that look alike, one is enough, unless it passes then. */
-        {"closed", {{CLOSED}, {REAL}}, ONE ", closed at GET 1, " ONE, "✗ failed in 2 runs: Error: no\n"},
+        /* Only one failure per group is rerun. If that rerun passes, the next failure is also rerun. */
+        {"closed", {{FAILING}, {REDIS}}, SET1 ", closed at GET 1, " SET1, "✗ failed in 2 runs: Error: no\n"},
         {"closed",
-         {{CLOSED, .from = 1, .to = 1}, {REAL}},
-         ONE ", closed at GET 1, " ONE ", " ONE ", " ONE ", " ONE
-             ", closed at GET 1, closed at GET 1, closed at GET 1, closed at GET 1",
+         {{FAILING, .from = 1, .to = 1}, {REDIS}},
+         SET1 ", closed at GET 1, " SET1 ", " SET1 ", " SET1 ", " SET1
+              ", closed at GET 1, closed at GET 1, closed at GET 1, closed at GET 1",
          ": 0 passed, 0 failed, 2 flaky\n"},
         {"closed",
-         {{.fault = ONE, REAL, .status = FAILS}, {.fault = "closed", REAL, .status = 2 * FAILS}, {REAL}},
-         ONE ", closed at GET 1, " ONE ", closed at GET 1",
+         {{.fault = SET1, REDIS, .status = FAILS}, {.fault = "closed", REDIS, .status = 2 * FAILS}, {REDIS}},
+         SET1 ", closed at GET 1, " SET1 ", closed at GET 1",
          ": 0 passed, 2 failed\n"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture world = {0};
+        struct sweep_fixture f = {0};
         char arguments[100];
 
         snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
-        run(&world, cases[i].acts, arguments, strstr(cases[i].said, "flaky") == NULL);
-        assert_string_equal(world.begun.data + strlen("-, -, "), cases[i].begun);
-        assert_has(&world.output, cases[i].said);
-        sweep_fixture_fini(&world);
+        run_sweep(&f, cases[i].script, arguments, strstr(cases[i].expected, "flaky") == NULL);
+        assert_string_equal(f.begun.data + strlen("-, -, "), cases[i].begun);
+        assert_contains(&f.output, cases[i].expected);
+        sweep_fixture_fini(&f);
     }
-#undef ONE
+#undef SET1
 }
 
-/* The second SET was left out, as the test seemed to wait for ever at the first. */
-TEST_NO_FIXTURE(what_was_left_out_because_of_chance_is_run)
+/* The trials for the second SET are skipped after the first hangs, but must run if that hang was flaky. */
+TEST_NO_FIXTURE(skipped_trials_run_after_flaky_hang)
 {
-    static const struct behavior acts[] = {
+    static const struct behavior script[] = {
         {.fault = "hang at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
         {.fault = "reply-late at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
         {.sends = "1:SET 1:SET"}};
-    struct sweep_fixture world = {0};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
-    assert_ends(&world.ended, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
-    assert_has(&world.output, "hang         1 flaky\nreply-late   1 flaky\n");
-    assert_has(&world.output, ": 2 passed, 0 failed, 2 flaky\n");
-    sweep_fixture_fini(&world);
+    run_sweep(&f, script, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
+    assert_ends_with(&f.ended, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
+    assert_contains(&f.output, "hang         1 flaky\nreply-late   1 flaky\n");
+    assert_contains(&f.output, ": 2 passed, 0 failed, 2 flaky\n");
+    sweep_fixture_fini(&f);
 }
 
-/* On a busy machine the test may have ended before the next worker was there. */
-TEST_NO_FIXTURE(a_worker_that_nobody_starts_again_is_no_failure)
+/* On a busy machine, the test may exit before the replacement worker starts. */
+TEST_NO_FIXTURE(unreplaced_worker_is_not_counted_as_failure)
 {
-#define ALONE  .fault = "worker-killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
-#define BEFORE .fault = "worker-killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
-#define BESIDE .fault = "worker-killed", .sends = "1:SET 2:GET/1 3:GET/1"
+#define NO_REPLACEMENT .fault = "worker-killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
+#define EARLIER_WORKER .fault = "worker-killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
+#define REPLACED       .fault = "worker-killed", .sends = "1:SET 2:GET/1 3:GET/1"
     static const struct {
-        struct behavior acts[3];
+        struct behavior script[3];
         const char *cell;
-        int code;
+        int status;
     } cases[] = {
-        {{{ALONE}, {.sends = "1:SET 2:GET/1"}}, "1 not restarted", 0},
-        {{{BEFORE}, {.sends = "1:SET 2:GET/1"}}, "1 not restarted", 0},
-        {{{ALONE, .from = 1, .to = 1}, {BESIDE}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
-        {{{BESIDE, .status = FAILS}, {.sends = "1:SET 2:GET/1"}}, "1 failed", 1},
+        {{{NO_REPLACEMENT}, {.sends = "1:SET 2:GET/1"}}, "1 not restarted", 0},
+        {{{EARLIER_WORKER}, {.sends = "1:SET 2:GET/1"}}, "1 not restarted", 0},
+        {{{NO_REPLACEMENT, .from = 1, .to = 1}, {REPLACED}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
+        {{{REPLACED, .status = FAILS}, {.sends = "1:SET 2:GET/1"}}, "1 failed", 1},
         {{{.fault = "worker-killed", .sends = "1:SET 2:GET/1"}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture world = {0};
+        struct sweep_fixture f = {0};
         char expected[100];
 
-        run(&world, cases[i].acts, "--spawn x{port} --only worker-killed", cases[i].code);
-        snprintf(expected, sizeof(expected), "         GET\nkilled   %s\n", cases[i].cell);
-        assert_has(&world.output, expected);
-        sweep_fixture_fini(&world);
+        run_sweep(&f, cases[i].script, "--spawn x{port} --only worker-killed", cases[i].status);
+        snprintf(expected, sizeof(expected), "                GET\nworker-killed   %s\n", cases[i].cell);
+        assert_contains(&f.output, expected);
+        sweep_fixture_fini(&f);
     }
-#undef ALONE
-#undef BEFORE
-#undef BESIDE
+#undef NO_REPLACEMENT
+#undef EARLIER_WORKER
+#undef REPLACED
 }
 
 /* A fixture cannot distinguish the test command from its workers. */
 TEST_NO_FIXTURE(kill_regression_test_requires_worker_only_command)
 {
-    static const struct behavior acts[] = {
+    static const struct behavior script[] = {
         {.fault = "worker-killed", .sends = "1:SET 2:SET/1 2:GET/1 3:GET/1", .status = FAILS},
         {.sends = "1:SET 2:SET/1 2:GET/1"}};
-    struct sweep_fixture world = {0};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--spawn x{port} --only worker-killed,GET", 1);
-    assert_has(&world.output, "def test_killed_at_get_1");
-    run(&world, acts, "--spawn x{port} --only worker-killed,SET", 1);
-    assert_null(strstr(world.output.data, "def test_"));
-    sweep_fixture_fini(&world);
+    run_sweep(&f, script, "--spawn x{port} --only worker-killed,GET", 1);
+    assert_contains(&f.output, "def test_worker_killed_at_get_1");
+    run_sweep(&f, script, "--spawn x{port} --only worker-killed,SET", 1);
+    assert_null(strstr(f.output.data, "def test_"));
+    sweep_fixture_fini(&f);
 }
 
-TEST_NO_FIXTURE(one_of_the_runs_without_another_worker_is_repeated)
+TEST_NO_FIXTURE(only_one_unreplaced_worker_trial_is_rerun)
 {
-    static const struct behavior acts[] = {
+    static const struct behavior script[] = {
         {.fault = "worker-killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},
         {.sends = "1:SET 2:GET/1 2:TTL/1"}};
-    struct sweep_fixture world = {0};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--jobs 1 --spawn x{port} --only worker-killed", 0);
-    assert_string_equal(world.begun.data,
+    run_sweep(&f, script, "--jobs 1 --spawn x{port} --only worker-killed", 0);
+    assert_string_equal(f.begun.data,
                         "-, -, worker-killed at GET 1, worker-killed at TTL 1, worker-killed at GET 1");
-    assert_ends(&world.output, ": 0 passed, 0 failed, 2 not restarted\n");
-    sweep_fixture_fini(&world);
+    assert_ends_with(&f.output, ": 0 passed, 0 failed, 2 not restarted\n");
+    sweep_fixture_fini(&f);
 }
 
 /* ---- Signals ---- */
 
-/* The report has what the sweep has found so far. */
-TEST_NO_FIXTURE(a_signal_ends_the_sweep_with_a_report)
+/* The report must include the results collected before the signal arrived. */
+TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
 {
-    static const struct behavior acts[] = {{.fault = "closed", REAL, .status = FAILS, .takes_ms = 10},
-                                           {REAL}};
-    static const struct behavior fails[] = {{REAL, .status = FAILS}};
-    static const struct behavior passes[] = {{REAL}},
+    static const struct behavior script[] = {{.fault = "closed", REDIS, .status = FAILS, .takes_ms = 10},
+                                             {REDIS}};
+    static const struct behavior fails[] = {{REDIS, .status = FAILS}};
+    static const struct behavior passes[] = {{REDIS}},
                                  hangs[] = {
                                      {.fault = "hang at SET 1", .sends = "1:SET 1:SET", .takes_ms = -1},
                                      {.sends = "1:SET 1:SET"}};
     static const struct {
-        const struct behavior *acts;
+        const struct behavior *script;
         int64_t stop_ms;
         const char *arguments;
-        int code;
-        const char *said;
+        int status;
+        const char *expected;
     } cases[] = {
-        {acts, 30, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
-        {acts, 95, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
+        {script, 30, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
+        {script, 95, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
         {fails, 45, "--only closed", 2, "scn: ./test failed with no fault injected: exit status 1\n"},
-        {acts, 70, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
-        {acts, 130, "--jobs 2 --only closed,reply-lost", 1, ": 0 passed, 2 failed, 2 cancelled\n"},
+        {script, 70, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
+        {script, 130, "--jobs 2 --only closed,reply-lost", 1, ": 0 passed, 2 failed, 2 cancelled\n"},
         {passes, 120, "--jobs 2 --only closed,reply-lost,SET", 0, ": 0 passed, 0 failed, 2 cancelled\n"},
-        /* While a failure is repeated. */
-        {acts, 165, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1,
+        /* The signal arrives while a failure is being rerun. */
+        {script, 165, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1,
          ": 2 passed, 2 failed\nThe sweep was stopped before all failures were rerun in isolation, so some "
          "may be caused by machine load.\n"},
-        /* After the last was repeated. */
-        {acts, 185, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1, ": 2 passed, 2 failed\n"},
-        /* What was left out for another reason is no news. */
+        /* The signal arrives after the last rerun has finished. */
+        {script, 185, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1, ": 2 passed, 2 failed\n"},
+        /* A trial that was already skipped because of a hang is not counted as cancelled. */
         {hangs, 20400, "--spawn x{port} --only hang", 1,
          ": 0 passed, 0 failed, 1 hung\nThe sweep was stopped before all failures were rerun in isolation, "
          "so some may be caused by machine load.\n"
@@ -563,22 +567,22 @@ TEST_NO_FIXTURE(a_signal_ends_the_sweep_with_a_report)
     static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture world = {.stop_ms = cases[i].stop_ms, .signal = signals[i % ARRAY_LEN(signals)]};
+        struct sweep_fixture f = {.stop_ms = cases[i].stop_ms, .signal = signals[i % ARRAY_LEN(signals)]};
 
-        run(&world, cases[i].acts, cases[i].arguments, cases[i].code);
-        if (cases[i].code == 2)
-            assert_string_equal(world.errors.data, cases[i].said);
+        run_sweep(&f, cases[i].script, cases[i].arguments, cases[i].status);
+        if (cases[i].status == 2)
+            assert_string_equal(f.errors.data, cases[i].expected);
         else
-            assert_ends(&world.output, cases[i].said);
-        assert_true(world.was_stopped);
-        sweep_fixture_fini(&world);
+            assert_ends_with(&f.output, cases[i].expected);
+        assert_true(f.was_stopped);
+        sweep_fixture_fini(&f);
     }
 }
 
-/* What is likely to lose a job comes first, and failures are repeated in time. */
-TEST_NO_FIXTURE(a_budget_is_spent_on_losses_first)
+/* With --budget, faults that are likely to lose a job run first, and reruns start before time runs out. */
+TEST_NO_FIXTURE(budget_prioritizes_likely_job_losses)
 {
-    static const struct behavior acts[] = {{.fault = "reply-lost", REAL, .status = FAILS}, {REAL}};
+    static const struct behavior script[] = {{.fault = "reply-lost", REDIS, .status = FAILS}, {REDIS}};
     static const struct {
         const char *budget, *begun, *totals;
     } cases[] = {
@@ -591,103 +595,103 @@ TEST_NO_FIXTURE(a_budget_is_spent_on_losses_first)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture world = {0};
+        struct sweep_fixture f = {0};
         char arguments[100];
 
         snprintf(arguments, sizeof(arguments),
                  "--jobs 1 --spawn x{port} --only closed,reply-lost --budget %s", cases[i].budget);
-        run(&world, acts, arguments, 1);
-        assert_string_equal(world.begun.data + strlen("-, -, "), cases[i].begun);
-        assert_has(&world.output, cases[i].totals);
-        sweep_fixture_fini(&world);
+        run_sweep(&f, script, arguments, 1);
+        assert_string_equal(f.begun.data + strlen("-, -, "), cases[i].begun);
+        assert_contains(&f.output, cases[i].totals);
+        sweep_fixture_fini(&f);
     }
 }
 
-/* What proves to be chance is taken back. */
-TEST_NO_FIXTURE(each_new_kind_of_failure_is_printed_when_it_is_found)
+/* A failure that turns out to be flaky is printed a second time with the corrected result. */
+TEST_NO_FIXTURE(new_failure_groups_are_printed_immediately)
 {
-    static const struct behavior acts[] = {
-        {.fault = "closed", REAL, .status = FAILS, .prints = "Error: no\n"},
-        {.fault = "reply-lost at SET", .from = 1, .to = 1, REAL, .status = FAILS},
-        {REAL}};
-    struct sweep_fixture world = {0};
+    static const struct behavior script[] = {
+        {.fault = "closed", REDIS, .status = FAILS, .prints = "Error: no\n"},
+        {.fault = "reply-lost at SET", .from = 1, .to = 1, REDIS, .status = FAILS},
+        {REDIS}};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--jobs 1 --spawn x{port} --only closed,reply-lost", 1);
-    assert_true(bytes_has_prefix(buffer_bytes(&world.output), "✗ reply-lost at SET 1: failed: exit status 1\n"
-                                                              "✗ closed at SET 1: failed: Error: no\n"
-                                                              "~ reply-lost at SET 1: flaky\n\n"));
-    sweep_fixture_fini(&world);
+    run_sweep(&f, script, "--jobs 1 --spawn x{port} --only closed,reply-lost", 1);
+    assert_true(bytes_has_prefix(buffer_bytes(&f.output), "✗ reply-lost at SET 1: failed: exit status 1\n"
+                                                          "✗ closed at SET 1: failed: Error: no\n"
+                                                          "~ reply-lost at SET 1: flaky\n\n"));
+    sweep_fixture_fini(&f);
 }
 
-/* ioredis repeats a refused command at once. */
-TEST_NO_FIXTURE(a_run_that_computes_without_end_is_not_waited_for)
+/* This models ioredis, which retries a rejected command in a tight loop. */
+TEST_NO_FIXTURE(busy_looping_run_is_killed_early)
 {
-    static const struct behavior acts[] = {{.fault = "closed", REAL, .takes_ms = -1, .is_computing = true},
-                                           {REAL}};
-    struct sweep_fixture world = {0};
+    static const struct behavior script[] = {{.fault = "closed", REDIS, .takes_ms = -1, .is_computing = true},
+                                             {REDIS}};
+    struct sweep_fixture f = {0};
 
-    run(&world, acts, "--jobs 1 --spawn x{port} --only closed,GET", 1);
-    assert_has(
-        &world.output,
+    run_sweep(&f, script, "--jobs 1 --spawn x{port} --only closed,GET", 1);
+    assert_contains(
+        &f.output,
         "✗ closed at GET 1: hung: still busy after 5.110 s, doing far more work than the baseline run\n");
-    sweep_fixture_fini(&world);
+    sweep_fixture_fini(&f);
 }
 
-TEST_NO_FIXTURE(a_signal_that_nohup_ignores_does_not_end_the_sweep)
+TEST_NO_FIXTURE(ignored_sighup_does_not_stop_sweep)
 {
-    static const struct behavior act = {REAL};
-    struct sweep_fixture world = {.stop_ms = 120, .signal = SIGHUP, .is_ignored = true};
+    static const struct behavior behavior = {REDIS};
+    struct sweep_fixture f = {.stop_ms = 120, .signal = SIGHUP, .is_ignored = true};
 
-    run(&world, &act, "--jobs 1 --only closed", 0);
-    assert_ends(&world.output, ": 2 passed, 0 failed\n");
-    sweep_fixture_fini(&world);
+    run_sweep(&f, &behavior, "--jobs 1 --only closed", 0);
+    assert_ends_with(&f.output, ": 2 passed, 0 failed\n");
+    sweep_fixture_fini(&f);
 }
 
-/* ---- What came of a run ---- */
+/* ---- Trial results ---- */
 
-TEST_NO_FIXTURE(the_result_says_what_was_wrong)
+TEST_NO_FIXTURE(report_describes_failure)
 {
 #define AFTER(title, what) "\n    " title "\n\n    Jobs after " title ":\n        " what "\n"
     static const struct {
         const char *arguments;
-        struct behavior usual, act;
-        int code;
-        const char *said;
+        struct behavior baseline, behavior;
+        int status;
+        const char *expected;
     } cases[] = {
         {"--only closed,ADDJOB",
-         {SHOP},
+         {DISQUE},
          {.sends = "1:ADDJOB", .prints = "tea is late\n"},
          1,
          "\n    Test output after closed at ADDJOB 1:\n        tea is late\n"},
-        {"--only closed,ADDJOB", {SHOP}, {SHOP, .is_missed = true}, 0, "\nclosed   1 missed\n"},
+        {"--only closed,ADDJOB", {DISQUE}, {DISQUE, .is_missed = true}, 0, "\nclosed   1 missed\n"},
         {"--only closed,ADDJOB",
-         {SHOP},
+         {DISQUE},
          {.sends = "1:ADDJOB", .is_missed = true},
          1,
          "\n✗ lost in 1 run: jobs added to queue a: 0 instead of 1\n"},
         {"--only closed,ADDJOB",
-         {SHOP},
+         {DISQUE},
          {.sends = "1:ADDJOB", .status = FAILS, .why = "note A.1: oh"},
          1,
          "\n✗ failed in 1 run: exit status 1" AFTER(
              "closed at ADDJOB 1", "jobs added to queue a: 0 instead of 1\n        A.1: oh")},
         {"--only closed,ADDJOB",
-         {SHOP},
-         {SHOP, .status = FAILS, .prints = "begin\nno tea\n"},
+         {DISQUE},
+         {DISQUE, .status = FAILS, .prints = "begin\nno tea\n"},
          1,
          "\n✗ failed in 1 run: no tea\n    closed at ADDJOB 1\n\n    Test output after closed at ADDJOB 1:\n"
          "        begin\n        no tea\n"},
         {"--only closed,ADDJOB",
-         {SHOP, .prints = "begin\n"},
-         {SHOP, .status = FAILS, .prints = "begin\nno tea\n"},
+         {DISQUE, .prints = "begin\n"},
+         {DISQUE, .status = FAILS, .prints = "begin\nno tea\n"},
          1,
          " closed at ADDJOB 1:\n        no tea\n"},
         {"--only all-refused",
-         {SHOP},
-         {SHOP, .status = FAILS},
+         {DISQUE},
+         {DISQUE, .status = FAILS},
          1,
          "    scn sweep --fault 'refuse A B for 1300ms' -- ./test\n"},
-        /* Of a real server, only what the client that was hit has said is shown. */
+        /* With a real server, the transcript shows only the client that triggered the fault. */
         {"--only closed,SET",
          {.sends = "2:PING 1:SET 2:PING"},
          {.sends = "2:PING 1:SET 2:PING", .status = FAILS},
@@ -698,20 +702,24 @@ TEST_NO_FIXTURE(the_result_says_what_was_wrong)
          {.sends = "2:PING 1:SET 2:PING", .status = FAILS},
          1,
          "of closed at SET 1:\n        # Hit by fault any on SET : close\n        A.1> SET\n          _\n\n"},
-        /* Nobody sees whom a node has refused, but somebody must have come. */
-        {"--only refused", {SHOP}, {SHOP}, 0, "\nrefused   ok\n"},
-        {"--only refused", {SHOP}, {.sends = "", .jobs = "a"}, 0, "\nrefused   1 missed\n"},
-        {"--spawn x{port} --only refused", {REAL}, {REAL, .status = FAILS}, 1, "\nrefused   1 failed\n"},
-        /* What fails before the fault strikes is not because of it. */
+        /* Refused connections are not logged, so any request counts as triggering the fault. */
+        {"--only refused", {DISQUE}, {DISQUE}, 0, "\nrefused   ok\n"},
+        {"--only refused", {DISQUE}, {.sends = "", .jobs = "a"}, 0, "\nrefused   1 missed\n"},
+        {"--spawn x{port} --only refused", {REDIS}, {REDIS, .status = FAILS}, 1, "\nrefused   1 failed\n"},
+        /* With a real server, a failure that occurs before the fault triggers is reported as missed. */
         {"--spawn x{port} --only closed,SET",
-         {REAL},
-         {REAL, .status = FAILS, .is_missed = true},
+         {REDIS},
+         {REDIS, .status = FAILS, .is_missed = true},
          0,
          "\nclosed   1 missed\n"},
-        {"--only closed,SET", {REAL}, {REAL, .status = FAILS, .is_missed = true}, 1, "\nclosed   1 failed\n"},
-        /* Each connection begins with the same greetings, and the next worker sends the same. */
         {"--only closed,SET",
-         {REAL},
+         {REDIS},
+         {REDIS, .status = FAILS, .is_missed = true},
+         1,
+         "\nclosed   1 failed\n"},
+        /* Setup commands and requests from a replacement worker are not reported as resends. */
+        {"--only closed,SET",
+         {REDIS},
          {.sends = "1:SET 1:SET", .status = FAILS},
          1,
          "failed in 1 run: exit status 1; the same SET was resent\n"},
@@ -728,70 +736,70 @@ TEST_NO_FIXTURE(the_result_says_what_was_wrong)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct behavior acts[] = {cases[i].usual, cases[i].act};
-        struct sweep_fixture world = {0};
+        struct behavior script[] = {cases[i].baseline, cases[i].behavior};
+        struct sweep_fixture f = {0};
 
-        acts[0].fault = "";
-        run(&world, acts, cases[i].arguments, cases[i].code);
-        assert_has(&world.output, cases[i].said);
-        sweep_fixture_fini(&world);
+        script[0].fault = "";
+        run_sweep(&f, script, cases[i].arguments, cases[i].status);
+        assert_contains(&f.output, cases[i].expected);
+        sweep_fixture_fini(&f);
     }
 #undef AFTER
 }
 
-TEST_NO_FIXTURE(the_test_is_told_where_its_cluster_is)
+TEST_NO_FIXTURE(environment_describes_cluster)
 {
-    static const struct behavior act = {SHOP};
-    struct sweep_fixture world = {0};
+    static const struct behavior behavior = {DISQUE};
+    struct sweep_fixture f = {0};
 
     unsetenv("COLUMNS");
     unsetenv("REDIS_URL");
-    run(&world, &act, "--cluster 5~seed=2 --only closed,ADDJOB", 0);
+    run_sweep(&f, &behavior, "--cluster 5~seed=2 --only closed,ADDJOB", 0);
     assert_string_equal(getenv("DISQUE_NODES"), "127.0.0.1:1,127.0.0.1:2");
     assert_string_equal(getenv("DISQUE_CONTROL"), "127.0.0.1:9");
     assert_string_equal(getenv("DISQUE_CLUSTER"), "5 seed=2");
     assert_string_equal(getenv("SCN_FAULT"), "closed at ADDJOB 1");
-    assert_string_equal(getenv("COLUMNS"), "160"); /* pytest cuts errors there */
+    assert_string_equal(getenv("COLUMNS"), "160"); /* pytest truncates errors to this width */
     assert_null(getenv("REDIS_URL"));
     setenv("COLUMNS", "70", true);
-    run(&world, &act, "--spawn x{port} --only closed,ADDJOB", 0);
+    run_sweep(&f, &behavior, "--spawn x{port} --only closed,ADDJOB", 0);
     assert_string_equal(getenv("COLUMNS"), "70");
     assert_string_equal(getenv("REDIS_URL"), "redis://127.0.0.1:1");
-    sweep_fixture_fini(&world);
+    sweep_fixture_fini(&f);
 }
 
-/* ---- What it prints ---- */
+/* ---- Output and exit status ---- */
 
-static const struct behavior known_acts[] = {
-    {.fault = "closed", SHOP, .status = FAILS},
+static const struct behavior failing_script[] = {
+    {.fault = "closed", DISQUE, .status = FAILS},
     {.fault = "reply-lost", .sends = "1:ADDJOB 1:GETJOB", .jobs = "aa"},
     {.fault = "reply-truncated", .sends = "1:ADDJOB 1:GETJOB"},
-    {SHOP}};
+    {DISQUE}};
 
-/* Writes the text to the file, sweeps, and checks what is in it then. */
+/* Runs a sweep with --update on an allow file containing `before`, and expects the file to become `after`. */
 static void assert_update(const char *before, const char *arguments, const char *after)
 {
-    char path[] = "/tmp/test-sweep-XXXXXX", all[200];
+    char path[] = "/tmp/test-sweep-XXXXXX", args[200];
     struct buffer text = {0};
-    struct sweep_fixture world = {0};
+    struct sweep_fixture f = {0};
     int fd = mkstemp(path);
 
     assert_int_equal(write(fd, before, strlen(before)), strlen(before));
     close(fd);
-    snprintf(all, sizeof(all), "--update --allow-file %s %s", path, arguments);
-    run(&world, known_acts, all, 0);
+    snprintf(args, sizeof(args), "--update --allow-file %s %s", path, arguments);
+    run_sweep(&f, failing_script, args, 0);
     assert_int_equal(file_read(path, &text), 0);
-    buffer_add_text(&text, ""); /* ends it with a NUL */
+    buffer_add_text(&text, ""); /* NUL-terminate the buffer */
     assert_string_equal(text.data, after);
     unlink(path);
     buffer_fini(&text);
-    sweep_fixture_fini(&world);
+    sweep_fixture_fini(&f);
 }
 
-/* Only a whole sweep shows that an entry is not needed any more. */
-TEST_NO_FIXTURE(an_update_keeps_what_the_sweep_has_not_tried)
+/* Only a complete sweep can prove that an entry is obsolete, so a partial sweep must not remove entries. */
+TEST_NO_FIXTURE(update_keeps_untested_entries)
 {
-#define FOUND                                                                                                \
+#define NEW_ENTRIES                                                                                          \
     "failed closed at ADDJOB\nadded-twice reply-lost at ADDJOB\nlost reply-truncated at ADDJOB\n"            \
     "failed closed at GETJOB\nadded-twice reply-lost at GETJOB\nlost reply-truncated at GETJOB\n"
     assert_update("# why\nhung\nfailed closed\n", "",
@@ -799,19 +807,19 @@ TEST_NO_FIXTURE(an_update_keeps_what_the_sweep_has_not_tried)
                   "added-twice reply-lost at ADDJOB\nlost reply-truncated at ADDJOB\nadded-twice reply-lost "
                   "at GETJOB\nlost "
                   "reply-truncated at GETJOB\n");
-    assert_update("", "", FOUND);
+    assert_update("", "", NEW_ENTRIES);
     assert_update("hung\n", "--allow failed,added-twice,lost", "");
-    assert_update("hung\n", "--quick", "hung\n" FOUND);
+    assert_update("hung\n", "--quick", "hung\n" NEW_ENTRIES);
     assert_update("hung\n", "--only closed", "hung\nfailed closed at ADDJOB\nfailed closed at GETJOB\n");
-#undef FOUND
+#undef NEW_ENTRIES
 }
 
-/* The status is 2 if an option is wrong, or a file cannot be written. */
-TEST_NO_FIXTURE(the_exit_status_tells_whether_something_new_has_failed)
+/* The exit status is 1 for new failures, and 2 for an invalid option or a file I/O error. */
+TEST_NO_FIXTURE(exit_status_reflects_new_failures)
 {
     static const struct {
         const char *arguments;
-        int code;
+        int status;
         const char *errors;
     } cases[] = {
         {"--only closed", 1, ""},
@@ -833,55 +841,54 @@ TEST_NO_FIXTURE(the_exit_status_tells_whether_something_new_has_failed)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture world = {0};
+        struct sweep_fixture f = {0};
 
-        run(&world, known_acts, cases[i].arguments, cases[i].code);
-        assert_string_equal(world.errors.data, cases[i].errors);
-        sweep_fixture_fini(&world);
+        run_sweep(&f, failing_script, cases[i].arguments, cases[i].status);
+        assert_string_equal(f.errors.data, cases[i].errors);
+        sweep_fixture_fini(&f);
     }
 }
 
-/* Sweeps with JUnit's format, and checks the summary in Markdown, which has the usual report too. */
-static void sweep_for_junit(struct sweep_fixture *world, const struct behavior *acts, const char *arguments,
+/* Runs a sweep with JUnit output and checks that the Markdown summary contains the plain-text report. */
+static void run_junit_sweep(struct sweep_fixture *f, const struct behavior *script, const char *arguments,
                             const char *title)
 {
-    char path[] = "/tmp/test-sweep-XXXXXX", all[200];
+    char path[] = "/tmp/test-sweep-XXXXXX", args[200];
     struct buffer summary = {0}, expected = {0};
 
     close(mkstemp(path));
-    snprintf(all, sizeof(all), "--format junit --summary %s %s", path, arguments);
-    run(world, acts, all, 1);
+    snprintf(args, sizeof(args), "--format junit --summary %s %s", path, arguments);
+    run_sweep(f, script, args, 1);
     assert_int_equal(file_read(path, &summary), 0);
-    buffer_add_text(&summary, ""); /* ends it with a NUL */
-    buffer_printf(&expected, "### scn sweep: %s\n\n```\n%s```\n", title,
-                  strstr(world->errors.data, "\n\n") + 2);
+    buffer_add_text(&summary, ""); /* NUL-terminate the buffer */
+    buffer_printf(&expected, "### scn sweep: %s\n\n```\n%s```\n", title, strstr(f->errors.data, "\n\n") + 2);
     assert_string_equal(summary.data, expected.data);
     unlink(path);
     buffer_fini(&summary);
     buffer_fini(&expected);
 }
 
-TEST_NO_FIXTURE(junit_leaves_standard_output_to_itself)
+TEST_NO_FIXTURE(junit_format_moves_report_to_stderr)
 {
-#define SUMS "tests=\"2\" failures=\"1\" errors=\"0\" skipped=\"1\" time=\"0.310000\""
+#define ATTRS "tests=\"2\" failures=\"1\" errors=\"0\" skipped=\"1\" time=\"0.310000\""
 #define CASE(name)                                                                                           \
     "  <testcase name=\"" name " at ADDJOB\" classname=\"scn sweep\" file=\"scn sweep\" time=\"0.100000\">"
-    static const struct behavior acts[] = {
+    static const struct behavior script[] = {
         {.fault = "closed at ADDJOB 2", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
         {.fault = "reply-lost", .sends = "1:ADDJOB 1:ADDJOB", .is_missed = true},
         {.sends = "1:ADDJOB 1:ADDJOB"}};
-    struct sweep_fixture world = {0};
+    struct sweep_fixture f = {0};
 
-    sweep_for_junit(&world, known_acts, "--only closed,reply-lost --allow added-twice", "2 failures");
-    assert_has(&world.output, " tests=\"4\" failures=\"2\" errors=\"0\" skipped=\"2\" ");
-    assert_has(&world.errors, "\nclosed       1 failed  1 failed\nreply-lost   1 known   1 known\n");
-    run(&world, known_acts, "--only crash-restart,ADDJOB --format junit", 0);
-    assert_has(&world.output, " tests=\"1\" failures=\"0\" errors=\"0\" skipped=\"0\" ");
-    assert_has(&world.errors, "\ncrash   ok\n");
-    sweep_for_junit(&world, acts, "--jobs 1 --only closed,reply-lost", "1 failure");
+    run_junit_sweep(&f, failing_script, "--only closed,reply-lost --allow added-twice", "2 failures");
+    assert_contains(&f.output, " tests=\"4\" failures=\"2\" errors=\"0\" skipped=\"2\" ");
+    assert_contains(&f.errors, "\nclosed       1 failed  1 failed\nreply-lost   1 known   1 known\n");
+    run_sweep(&f, failing_script, "--only crash-restart,ADDJOB --format junit", 0);
+    assert_contains(&f.output, " tests=\"1\" failures=\"0\" errors=\"0\" skipped=\"0\" ");
+    assert_contains(&f.errors, "\ncrash-restart   ok\n");
+    run_junit_sweep(&f, script, "--jobs 1 --only closed,reply-lost", "1 failure");
     assert_string_equal(
-        world.output.data,
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites " SUMS ">\n<testsuite name=\"scn\" " SUMS
+        f.output.data,
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites " ATTRS ">\n<testsuite name=\"scn\" " ATTRS
         ">\n" CASE("closed") "<failure message=\"exit status 1\">exit status 1\n\n"
                              "    Transcript of closed at ADDJOB 2:\n        # Hit by fault "
                              "any on ADDJOB after 1 : close\n"
@@ -890,43 +897,48 @@ TEST_NO_FIXTURE(junit_leaves_standard_output_to_itself)
                              "./test\n</failure></testcase>\n" CASE(
                                  "reply-lost") "<skipped message=\"missed\">missed</skipped></testcase>\n"
                                                "</testsuite>\n</testsuites>\n");
-    sweep_fixture_fini(&world);
-#undef SUMS
+    sweep_fixture_fini(&f);
+#undef ATTRS
 #undef CASE
 }
 
-/* ---- A single run ---- */
+/* ---- Single runs (--fault) ---- */
 
-TEST_NO_FIXTURE(a_single_run_shows_all_that_was_said)
+TEST_NO_FIXTURE(single_run_prints_full_transcript)
 {
-#define SAID "\n# Hit by fault any on ADDJOB : close\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n"
+#define TRANSCRIPT "\n# Hit by fault any on ADDJOB : close\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n"
     static const struct {
         const char *arguments;
-        struct behavior act;
-        int code;
+        struct behavior behavior;
+        int status;
         const char *begun, *output, *asked;
     } cases[] = {
-        {"--fault fault~any~on~ADDJOB~:~close", {SHOP}, 0, "closed at ADDJOB 1", SAID "\npassed\n", ""},
         {"--fault fault~any~on~ADDJOB~:~close",
-         {SHOP, .status = FAILS, .why = "leftover D-1: A has it"},
+         {DISQUE},
+         0,
+         "closed at ADDJOB 1",
+         TRANSCRIPT "\npassed\n",
+         ""},
+        {"--fault fault~any~on~ADDJOB~:~close",
+         {DISQUE, .status = FAILS, .why = "leftover D-1: A has it"},
          1,
          "closed at ADDJOB 1",
-         SAID "job D-1 was left over: A has it\n\nfailed: exit status 1\n",
+         TRANSCRIPT "job D-1 was left over: A has it\n\nfailed: exit status 1\n",
          ""},
         {"--fault fault~any~on~ADDJOB~:~close",
          {.sends = "1:ADDJOB 1:GETJOB"},
          1,
          "closed at ADDJOB 1",
-         SAID "\nlost: jobs added to queue a: 0 instead of 1\n",
+         TRANSCRIPT "\nlost: jobs added to queue a: 0 instead of 1\n",
          ""},
         {"--fault fault~any~on~GETJOB~:~close",
-         {SHOP},
+         {DISQUE},
          0,
          "closed at GETJOB 1",
          "\nA.1> ADDJOB\n  _\n# Hit by fault any on GETJOB : close\nA.1> GETJOB\n  _\n\n\npassed\n",
          ""},
         {"--fault crash~A --save shop.scn",
-         {SHOP},
+         {DISQUE},
          0,
          "crash A",
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\npassed\n",
@@ -939,14 +951,14 @@ TEST_NO_FIXTURE(a_single_run_shows_all_that_was_said)
          "failed: exit status 1; the same ADDJOB was resent\n",
          ""},
         {"--fault crash~A --fault crash~B",
-         {SHOP},
+         {DISQUE},
          0,
          "crash A then crash B",
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\npassed\n",
          ""},
-        /* Nobody sends what it would hit. */
+        /* The test never sends the command that the fault targets. */
         {"--spawn x{port} --fault fault~any~on~QLEN~:~close",
-         {SHOP, .status = FAILS},
+         {DISQUE, .status = FAILS},
          1,
          "fault any on QLEN : close",
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\nnever triggered: fault any on QLEN : close\nmissed: exit "
@@ -955,21 +967,21 @@ TEST_NO_FIXTURE(a_single_run_shows_all_that_was_said)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct behavior acts[] = {{.fault = "", SHOP}, cases[i].act};
-        struct sweep_fixture world = {0};
+        struct behavior script[] = {{.fault = "", DISQUE}, cases[i].behavior};
+        struct sweep_fixture f = {0};
 
-        run(&world, acts, cases[i].arguments, cases[i].code);
-        assert_string_equal(world.begun.data + strlen("-, -, "), cases[i].begun);
-        assert_string_equal(world.output.data, cases[i].output);
-        assert_string_equal(world.asked.data, cases[i].asked);
-        sweep_fixture_fini(&world);
+        run_sweep(&f, script, cases[i].arguments, cases[i].status);
+        assert_string_equal(f.begun.data + strlen("-, -, "), cases[i].begun);
+        assert_string_equal(f.output.data, cases[i].output);
+        assert_string_equal(f.asked.data, cases[i].asked);
+        sweep_fixture_fini(&f);
     }
-#undef SAID
+#undef TRANSCRIPT
 }
 
-/* ---- The command line ---- */
+/* ---- Command-line options ---- */
 
-TEST_NO_FIXTURE(options_that_exclude_each_other_are_refused)
+TEST_NO_FIXTURE(rejects_invalid_option_combinations)
 {
     static const char *const cases[][2] = {
         {"--update", "--allow-file"},
@@ -982,32 +994,32 @@ TEST_NO_FIXTURE(options_that_exclude_each_other_are_refused)
         {"--save x --html /dev/null", "--fault STEP"},
         {"--only GETJOB,restart", "--only GETJOB,restart"},
     };
-    static const struct behavior act = {SHOP};
+    static const struct behavior behavior = {DISQUE};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture world = {0};
+        struct sweep_fixture f = {0};
 
-        run(&world, &act, cases[i][0], 2);
-        assert_has(&world.errors, cases[i][1]);
-        assert_string_equal(world.output.data, "");
-        sweep_fixture_fini(&world);
+        run_sweep(&f, &behavior, cases[i][0], 2);
+        assert_contains(&f.errors, cases[i][1]);
+        assert_string_equal(f.output.data, "");
+        sweep_fixture_fini(&f);
     }
 }
 
 TEST_NO_FIXTURE(unknown_only_name_lists_available_faults_and_commands)
 {
-    static const struct behavior act = {SHOP};
-    struct sweep_fixture world = {0};
+    static const struct behavior behavior = {DISQUE};
+    struct sweep_fixture f = {0};
 
-    run(&world, &act, "--only FROB", 2);
-    assert_has(&world.errors, "'FROB'");
-    assert_has(&world.errors, " partition");
-    assert_null(strstr(world.errors.data, "read-only"));
-    assert_ends(&world.errors, " ADDJOB GETJOB\n");
-    run(&world, &act, "--spawn x{port} --only FROB", 2);
-    assert_has(&world.errors, " demoted");
-    assert_null(strstr(world.errors.data, "partition"));
-    sweep_fixture_fini(&world);
+    run_sweep(&f, &behavior, "--only FROB", 2);
+    assert_contains(&f.errors, "'FROB'");
+    assert_contains(&f.errors, " partition");
+    assert_null(strstr(f.errors.data, "read-only"));
+    assert_ends_with(&f.errors, " ADDJOB GETJOB\n");
+    run_sweep(&f, &behavior, "--spawn x{port} --only FROB", 2);
+    assert_contains(&f.errors, " read-only");
+    assert_null(strstr(f.errors.data, "partition"));
+    sweep_fixture_fini(&f);
 }
 
 RUN_TESTS
