@@ -1,28 +1,28 @@
 #!/bin/bash
-# Fails unless a program like those of docs/workers adds three jobs and handles them. `scn sweep` runs this.
+# Test command for `scn sweep` that checks that a program like the examples in docs/workers adds and processes three jobs.
 # usage: add_and_work.sh COMMAND...
 set -eu
 program=("$@")
-perhaps_added=()
+unconfirmed=()
 exec {control}<>"/dev/tcp/${DISQUE_CONTROL/:/\/}"
 
-# run BODY...: lets the program add these jobs, and ends it by SIGTERM once it has printed each.
-run() {
+# run_worker BODY...: runs the program to add these jobs, and stops it with SIGTERM once it has printed every body.
+run_worker() {
     declare -A printed=()
     exec {lines}< <(exec "${program[@]}" "$DISQUE_NODES" orders "$@")
     worker=$!
     while [ "${#printed[@]}" -lt "$#" ]; do
-        read -r -u "$lines" line || { echo "the program has ended"; exit 1; }
+        read -r -u "$lines" line || { echo "the program exited before printing every job"; exit 1; }
         printed[${line#perhaps added: }]=1
-        [[ $line != perhaps* ]] || perhaps_added+=("${line#perhaps added: }")
+        [[ $line != perhaps* ]] || unconfirmed+=("${line#perhaps added: }")
     done
     kill "$worker"
     wait "$worker"
 }
 
-run tea cups spoons
-# steps LINE...: sends these steps to the control port. Each must succeed.
-steps() {
+run_worker tea cups spoons
+# run_steps STEP...: sends each step to the control port, and exits if a step fails.
+run_steps() {
     for step in "$@"; do
         printf '%s\r\n' "$step" >&"$control"
         read -r -u "$control" reply
@@ -30,9 +30,9 @@ steps() {
     done
 }
 
-# A job that was perhaps added comes within some minutes. If none comes, it was not added.
-for job in "${perhaps_added[@]}"; do
-    steps "consume others = B queue=orders" "advance 5m" "cancel others" "check delivery"
-    read -r -u "$control" found # "3 added, 3 delivered"
-    [[ $found = *" 3 delivered"* ]] || run "$job"
+# If the program could not tell whether a job was added, consume for five minutes and add the job again if it does not arrive.
+for job in "${unconfirmed[@]}"; do
+    run_steps "consume others = B queue=orders" "advance 5m" "cancel others" "check delivery"
+    read -r -u "$control" summary # for example, "3 added, 3 delivered"
+    [[ $summary = *" 3 delivered"* ]] || run_worker "$job"
 done

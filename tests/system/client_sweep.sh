@@ -1,94 +1,94 @@
 #!/bin/sh
-# `scn sweep` finds the mistakes of a client, and says so if it cannot sweep a command.
+# Tests that `scn sweep` finds client bugs and reports an error for commands that it cannot sweep.
 # usage: client_sweep.sh SCN PYTHON EXAMPLES [--quick]
 set -eu
 scn=$1
 worker=$3/worker
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
-cp tests/system/shop.py "$folder" # $shop is split into words, and the path of this tree may have a blank
-shop="$2 $folder/shop.py {nodes}"
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
+cp tests/system/shop.py "$dir" # $shop undergoes word splitting, and the source path may contain spaces
+shop="$2 $dir/shop.py {nodes}"
 
-# expect CODE PATTERN ARGUMENT ...: scn sweep must end with this code and print the pattern.
+# expect STATUS PATTERN ARG...: runs a sweep and checks that it exits with STATUS and prints a line matching PATTERN.
 expect() {
-    code=$1
+    expected_status=$1
     pattern=$2
     shift 2
-    result=0
-    "$scn" sweep "$@" >"$folder/said" 2>&1 || result=$?
-    if [ "$result" != "$code" ] || ! grep -q -e "$pattern" "$folder/said"; then
+    status=0
+    "$scn" sweep "$@" >"$dir/output" 2>&1 || status=$?
+    if [ "$status" != "$expected_status" ] || ! grep -q -e "$pattern" "$dir/output"; then
         echo "scn sweep $*"
-        echo "ended with $result, expected $code and '$pattern':"
-        cat "$folder/said"
+        echo "exited with $status; expected status $expected_status and output matching '$pattern':"
+        cat "$dir/output"
         exit 1
     fi
 }
 
-# has FILE PATTERN: a file that scn has written must have such a line.
-has() {
-    grep -q -e "$2" "$folder/$1" && return
+# assert_contains FILE PATTERN: checks that FILE in the temporary directory contains a line matching PATTERN.
+assert_contains() {
+    grep -q -e "$2" "$dir/$1" && return
     echo "expected '$2' in $1:"
-    cat "$folder/$1"
+    cat "$dir/$1"
     exit 1
 }
 
-# A good client passes. Each mistake is found, and failures that look alike are one.
-# What --quick has not tried stays known.
-echo "closed at ACKJOB" >"$folder/known"
-expect 0 "^\([1-9][0-9]*\) runs in .* \1 passed, 0 failed" --quick --allow-file "$folder/known" --update -- $shop
-has known "^closed at ACKJOB$"
+# A correct client passes, and --update keeps the entries for faults that --quick skipped.
+# Each buggy client fails, and failures with the same signature are grouped.
+echo "closed at ACKJOB" >"$dir/known"
+expect 0 "^\([1-9][0-9]*\) runs in .* \1 passed, 0 failed" --quick --allow-file "$dir/known" --update -- $shop
+assert_contains known "^closed at ACKJOB$"
 expect 1 "^✗ added twice in 6 runs: jobs added to queue orders: 4 instead of 3; the same ADDJOB was resent$" \
     --only ADDJOB,reply-lost,reply-truncated -- $shop resend
-expect 1 "^✗ added twice in 6 runs" --only ADDJOB,reply-lost,reply-truncated -- $shop hurry
-has said "^    reply-truncated at ADDJOB 1, 2, 3$"
-expect 1 "^        not handled: tea$" --only ADDJOB,leaving -- $shop ignore
+expect 1 "^✗ added twice in 6 runs" --only ADDJOB,reply-lost,reply-truncated -- $shop resend-and-exit
+assert_contains output "^    reply-truncated at ADDJOB 1, 2, 3$"
+expect 1 "^        not handled: tea$" --only ADDJOB,leaving -- $shop ignore-errors
 
-# The page has the same results, and JUnit's message says where.
+# The HTML report contains the same results, and the JUnit failure message links to the report.
 expect 1 'message="jobs added to queue orders: .* resent; see .*/report.html#reply-lost-at-ADDJOB-1"' --quick --only ADDJOB,reply-lost \
-    --format junit --html "$folder/report.html" -- sh -c "seq 2000; $shop resend; code=\$?; echo the end; exit \$code"
-has report.html '"address": "#reply-lost-at-ADDJOB-1"'
-has report.html '"printed": "[^"]*u000athe end'
-! grep -o '"printed": "1.u000a2.u000a3' "$folder/report.html" || exit 1 # of a long output it has the end
-has report.html '"sent": 3, "hit": 0, "name": "ACKJOB"'
-"$2" -c "import json, sys; json.loads(open(sys.argv[1]).read().rsplit('run-data\">', 1)[1].split('</script>')[0])" "$folder/report.html"
-[ "$(grep -c '"sent": .*"name": "ADDJOB"' "$folder/report.html")" = 1 ] || { echo "the page does not list each command once"; exit 1; }
+    --format junit --html "$dir/report.html" -- sh -c "seq 2000; $shop resend; status=\$?; echo the end; exit \$status"
+assert_contains report.html '"address": "#reply-lost-at-ADDJOB-1"'
+assert_contains report.html '"printed": "[^"]*u000athe end'
+! grep -o '"printed": "1.u000a2.u000a3' "$dir/report.html" || exit 1 # only the tail of long output is kept
+assert_contains report.html '"sent": 3, "hit": 0, "name": "ACKJOB"'
+"$2" -c "import json, sys; json.loads(open(sys.argv[1]).read().rsplit('run-data\">', 1)[1].split('</script>')[0])" "$dir/report.html"
+[ "$(grep -c '"sent": .*"name": "ADDJOB"' "$dir/report.html")" = 1 ] || { echo "the HTML report does not list each command once"; exit 1; }
 
-# A terminal shows how far the sweep is.
-"$2" -c "import pty, sys; pty.spawn(sys.argv[1:])" "$scn" sweep --jobs 1 --only ADDJOB,reply-lost -- $shop resend </dev/null >"$folder/said"
-has said "1 of 3 runs, 1 failed, [1-9][0-9]* s left"
-has said "2 of 3 runs, 2 failed, [1-9][0-9]* s left"
+# The sweep shows its progress when run in a terminal.
+"$2" -c "import pty, sys; pty.spawn(sys.argv[1:])" "$scn" sweep --jobs 1 --only ADDJOB,reply-lost -- $shop resend </dev/null >"$dir/output"
+assert_contains output "1 of 3 runs, 1 failed, [1-9][0-9]* s left"
+assert_contains output "2 of 3 runs, 2 failed, [1-9][0-9]* s left"
 
-# What the test is told. It may print lines of 160 characters, as shorter ones would lose an error, or of those that the user wants.
+# The test receives the cluster's addresses and settings. COLUMNS defaults to 160 so that test runners do not truncate errors.
 unset COLUMNS
 expect 2 "^  127.0.0.1:\([0-9]*\),127.0.0.1:\([0-9]*\) \1 \2 \(127.0.0.1:[0-9]*\) \3 2 seed=7 160$" --cluster "2 seed=7" -- \
     sh -c 'echo "$DISQUE_NODES $* $DISQUE_CONTROL $DISQUE_CLUSTER $COLUMNS"; exit 1' sh "{port}" "{port2}" "{control}"
 expect 1 "^closed at ADDJOB 1$" --fault "fault any on ADDJOB : close" -- sh -c "$shop; [ -z \"\$SCN_FAULT\" ] || { echo \"\$SCN_FAULT\"; exit 1; }"
 (export COLUMNS=70 && expect 2 "^  70$" -- sh -c 'echo "$COLUMNS"; exit 1')
 
-# Every `fault` step must trigger unless it is optional. The test sends one PING, so only one fault can.
+# Every `fault` step must trigger unless it is optional. The test sends a single PING, so only one fault can trigger.
 ping="exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'PING\r\n' >&3; read -r _ <&3"
 expect 1 "^never triggered: fault any on PING : close$" --fault "fault any on PING : close" --fault "fault any on QLEN : reset" \
     --fault "fault any : delay 1ms" --fault "fault any : delay 1ms" -- bash -c "$ping"
-[ "$(grep -c "^never triggered" "$folder/said")" = 3 ] || { cat "$folder/said"; exit 1; }
+[ "$(grep -c "^never triggered" "$dir/output")" = 3 ] || { cat "$dir/output"; exit 1; }
 expect 0 "^passed$" --fault 'fault any on QLEN optional : close' --fault 'fault any on QLEN 50% : close' \
     --fault 'fault busy = any  on ping : error "-ERR wait then retry" for 1h then crash B' -- bash -c "$ping"
 
-# Without a mockd beside scn, that in the PATH will do.
-cp "$scn" "$folder/scn"
-(PATH=${scn%/*}:$PATH && scn=$folder/scn && expect 2 "true sent no commands" -- true)
-printf '#!/bin/sh\n' >"$folder/mockd"
-chmod +x "$folder/mockd"
-(scn=$folder/scn && expect 2 "mockd failed to start" -- true)
+# If mockd is not in the same directory as scn, scn searches PATH for it.
+cp "$scn" "$dir/scn"
+(PATH=${scn%/*}:$PATH && scn=$dir/scn && expect 2 "true sent no commands" -- true)
+printf '#!/bin/sh\n' >"$dir/mockd"
+chmod +x "$dir/mockd"
+(scn=$dir/scn && expect 2 "mockd failed to start" -- true)
 expect 2 "unknown option: --frob" --frob -- $shop
 expect 2 "expected a command" --quick
-expect 2 "cannot read $folder/none" --allow-file "$folder/none" -- $shop
+expect 2 "cannot read $dir/none" --allow-file "$dir/none" -- $shop
 [ "${4-}" != --quick ] || exit 0
 
-expect 1 "^    reply-lost at ACKJOB 1, 2, 3$" --only ACKJOB,reply-lost -- $shop early
-expect 1 "^✗ lost in 3 runs: jobs added to queue orders: 2 instead of 3$" --only ADDJOB,closed -- $shop forget
-expect 1 '^        job "tea" was left over: .*queued on A.* A.4 .*(fault any on GETJOB : close). Also affected: "cups", "spoons"$' --quick --only GETJOB,closed -- $shop leave
+expect 1 "^    reply-lost at ACKJOB 1, 2, 3$" --only ACKJOB,reply-lost -- $shop ack-early
+expect 1 "^✗ lost in 3 runs: jobs added to queue orders: 2 instead of 3$" --only ADDJOB,closed -- $shop no-retry
+expect 1 '^        job "tea" was left over: .*queued on A.* A.4 .*(fault any on GETJOB : close). Also affected: "cups", "spoons"$' --quick --only GETJOB,closed -- $shop exit-on-error
 
-# Clients of Redis may send commands that Disque does not know. No fault can name these.
+# Redis clients may send commands that Disque does not support. The sweep skips them because a fault step cannot target them.
 expect 0 " passed, 0 failed" --only refused,closed,hang --timeout 2s -- "$2" -c "if True:
     import socket
     for _ in range(2):
@@ -108,14 +108,14 @@ expect 1 "^        A.1: ADDJOB needs 2 replicas, .*: lower REPLICATE to 1$" --qu
     node.sendall(b'ADDJOB q b 1000 REPLICATE 2\r\n')
     sys.exit(b'NOREPL' in node.recv(99))"
 
-# The command has the open files that scn was given.
+# The test command inherits scn's open file descriptors.
 expect 0 " 0 failed$" --quick --only GETJOB,closed -- sh -c "cat <&9 && exec $shop" 9</dev/null
 
-# The worker of the C library passes.
+# The example worker for the C client passes the sweep.
 expect 0 " 0 failed$" --quick --only connect,GETJOB -- tests/system/worker.sh "$worker"
 
-# A worker need not know SIGTERM.
-cat >"$folder/worker" <<'END'
+# A worker does not need a SIGTERM handler to pass.
+cat >"$dir/worker" <<'END'
 #!/bin/bash
 exec 3<>"/dev/tcp/${1%%:*}/$(echo "$1" | sed 's/,.*//; s/.*://')"
 while printf 'GETJOB FROM %s\r\n' "$2" >&3; do
@@ -128,47 +128,47 @@ while printf 'GETJOB FROM %s\r\n' "$2" >&3; do
     read -r _ <&3
 done
 END
-chmod +x "$folder/worker"
-expect 0 " 0 failed" --quick --only GETJOB,partition -- tests/system/worker.sh "$folder/worker"
+chmod +x "$dir/worker"
+expect 0 " 0 failed" --quick --only GETJOB,partition -- tests/system/worker.sh "$dir/worker"
 
-# This one stops for ever when its connection hangs while it works.
+# The shell worker has no read timeout, so it blocks forever when its connection hangs.
 expect 1 "^hang  *1 hung  *1 same hang$" --quick --only GETJOB,ACKJOB,hang --timeout 1500ms -- \
-    tests/system/worker.sh "$folder/worker"
+    tests/system/worker.sh "$dir/worker"
 
-# An example shows what was said, and the command that repeats it shows everything.
+# The report includes a transcript excerpt for one failure. Rerunning that fault with --save writes the full transcript.
 expect 1 "^        # Hit by fault any on ADDJOB : execute-then reset$" --only ADDJOB,reply-lost -- $shop resend
 expect 1 "^        \.\.\. [0-9]* more lines$" --quick --only ADDJOB,reply-lost -- $shop resend
-(cd "$folder" && expect 1 "^added twice: jobs added" --fault "fault any on ADDJOB after 2 : execute-then reset" \
+(cd "$dir" && expect 1 "^added twice: jobs added" --fault "fault any on ADDJOB after 2 : execute-then reset" \
     --save "my shop.scn" -- $shop resend)
-has "my shop.scn" "^# Hit by fault any on ADDJOB after 2 "
+assert_contains "my shop.scn" "^# Hit by fault any on ADDJOB after 2 "
 
-# A test with a fixture uses the cluster that has the fault.
+# A test that creates its cluster through a fixture gets the sweep's cluster, including the injected fault.
 expect 1 "^✗ added twice in 3 runs" --only ADDJOB,reply-lost -- \
     bash -c ". fixtures/shell/mockd.sh; disque new 3; $2 tests/system/shop.py \$DISQUE_NODES resend"
 
-# The test knows the fault.
+# SCN_FAULT tells the test which fault is being injected.
 expect 0 " 0 failed" --only ACKJOB,reply-lost -- \
-    sh -c "case \$SCN_FAULT in 'reply-lost at ACKJOB '[123]) exec $shop; esac; $shop early" sh
+    sh -c "case \$SCN_FAULT in 'reply-lost at ACKJOB '[123]) exec $shop; esac; $shop ack-early" sh
 
-# What is allowed or known does not fail. Another fault or another result does, wherever it was.
+# Failures that match --allow or --allow-file do not fail the sweep. A failure with a different fault, command or result still does.
 expect 0 "6 known failure" --only ADDJOB,reply-lost,reply-truncated --allow added-twice -- $shop resend
 expect 1 "twice" --only ADDJOB,reply-lost --allow 'failed,added-twice at ACKJOB' -- $shop resend
-expect 1 "lost" --only ADDJOB,closed --allow 'closed at ADDJOB' -- $shop forget
-expect 0 "3 known failure" --only ADDJOB,closed --allow 'lost closed' -- $shop forget
-echo "# why" >"$folder/known"
-# A line that is added during the sweep stays.
-expect 0 "3 known" --only ACKJOB,reply-lost --allow-file "$folder/known" --update -- \
-    sh -c "grep -q mine '$folder/known' || echo '# mine' >>'$folder/known'; $shop early"
-expect 0 "3 known" --only ADDJOB,leaving --allow-file "$folder/known" --update -- $shop ignore
-printf '# why\n# mine\nfailed reply-lost at ACKJOB\nfailed leaving at ADDJOB\n' | cmp - "$folder/known"
-expect 1 '"reply-truncated at ACKJOB".*<failure' --only ACKJOB,reply-lost,reply-truncated --allow-file "$folder/known" \
-    --summary "$folder/summary" --format junit -- $shop early
-has summary "^### scn sweep: 3 failures$"
-echo "failed at all places" >>"$folder/known"
-expect 2 "known:5: expected .*RESULT.* got 'failed at all places'" --allow-file "$folder/known" -- $shop
+expect 1 "lost" --only ADDJOB,closed --allow 'closed at ADDJOB' -- $shop no-retry
+expect 0 "3 known failure" --only ADDJOB,closed --allow 'lost closed' -- $shop no-retry
+echo "# why" >"$dir/known"
+# --update preserves lines that are added to the file while the sweep is running.
+expect 0 "3 known" --only ACKJOB,reply-lost --allow-file "$dir/known" --update -- \
+    sh -c "grep -q mine '$dir/known' || echo '# mine' >>'$dir/known'; $shop ack-early"
+expect 0 "3 known" --only ADDJOB,leaving --allow-file "$dir/known" --update -- $shop ignore-errors
+printf '# why\n# mine\nfailed reply-lost at ACKJOB\nfailed leaving at ADDJOB\n' | cmp - "$dir/known"
+expect 1 '"reply-truncated at ACKJOB".*<failure' --only ACKJOB,reply-lost,reply-truncated --allow-file "$dir/known" \
+    --summary "$dir/summary" --format junit -- $shop ack-early
+assert_contains summary "^### scn sweep: 3 failures$"
+echo "failed at all places" >>"$dir/known"
+expect 2 "known:5: expected .*RESULT.* got 'failed at all places'" --allow-file "$dir/known" -- $shop
 expect 2 "--allow:2: expected .*RESULT.* got 'thrice'" --allow added-twice,thrice -- $shop
 
-# A client that chooses nodes at random meets a refused connection too. This one does not expect it.
+# The all-refused fault also affects a client that picks a random node. This client does not handle a refused connection.
 expect 1 "^all-refused  *1 failed" --only all-refused -- \
     "$2" -c "if True:
         import random, socket
@@ -176,29 +176,29 @@ expect 1 "^all-refused  *1 failed" --only all-refused -- \
         stream.sendall(b'PING\r\n')
         stream.recv(99)"
 
-# The third run does not send the command at which the fault is.
+# The fault is reported as missed because the third run does not send the target command.
 expect 0 "^missed: .*never triggered" --only PING,closed -- \
-    bash -c "echo >>$folder/runs; [ \$(wc -l <$folder/runs) -gt 2 ] || { $ping; }"
+    bash -c "echo >>$dir/runs; [ \$(wc -l <$dir/runs) -gt 2 ] || { $ping; }"
 
-# No reply can be lost before there is one.
+# The reply-lost fault is reported as missed if the server never replies.
 expect 0 "^reply-lost  *1 missed$" --quick --only GETJOB,reply-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'GETJOB FROM orders\r\n' >&3"
 
-# A test that waits for ever is not run again for the same missing reply, and the report does not call that ok.
-# Before a run counts as hung, time passes in its cluster, even if the test always takes most of the timeout.
+# After a test hangs on a missing reply, equivalent trials are reported as skipped rather than ok. The sweep advances the
+# cluster clock before it declares a run hung, even if the test normally uses most of the timeout.
 expect 1 "^hang  *1 hung  *1 skipped$" --only PING,connect,hang,reply-late --timeout 1500ms -- \
     bash -c "sleep .8; $ping"
-has said "^    hang at PING 1$"
-has said "^          no reply$"
-has said "^        wait .* of cluster time$"
+assert_contains output "^    hang at PING 1$"
+assert_contains output "^          no reply$"
+assert_contains output "^        wait .* of cluster time$"
 
-# A test that gets no time on a busy processor is slow, not hung.
+# A test that is starved of CPU time is not reported as hung.
 timeout 10 taskset -c 0 sh -c 'while :; do :; done' &
 expect 0 "^1 run in .* 1 passed" --quick --only ADDJOB,closed --timeout 1s -- \
     sh -c "[ -n \"\$SCN_FAULT\" ] || exec $shop; exec taskset -c 0 chrt --idle 0 $shop" sh
 kill "$!" 2>/dev/null || true
 
-# How a connection broke makes no difference.
+# Failures are grouped together regardless of how the connection was lost.
 expect 1 "^✗ failed in 2 runs, for example: closed$" --only PING,closed,reply-lost -- \
     "$2" -c "if True:
         import socket, sys
@@ -206,11 +206,11 @@ expect 1 "^✗ failed in 2 runs, for example: closed$" --only PING,closed,reply-
         stream.sendall(b'PING\r\n')
         stream.recv(99) or sys.exit('closed')"
 
-# Greetings are nothing new, however many a client sends.
+# Connection setup commands do not count as progress, so an endless reconnect loop is reported as hung.
 expect 1 "^✗ hung in 1 run" --only PING,closed --timeout 1500ms -- \
     bash -c "$ping || while exec 3<>/dev/tcp/127.0.0.1/{port}; do echo HELLO >&3; read -r _ <&3; done"
 
-# What cannot be swept.
+# The sweep exits with status 2 if the command cannot be swept or --only is invalid.
 expect 2 "cannot run ./nothing: No such file" -- ./nothing
 expect 2 "true sent no commands to the Disque cluster" -- true
 expect 2 "sh failed with no fault injected: exit status 3" -- sh -c "echo oh; exit 3"
@@ -221,17 +221,17 @@ expect 2 "sleep failed with no fault injected: still running after .*must exit o
 expect 2 "--only: .*'FROB'.* reply-lost .*: ADDJOB GETJOB ACKJOB$" --only ADDJOB,FROB -- $shop
 expect 2 "no faults match --only ACKJOB,leaving" --only ACKJOB,leaving -- $shop
 
-# Nothing stays behind: a process that the command has left, or anything at all if scn is killed. `cat` ends
-# when nobody has the pipe open any more.
-mkfifo "$folder/pipe"
-cat "$folder/pipe" &
-expect 0 " 0 failed" --quick --only hang -- sh -c "sleep 1000 >$folder/pipe & exec $shop"
+# No child process survives the sweep, even if the test leaves one running or scn is killed. `cat` detects this because it
+# exits only when every writer has closed the pipe.
+mkfifo "$dir/pipe"
+cat "$dir/pipe" &
+expect 0 " 0 failed" --quick --only hang -- sh -c "sleep 1000 >$dir/pipe & exec $shop"
 wait "$!"
-# A terminal that closes sends SIGHUP to all its processes.
+# Sending SIGHUP to the whole process group simulates closing the terminal.
 for signal in KILL HUP; do
-    setsid "$scn" sweep -- sh -c "exec >$folder/pipe; echo; sleep 1000 & wait" &
-    exec 3<"$folder/pipe"
+    setsid "$scn" sweep -- sh -c "exec >$dir/pipe; echo; sleep 1000 & wait" &
+    exec 3<"$dir/pipe"
     read -r _ <&3
     if [ "$signal" = KILL ]; then kill -KILL "$!"; else kill -HUP "-$!"; fi
-    timeout 20 cat <&3 || { echo "the command still runs after SIG$signal"; exit 1; }
+    timeout 20 cat <&3 || { echo "the test command is still running after SIG$signal"; exit 1; }
 done

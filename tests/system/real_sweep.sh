@@ -1,107 +1,107 @@
 #!/bin/sh
-# `scn sweep --spawn` finds the mistakes of a client of redis-server, and leaves nothing behind.
+# Tests that `scn sweep --spawn` finds bugs in Redis clients and cleans up after itself.
 # usage: real_sweep.sh SCN PYTHON [--quick]
 set -eu
 scn=$1
 python=$2
 shop="$2 tests/system/redis_shop.py {port}"
 command -v redis-server >/dev/null || { echo "skipped: redis-server is not installed"; exit 77; }
-folder=$(mktemp -d)
-trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$folder"' EXIT
-spawn="pwd >>$folder/places; redis-server --port {port} --bind 127.0.0.1 --save ''"
+dir=$(mktemp -d)
+trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$dir"' EXIT
+spawn="pwd >>$dir/server_dirs; redis-server --port {port} --bind 127.0.0.1 --save ''"
 
-# expect CODE PATTERN ARGUMENT ...: the sweep must end with this code and print the pattern.
+# expect STATUS PATTERN ARG...: runs a sweep and checks that it exits with STATUS and prints a line matching PATTERN.
 expect() {
-    code=$1
+    expected_status=$1
     pattern=$2
     shift 2
-    result=0
-    "$scn" sweep --spawn "$spawn" "$@" >"$folder/said" 2>&1 || result=$?
-    if [ "$result" != "$code" ] || ! grep -q -e "$pattern" "$folder/said"; then
+    status=0
+    "$scn" sweep --spawn "$spawn" "$@" >"$dir/output" 2>&1 || status=$?
+    if [ "$status" != "$expected_status" ] || ! grep -q -e "$pattern" "$dir/output"; then
         echo "scn sweep --spawn '$spawn' $*"
-        echo "ended with $result, expected $code and '$pattern':"
-        cat "$folder/said"
+        echo "exited with $status; expected status $expected_status and output matching '$pattern':"
+        cat "$dir/output"
         exit 1
     fi
 }
 
-# Nothing may be left: the servers have ended, and their folders are gone.
-finish() {
-    while read -r place; do
-        [ ! -e "$place" ] || { echo "$place is left"; exit 1; }
-    done <"$folder/places"
+# Ends the test after checking that the working directory of every server was removed.
+check_cleanup_and_exit() {
+    while read -r server_dir; do
+        [ ! -e "$server_dir" ] || { echo "$server_dir was not removed"; exit 1; }
+    done <"$dir/server_dirs"
     exit 0
 }
 
-# A mistake is found, and a client without it passes. A script is called by its first line, whichever command runs it.
-expect 1 "^✗ failed in 1 run: there are 4 orders; the same RPUSH was resent$" --quick --only RPUSH,reply-lost -- $shop resend
+# A buggy client fails and a correct client passes. A Lua script is named after its first line, whether EVAL or EVALSHA runs it.
+expect 1 "^✗ failed in 1 run: expected 3 orders, found 4; the same RPUSH was resent$" --quick --only RPUSH,reply-lost -- $shop resend
 
-# The failure ends with a test that fails as well.
-sed -n "/^    import os/,/assert fault/s/^    //p" "$folder/said" >"$folder/test_kept.py"
-if "$python" -c "import pytest" 2>"$folder/log"; then
-    SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$folder/test_kept.py" >"$folder/log" || true
-    grep -q "^there are 4 orders$" "$folder/log" || { cat "$folder/said" "$folder/log"; exit 1; }
-    # Within its own command, as `pytest tests` may be, it does not begin again.
-    SCN_FAULT= SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$folder/test_kept.py"
+# The failure report ends with a regression test that reproduces the failure.
+sed -n "/^    import os/,/assert fault/s/^    //p" "$dir/output" >"$dir/test_regression.py"
+if "$python" -c "import pytest" 2>"$dir/log"; then
+    SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$dir/test_regression.py" >"$dir/log" || true
+    grep -q "^expected 3 orders, found 4$" "$dir/log" || { cat "$dir/output" "$dir/log"; exit 1; }
+    # The regression test must not start a nested sweep when the swept command (such as `pytest tests`) includes it.
+    SCN_FAULT= SCN=$scn PYTHONPATH=fixtures/pytest "$python" -m pytest -p no:cacheprovider -p pytest_mockd "$dir/test_regression.py"
 
-    # The swept suite uses the fixture itself. Its regression test passes after a fix, or asks for a new sweep if the fix
-    # replaces the command.
-    cat >"$folder/test_suite.py" <<'END'
+    # This suite uses the fixture itself. Its regression test passes once the bug is fixed, or requests a new sweep if the fix
+    # replaces the target command.
+    cat >"$dir/test_suite.py" <<'END'
 import contextlib, os
 def test_push(redis_server):
     with contextlib.suppress(*[ConnectionError] if "FIX" in os.environ else []):
         redis_server.command("A", os.environ.get("FIX", "RPUSH"), "orders", "tea")
 END
     export SCN="$scn" PYTHONPATH=fixtures/pytest PYTEST_ADDOPTS="-p no:cacheprovider -p pytest_mockd --tb=line"
-    expect 1 "def test_reply_lost_at_rpush_1" --only RPUSH,reply-lost -- "$python" -m pytest "$folder/test_suite.py"
-    sed -n "/^    import os/,/assert fault/s/^    //p" "$folder/said" >"$folder/test_kept.py"
-    FIX=RPUSH "$python" -m pytest "$folder/test_kept.py"
-    ! FIX=LPUSH "$python" -m pytest "$folder/test_kept.py" >"$folder/log" || exit 1
-    grep -q "AssertionError: .*rerun the sweep" "$folder/log" || { cat "$folder/log"; exit 1; }
+    expect 1 "def test_reply_lost_at_rpush_1" --only RPUSH,reply-lost -- "$python" -m pytest "$dir/test_suite.py"
+    sed -n "/^    import os/,/assert fault/s/^    //p" "$dir/output" >"$dir/test_regression.py"
+    FIX=RPUSH "$python" -m pytest "$dir/test_regression.py"
+    ! FIX=LPUSH "$python" -m pytest "$dir/test_regression.py" >"$dir/log" || exit 1
+    grep -q "AssertionError: .*rerun the sweep" "$dir/log" || { cat "$dir/log"; exit 1; }
 fi
 expect 0 "^reply-lost  *ok$" --quick --only adds-an-order,reply-lost -- $shop
 
-# A worker that is killed must not take its job with it. Without a supervisor nobody could have taken the job.
+# Killing a worker must not lose its job. If no other worker could have recovered the job, the result is "not restarted".
 worker="$2 tests/system/redis_worker.py {port}"
-expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,worker-killed -- $worker
+expect 1 "^✗ failed in 1 run: job was lost$" --quick --only BLPOP,worker-killed -- $worker
 expect 0 "^worker-killed  *ok$" --quick --only BLMOVE,worker-killed -- $worker safe
-expect 0 "^worker-killed  *1 not restarted$" --quick --only BLPOP,worker-killed -- $worker alone
-! grep "Not covered" "$folder/said" || exit 1 # the test itself cannot be
-expect 1 "^✗ failed in 1 run: tea is gone$" --quick --only BLPOP,worker-killed -- $worker beside
-# On a busy machine the next worker may come too late, so the run is repeated.
+expect 0 "^worker-killed  *1 not restarted$" --quick --only BLPOP,worker-killed -- $worker unsupervised
+! grep "Not covered" "$dir/output" || exit 1 # the test process itself cannot be killed, so its commands do not count
+expect 1 "^✗ failed in 1 run: job was lost$" --quick --only BLPOP,worker-killed -- $worker standby
+# A run in which no replacement worker appears is retried, because the worker may start late on a busy machine.
 expect 1 "^worker-killed  *1 failed$" --quick --only BLPOP,worker-killed -- \
-    sh -c "[ -z \"\$SCN_FAULT\" ] || [ -e $folder/late ] || { touch $folder/late; exec $worker alone; }; exec $worker"
+    sh -c "[ -z \"\$SCN_FAULT\" ] || [ -e $dir/late ] || { touch $dir/late; exec $worker unsupervised; }; exec $worker"
 
-# What the client of an INCR is told, what comes of its next request, and how many of `a` and `b` are there then. `a` was there
-# before, and is never lost. Sooner or later the server can write again.
+# For each fault, check the reply to INCR, the reply to the next request, and how many of the keys `a` and `b` exist afterward.
+# Key `a` is written before the fault and is never lost. The server must eventually accept writes again.
 faults=hang,closed,reply-lost,reply-truncated,reply-late,restart,read-only,oom,write-lost
 expect 0 " 9 passed, 0 failed$" --quick --only INCR,$faults -- "$python" -c "import os, socket, sys, time
-def ask(request, stream=None):
+def call(request, stream=None):
     try:
         stream = stream or socket.create_connection(('127.0.0.1', {port}), timeout=3)
         stream.sendall(request + b'\r\n')
         return stream.recv(99).split(b'\r\n')[0].split(b' ')[0].decode()
     except socket.timeout:
-        return 'silence'
+        return 'timeout'
     except ConnectionError:
         return ''
-def ask_again(request):
-    while (reply := ask(request)) in ('', '-OOM'):
+def call_with_retry(request):
+    while (reply := call(request)) in ('', '-OOM'):
         time.sleep(0.01)
     return reply
 first = socket.create_connection(('127.0.0.1', {port}), timeout=3)
-said = [ask(b'SET a 1', first), ask(b'INCR b', first), ask(b'SET c 1', first), ask_again(b'EXISTS a b'), ask_again(b'SET c 1')]
-expected = {'': (':1', '+OK', ':2'), 'hang': ('silence', 'silence', ':1'), 'closed': ('', '', ':1'), 'reply-lost': ('', '', ':2'),
-            'reply-truncated': (':1\r', '', ':2'), 'reply-late': ('silence', ':1', ':2'), 'restart': ('', '', ':2'),
+replies = [call(b'SET a 1', first), call(b'INCR b', first), call(b'SET c 1', first), call_with_retry(b'EXISTS a b'), call_with_retry(b'SET c 1')]
+expected = {'': (':1', '+OK', ':2'), 'hang': ('timeout', 'timeout', ':1'), 'closed': ('', '', ':1'), 'reply-lost': ('', '', ':2'),
+            'reply-truncated': (':1\r', '', ':2'), 'reply-late': ('timeout', ':1', ':2'), 'restart': ('', '', ':2'),
             'read-only': ('-READONLY', '-READONLY', ':1'), 'oom': ('-OOM', '-OOM', ':1'), 'write-lost': (':1', '', ':1')}
-if said != ['+OK', *expected[os.environ['SCN_FAULT'].split(' ')[0]], '+OK']:
-    sys.exit(str(said))"
+if replies != ['+OK', *expected[os.environ['SCN_FAULT'].split(' ')[0]], '+OK']:
+    sys.exit(str(replies))"
 
-# After the command, nobody can connect for a while. Who has connected before is still served.
+# After the target command, new connections are refused for a while, but existing connections keep working.
 expect 0 "^passed$" --fault "fault any on SET : refuse A for 1300ms" -- "$python" -c "import os, socket, sys, time
 first = socket.create_connection(('127.0.0.1', {port}), timeout=3)
 first.sendall(b'SET a 1\r\n')
-said, second, refusals = first.recv(99), None, 0
+received, second, refusals = first.recv(99), None, 0
 while second is None:
     try:
         second = socket.create_connection(('127.0.0.1', {port}), timeout=3)
@@ -110,56 +110,56 @@ while second is None:
         time.sleep(0.01)
 for stream in first, second:
     stream.sendall(b'GET a\r\n')
-    said += stream.recv(99)
-sys.exit(said != b'+OK\r\n' + 2 * b'\$1\r\n1\r\n' or (refusals > 0) != bool(os.environ['SCN_FAULT']))"
+    received += stream.recv(99)
+sys.exit(received != b'+OK\r\n' + 2 * b'\$1\r\n1\r\n' or (refusals > 0) != bool(os.environ['SCN_FAULT']))"
 
-# A fault that is shadowed by a later one, or is misspelled, fails the run.
+# The run fails if a fault never triggers, whether a later fault shadows it or its command is misspelled.
 ping="exec 3<>/dev/tcp/127.0.0.1/{port}; echo PING >&3; read -r _ <&3"
 expect 1 "^never triggered: fault any on PING : close$" --fault "fault any on PING : close" --fault "fault any always : delay 1ms" -- \
     bash -c "$ping"
 expect 1 "^never triggered: fault any on PNIG : close$" --fault "fault any on PNIG : close" -- bash -c "$ping"
 
-# A server with other data, which SAVE would overwrite.
-own=$spawn
-mkdir "$folder/data"
-spawn="redis-server --port {port} --bind 127.0.0.1 --dir $folder/data"
-expect 2 "working directory, not in $folder/data$" -- $shop
-spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG '' --appendonly yes --dir $folder/data"
-printf '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n' >"$folder/data/appendonly.aof"
+# The sweep rejects a server that requires a password or may hold existing data, which SAVE would overwrite.
+default_spawn=$spawn
+mkdir "$dir/data"
+spawn="redis-server --port {port} --bind 127.0.0.1 --dir $dir/data"
+expect 2 "working directory, not in $dir/data$" -- $shop
+spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG '' --appendonly yes --dir $dir/data"
+printf '*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n' >"$dir/data/appendonly.aof"
 expect 2 "empty.* 1$" -- $shop
 spawn="redis-server --port {port} --bind 127.0.0.1 --requirepass secret"
 expect 2 "password.*NOAUTH" -- $shop
-spawn=$own
+spawn=$default_spawn
 
-# Who ends a sweep still sees what it has found. Here the test does so, in its first run with a fault.
-code=0
+# An interrupted sweep still prints its results. The test sends SIGTERM to scn during the first run with a fault.
+status=0
 "$scn" sweep --jobs 1 --only GET,closed --spawn "$spawn" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3
-[ -z \"\$SCN_FAULT\" ] || { kill \$(cat $folder/pid); sleep 99; }" >"$folder/said" 2>&1 &
-echo $! >"$folder/pid"
-wait $! || code=$?
-[ $code = 143 ] && grep -q "^0 runs in .* 1 cancelled$" "$folder/said" || { echo "ended with $code"; cat "$folder/said"; exit 1; }
-! grep "^The sweep was stopped before all failures" "$folder/said" || exit 1 # there was none
-[ "${3-}" != --quick ] || finish
+[ -z \"\$SCN_FAULT\" ] || { kill \$(cat $dir/pid); sleep 99; }" >"$dir/output" 2>&1 &
+echo $! >"$dir/pid"
+wait $! || status=$?
+[ $status = 143 ] && grep -q "^0 runs in .* 1 cancelled$" "$dir/output" || { echo "exited with $status"; cat "$dir/output"; exit 1; }
+! grep "^The sweep was stopped before all failures" "$dir/output" || exit 1 # this sweep found no failures
+[ "${3-}" != --quick ] || check_cleanup_and_exit
 
-# Two commands of a kind are hit, unless another one is asked for. The report says what else there is.
+# --quick targets one occurrence of a command, which --occurrence selects. The report lists the injection points not covered.
 expect 1 "^Covered 1 of 2 injection points. Not covered: RPUSH 2 after RPUSH; try --quick --occurrence 2$" --quick --only RPUSH,reply-lost -- \
     $shop resend
 expect 1 "^    reply-lost at RPUSH 3$" --quick --occurrence 3 --only RPUSH,reply-lost -- $shop resend
 
-# Whoever tries again loses only what a failover forgets.
+# A client that retries passes, except when a failover loses an acknowledged write. A client without a timeout hangs.
 expect 1 " 17 passed, 2 failed$" --only connect,adds-an-order,refused,$faults -- $shop
-expect 1 "^hang  *1 hung$" --quick --only SCARD,hang --timeout 2s -- $shop wait
+expect 1 "^hang  *1 hung$" --quick --only SCARD,hang --timeout 2s -- $shop no-timeout
 
-# Reports are sent to others, so they have no passwords.
-expect 1 "> AUTH password1 password2$" --quick --only AUTH,closed --html "$folder/report.html" -- "$2" -c "if True:
+# Passwords are redacted because users share reports with other people.
+expect 1 "> AUTH password1 password2$" --quick --only AUTH,closed --html "$dir/report.html" -- "$2" -c "if True:
     import socket, sys
     stream = socket.create_connection(('127.0.0.1', {port}))
     stream.sendall(b'AUTH default ' + b'tes'.hex().encode() + b'\r\n')
     sys.exit(stream.recv(99) == b'')"
-! grep 746573 "$folder/said" "$folder/report.html" || exit 1
-grep -q "AUTH password1 password2" "$folder/report.html"
+! grep 746573 "$dir/output" "$dir/report.html" || exit 1
+grep -q "AUTH password1 password2" "$dir/report.html"
 
-# What client libraries say of themselves is left out.
+# The transcript omits CLIENT SETINFO, which client libraries send to identify themselves.
 expect 1 "A.1> SET a 1" --quick --only SET,closed -- "$2" -c "if True:
     import socket, sys
     for command in b'SET a 1', b'client setinfo LIB-NAME shop', b'PING':
@@ -170,9 +170,9 @@ expect 1 "A.1> SET a 1" --quick --only SET,closed -- "$2" -c "if True:
         else:
             stream.recv(99)
     sys.exit(is_closed)"
-! grep -i '> client setinfo' "$folder/said" || exit 1
+! grep -i '> client setinfo' "$dir/output" || exit 1
 
-# What a client sends after the command that is hit, without waiting for the reply, never takes effect.
+# Commands that are pipelined after the target command are never executed.
 expect 0 " 5 passed, 0 failed$" --quick --only INCR,hang,closed,reply-lost,reply-truncated,restart -- "$2" -c "if True:
     import os, redis, socket, sys
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=1)
@@ -192,38 +192,38 @@ expect 0 " 5 passed, 0 failed$" --quick --only INCR,hang,closed,reply-lost,reply
     expected = {'': [b'1', b'1'], 'hang': [None, None], 'closed': [None, None]}
     sys.exit(counts != expected.get(fault, [b'1', None]))"
 
-# ask RESULT FAULTS CODE: sweeps over a client without a library, in which ask() sends requests and returns so many lines.
-ask() {
-    code=0
-    [ "${1#* }" != failed ] || code=1
-    expect $code "^${2#*,}  *$1" --quick --only "$2" -- "$python" -c "import os, socket, sys
+# expect_result RESULT FILTER CODE: sweeps Python CODE with --only FILTER. In CODE, call(requests, count) returns `count` reply lines.
+expect_result() {
+    expected_status=0
+    [ "${1#* }" != failed ] || expected_status=1
+    expect $expected_status "^${2#*,}  *$1" --quick --only "$2" -- "$python" -c "import os, socket, sys
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
-def ask(requests, count):
+def call(requests, count):
     stream.sendall(requests.replace(b';', b'\r\n') + b'\r\n')
     return [lines.readline() for _ in range(count)]
 $3"
 }
 
-# The server replies to all that it did before it restarts, and to nothing else. It is still busy when it is told to.
-ask ok SET,restart "import redis
+# Before restarting, the server replies to exactly the commands that it executed, even if it is busy when the restart is requested.
+expect_result ok SET,restart "import redis
 other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'INCR a\r\nSET b 1\r\n')
 other.sendall(b'EVAL \"for i = 1, 5e7 do end return redis.call([[INCR]], [[c]])\" 0\r\n')
 try:
-    is_told = other.recv(9) == b':1\r\n'
+    got_reply = other.recv(9) == b':1\r\n'
 except OSError:
-    is_told = False
-is_done = None
-while is_done is None:
+    got_reply = False
+was_executed = None
+while was_executed is None:
     try:
-        is_done = redis.Redis(port={port}).exists('c') == 1
+        was_executed = redis.Redis(port={port}).exists('c') == 1
     except redis.ConnectionError:
         pass
-sys.exit(lines.readline() != b':1\r\n' or is_told != is_done)"
+sys.exit(lines.readline() != b':1\r\n' or got_reply != was_executed)"
 
-# A connection does not break while another one is busy, for a second.
-ask ok GET,reply-lost "import select
+# The proxy delays a disconnect by up to one second while another connection is active.
+expect_result ok GET,reply-lost "import select
 other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'GET a\r\n')
 count = 0
@@ -232,132 +232,132 @@ while not select.select([stream], [], [], 0)[0]:
     count = int(other.recv(99)[1:])
 sys.exit(bool(os.environ['SCN_FAULT']) and count < 50)"
 
-# As at a replica, EXEC fails after a command that was not queued.
-ask ok SET,read-only "said = ask(b'MULTI;SET a 1;EXEC', 3)
-sys.exit(b'READONLY' in said[1] and b'EXECABORT' not in said[2])"
+# As on a real replica, EXEC fails if a write in the transaction was rejected with READONLY.
+expect_result ok SET,read-only "replies = call(b'MULTI;SET a 1;EXEC', 3)
+sys.exit(b'READONLY' in replies[1] and b'EXECABORT' not in replies[2])"
 
-# So does EXEC after a write that was queued before. Who waits for a job is sent away.
-ask ok GET,read-only "ask(b'MULTI;RPUSH a 1', 2)
+# EXEC also fails if the write was queued before the server became read-only. Blocked clients receive an UNBLOCKED error.
+expect_result ok GET,read-only "call(b'MULTI;RPUSH a 1', 2)
 others = [socket.create_connection(('127.0.0.1', {port}), timeout=5) for _ in range(2)]
 others[0].sendall(b'PING\r\nBLPOP b 0\r\n')
 replies = others[0].makefile('rb')
 replies.readline()
 others[1].sendall(b'GET a\r\n')
 others[1].recv(99)
-said = ask(b'EXEC', 1)[0]
+reply = call(b'EXEC', 1)[0]
 if os.environ['SCN_FAULT']:
-    sys.exit(not (b'EXECABORT' in said and b'READONLY' in said and b'UNBLOCKED' in replies.read()))"
+    sys.exit(not (b'EXECABORT' in reply and b'READONLY' in reply and b'UNBLOCKED' in replies.read()))"
 
-# Some commands write only with a certain second word. The fault is missed if nothing is written.
-ask ok XGROUP,read-only "said = ask(b'XGROUP CREATE a b 0 MKSTREAM', 1)[0]
-sys.exit((b'READONLY' in said) != bool(os.environ['SCN_FAULT']))"
-ask "1 missed" GET,read-only "ask(b'GET a', 1)"
+# Some commands, such as XGROUP, write only with certain subcommands. The read-only fault is missed if the test never writes.
+expect_result ok XGROUP,read-only "reply = call(b'XGROUP CREATE a b 0 MKSTREAM', 1)[0]
+sys.exit((b'READONLY' in reply) != bool(os.environ['SCN_FAULT']))"
+expect_result "1 missed" GET,read-only "call(b'GET a', 1)"
 
-# A client that does not try again notices that it is refused, and that a reply is late.
-ask "1 failed" connect,refused "ask(b'PING', 1)"
-ask "1 failed" PING,reply-late "stream.settimeout(2)
-ask(b'PING', 1)"
+# A client that does not retry fails on a refused connection and on a late reply.
+expect_result "1 failed" connect,refused "call(b'PING', 1)"
+expect_result "1 failed" PING,reply-late "stream.settimeout(2)
+call(b'PING', 1)"
 
-# Three bytes of a reply arrive, then the connection closes.
-ask ok PING,reply-truncated "stream.sendall(b'PING\r\n')
+# The client receives the first three bytes of a truncated reply before the connection closes.
+expect_result ok PING,reply-truncated "stream.sendall(b'PING\r\n')
 sys.exit(lines.read(3) != b'+PO' or (os.environ['SCN_FAULT'] != '' and lines.read() != b''))"
 
-# A server without memory refuses what needs some, and then has it again.
-ask ok SET,oom "said = [ask(b'SET a 1', 1)[0], ask(b'CONFIG SET timeout 0', 1)[0]]
-while b'OOM' in ask(b'SET a 1', 1)[0]:
+# During the oom fault, the server rejects only commands that need memory. It later accepts them again.
+expect_result ok SET,oom "replies = [call(b'SET a 1', 1)[0], call(b'CONFIG SET timeout 0', 1)[0]]
+while b'OOM' in call(b'SET a 1', 1)[0]:
     pass
-sys.exit((b'OOM' in said[0]) != bool(os.environ['SCN_FAULT']) or b'OK' not in said[1])"
+sys.exit((b'OOM' in replies[0]) != bool(os.environ['SCN_FAULT']) or b'OK' not in replies[1])"
 
-# What the server has answered may be gone after a failover. A command that changes nothing is not hit.
-ask ok INCR,write-lost "ask(b'INCR a', 1)
+# A failover can lose an acknowledged write. The write-lost fault does not trigger on a command that changes no data.
+expect_result ok INCR,write-lost "call(b'INCR a', 1)
 try:
-    ask(b'PING', 1)
+    call(b'PING', 1)
 except OSError:
     pass
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
-sys.exit(ask(b'INCR a', 1) != [b':1\r\n' if os.environ['SCN_FAULT'] else b':2\r\n'])"
-ask "1 missed" SREM,write-lost "ask(b'SREM a b', 1)"
+sys.exit(call(b'INCR a', 1) != [b':1\r\n' if os.environ['SCN_FAULT'] else b':2\r\n'])"
+expect_result "1 missed" SREM,write-lost "call(b'SREM a b', 1)"
 expect 2 "no faults match --only GET,write-lost$" --quick --only GET,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3"
-own=$spawn
+default_spawn=$spawn
 spawn="redis-server --port {port} --bind 127.0.0.1 --appendonly yes"
 expect 0 "^Skipped write-lost because with .--appendonly yes." --quick --only INCR,closed,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3; true"
-spawn=$own
+spawn=$default_spawn
 
-# What fails before the fault strikes is not because of it.
+# A failure that occurs before the fault triggers is not attributed to the fault.
 expect 0 "^closed  *1 missed$" --quick --only INCR,closed -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo PING >&3; read -r _ <&3
 [ -z \"\$SCN_FAULT\" ] || exit 1; echo INCR a >&3; read -r _ <&3"
 
-# With --jobs 1 there is no run beside another one, even while that only waits.
+# With --jobs 1, runs never overlap, even while one of them is idle.
 expect 0 " 2 passed, 0 failed$" --jobs 1 --quick --only GET,hang,reply-late -- "$python" -c "import os, socket
-os.mkdir('$folder/alone')
+os.mkdir('$dir/lock')
 try:
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=3)
     stream.sendall(b'GET a\r\n')
     stream.recv(9)
 except OSError:
     pass
-os.rmdir('$folder/alone')"
+os.rmdir('$dir/lock')"
 
-# A test that fails every other time is a race in the program, not chance.
+# A test that fails on every other run, even in isolation, is reported as a race rather than as flaky.
 expect 1 "^closed  *1 race$" --quick --only INCR,closed -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
 [ -n \"\$SCN_FAULT\" ] || exit 0
-echo x >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
+echo x >>$dir/runs; exit \$((\$(wc -l <$dir/runs) % 2))"
 
-# Of two failures that look alike, the second is repeated too if the first passes then.
+# If two failures have the same signature and the first passes when rerun, the second is rerun as well.
 expect 0 " 0 passed, 0 failed, 2 flaky$" --quick --only INCR,closed,reply-truncated -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3
-fault=\${SCN_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $folder/\$fault ] || { touch $folder/\$fault; exit 1; }"
+fault=\${SCN_FAULT%% *}; [ -z \"\$fault\" ] || [ -e $dir/\$fault ] || { touch $dir/\$fault; exit 1; }"
 
-# Once it is known, it stays so, also if the test fails each time.
-rm "$folder/runs"
-expect 0 "1 known failure" --quick --only INCR,closed --allow-file "$folder/known" --update -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
+# A race that is recorded in the --allow-file file remains a known failure even if the test later fails on every run.
+rm "$dir/runs"
+expect 0 "1 known failure" --quick --only INCR,closed --allow-file "$dir/known" --update -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
 echo INCR a >&3; read -r _ <&3; [ -n \"\$SCN_FAULT\" ] || exit 0
-echo >>$folder/runs; exit \$((\$(wc -l <$folder/runs) % 2))"
-expect 0 "1 known failure" --quick --only INCR,closed --allow-file "$folder/known" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
+echo >>$dir/runs; exit \$((\$(wc -l <$dir/runs) % 2))"
+expect 0 "1 known failure" --quick --only INCR,closed --allow-file "$dir/known" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}
 echo INCR a >&3; read -r _ <&3; [ -z \"\$SCN_FAULT\" ]"
 
-# That is said too if the signal comes while failures are repeated, here in the second run with a fault.
-code=0
+# The report warns if the sweep is interrupted while rerunning failures. The test sends SIGTERM during the second run with a fault.
+status=0
 "$scn" sweep --only GET,closed --spawn "$spawn" -- bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3
-[ -z \"\$SCN_FAULT\" ] || { [ ! -e $folder/failed ] || { kill \$(cat $folder/pid); sleep 99; }; touch $folder/failed; exit 1; }" \
-    >"$folder/said" 2>&1 &
-echo $! >"$folder/pid"
-wait $! || code=$?
-[ $code = 143 ] && grep -q "^The sweep was stopped before all failures were rerun" "$folder/said" || { cat "$folder/said"; exit 1; }
+[ -z \"\$SCN_FAULT\" ] || { [ ! -e $dir/failed ] || { kill \$(cat $dir/pid); sleep 99; }; touch $dir/failed; exit 1; }" \
+    >"$dir/output" 2>&1 &
+echo $! >"$dir/pid"
+wait $! || status=$?
+[ $status = 143 ] && grep -q "^The sweep was stopped before all failures were rerun" "$dir/output" || { cat "$dir/output"; exit 1; }
 
-# Who is told another address goes past the proxy.
+# The sweep rejects CLUSTER commands because their replies contain addresses that would let the client bypass the proxy.
 spawn="redis-server --port {port} --bind 127.0.0.1 --cluster-enabled yes"
 expect 2 "^scn: .*CLUSTER redirects" -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo CLUSTER NODES >&3; read -r _ <&3; read -r _ <&3"
-spawn=$own
+spawn=$default_spawn
 
-# The server counts what the test has sent, and nothing else. It refuses what it would refuse without the proxy.
+# The proxy is transparent. The server's statistics count only the test's commands, and invalid requests get the usual errors.
 expect 0 "calls=2," --fault "fault any on PING optional : close" -- "$python" -c "import socket, sys
-def ask(request):
+def call(request):
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
     stream.sendall(request)
     return stream.recv(9999)
-ask(b'EVAL \"return 1\" 0\r\n'), ask(b'EVAL \"return 1\" 0\r\n')
-assert b'expected' in ask(b'*1\r\n%3\r\nfoo\r\n')
-assert ask(b'*1048578\r\n\$3\r\nDEL\r\n' + b'\$1\r\na\r\n' * 1048577) == b':0\r\n' # more than the proxy reads
-print(ask(b'INFO commandstats\r\n').decode().split('cmdstat_eval:')[1].split('\n')[0])"
+call(b'EVAL \"return 1\" 0\r\n'), call(b'EVAL \"return 1\" 0\r\n')
+assert b'expected' in call(b'*1\r\n%3\r\nfoo\r\n')
+assert call(b'*1048578\r\n\$3\r\nDEL\r\n' + b'\$1\r\na\r\n' * 1048577) == b':0\r\n' # exceeds the proxy's argument limit
+print(call(b'INFO commandstats\r\n').decode().split('cmdstat_eval:')[1].split('\n')[0])"
 
-# What comes before the command that is hit takes effect, even if the client waits for no reply between them.
+# Commands that are pipelined before the target command are still executed.
 for fault in oom read-only; do
-    ask ok INCR,$fault "sys.exit(ask(b'SET a 1;INCR b', 2)[0] != b'+OK\r\n')"
+    expect_result ok INCR,$fault "sys.exit(call(b'SET a 1;INCR b', 2)[0] != b'+OK\r\n')"
 done
-ask ok INCR,write-lost "ask(b'SET a 1;INCR b', 2)
+expect_result ok INCR,write-lost "call(b'SET a 1;INCR b', 2)
 try:
-    ask(b'PING', 1)
+    call(b'PING', 1)
 except OSError:
     pass
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
-sys.exit(ask(b'EXISTS a', 1) != [b':1\r\n'])"
+sys.exit(call(b'EXISTS a', 1) != [b':1\r\n'])"
 
-# A command that is only queued changes nothing, so nothing is forgotten, and what comes behind it takes effect.
+# A command that MULTI only queues changes no data, so no write is lost and the following EXEC succeeds.
 expect 0 "^b':1" --fault "fault any on SADD optional : lose-write" -- "$python" -c "import socket
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'MULTI\r\nSADD a b\r\nEXEC\r\n')
@@ -365,29 +365,29 @@ stream.shutdown(socket.SHUT_WR)
 lines = stream.makefile('rb')
 print([lines.readline() for _ in range(4)][3])"
 
-# Nor does it matter how soon another client sends something, before which the server saves its data.
-ask ok SET,write-lost "other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
+# The write is lost even if another client immediately sends a command, which normally makes the proxy save the server's data.
+expect_result ok SET,write-lost "other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'*3\r\n\$3\r\nSET\r\n\$1\r\na\r\n\$8000000\r\n' + b'.' * 8000000 + b'\r\n')
 other.sendall(b'INCR b\r\n')
 try:
-    ask(b'PING', 2)
+    call(b'PING', 2)
 except OSError:
     pass
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
-sys.exit(ask(b'EXISTS a', 1) != [b':0\r\n' if os.environ['SCN_FAULT'] else b':1\r\n'])"
+sys.exit(call(b'EXISTS a', 1) != [b':0\r\n' if os.environ['SCN_FAULT'] else b':1\r\n'])"
 
-# A script runs until it writes.
-ask ok SET,read-only "said = ask(b'SET a 1;EVAL \"return 7\" 0;EVAL \"return redis.call([[SET]], [[a]], 1)\" 0', 3)
-sys.exit(b'READONLY' in said[0] and not (said[1] == b':7\r\n' and b'READONLY' in said[2]))"
+# On a read-only server, a script fails only if it writes.
+expect_result ok SET,read-only "replies = call(b'SET a 1;EVAL \"return 7\" 0;EVAL \"return redis.call([[SET]], [[a]], 1)\" 0', 3)
+sys.exit(b'READONLY' in replies[0] and not (replies[1] == b':7\r\n' and b'READONLY' in replies[2]))"
 
-# A script that the server did not get is not there.
-ask "1 failed" SCRIPT,closed "ask(b'SCRIPT LOAD \"return 1\"', 2)
+# If the connection closes before SCRIPT LOAD reaches the server, EVALSHA fails with NOSCRIPT.
+expect_result "1 failed" SCRIPT,closed "call(b'SCRIPT LOAD \"return 1\"', 2)
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
-sys.exit(b'NOSCRIPT' in ask(b'EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0', 1)[0])"
+sys.exit(b'NOSCRIPT' in call(b'EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0', 1)[0])"
 
-# Who does not read gets no more than fits between: then the server closes the connection.
+# The proxy applies backpressure, so the server disconnects a subscriber that stops reading.
 expect 0 " 0 failed$" --quick --only SUBSCRIBE,reply-late -- "$python" -c "if True:
     import redis, socket, sys
     stream = socket.create_connection(('127.0.0.1', {port}))
@@ -398,22 +398,22 @@ expect 0 " 0 failed$" --quick --only SUBSCRIBE,reply-late -- "$python" -c "if Tr
         pass
     sys.exit(all(client.publish('news', '.' * 1000000) for _ in range(80)))"
 
-# Who waits long enough for a late reply gets it.
-ask ok PING,reply-late "stream.settimeout(15)
-sys.exit(ask(b'PING', 1) != [b'+PONG\r\n'])"
+# A client with a long enough timeout receives the late reply.
+expect_result ok PING,reply-late "stream.settimeout(15)
+sys.exit(call(b'PING', 1) != [b'+PONG\r\n'])"
 
-# No reply can be lost before there is one.
-ask "1 missed" BLPOP,reply-lost "ask(b'BLPOP a 0', 0)"
+# The reply-lost fault is reported as missed if the server never replies.
+expect_result "1 missed" BLPOP,reply-lost "call(b'BLPOP a 0', 0)"
 
-# A client that has sent everything may still read.
-ask ok PING,closed "stream.sendall(b'PING\r\n')
+# A client can still read replies after shutting down the write side of its connection.
+expect_result ok PING,closed "stream.sendall(b'PING\r\n')
 stream.shutdown(socket.SHUT_WR)
 sys.exit(not os.environ['SCN_FAULT'] and lines.read() != b'+PONG\r\n')"
 
-# Scripts that begin alike are told apart by their SHA-1.
-ask ok "return-7#8407,closed" "ask(b'EVAL \"return 7\" 0;EVAL \"return 7 \" 0', 2)"
+# Scripts that would have the same name are distinguished by their SHA-1 digests.
+expect_result ok "return-7#8407,closed" "call(b'EVAL \"return 7\" 0;EVAL \"return 7 \" 0', 2)"
 
-# Long requests that differ only at their end are not the same.
+# Two long requests that differ only in their last byte are not reported as a resend.
 expect 1 "^✗ failed in 1 run: oh$" --quick --only SET,closed -- "$python" -c "import os, socket, sys
 for end in b'12':
     stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
@@ -421,7 +421,7 @@ for end in b'12':
     stream.recv(9)
 sys.exit('oh' if os.environ['SCN_FAULT'] else 0)"
 
-# A test that waits for ever only once, on a busy machine, has all of its runs.
+# A test that hangs only once, as can happen on a busy machine, is reported as flaky, and no trials are skipped.
 expect 0 "^2 runs in .* 1 passed, 0 failed, 1 flaky$" --only SET,hang --timeout 2s -- "$python" -c "import os, socket, time
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=0.5)
 try:
@@ -429,38 +429,38 @@ try:
         stream.sendall(b'SET a 1\r\n')
         stream.recv(9)
 except OSError:
-    if not os.path.exists('$folder/once'):
-        open('$folder/once', 'w')
+    if not os.path.exists('$dir/once'):
+        open('$dir/once', 'w')
         time.sleep(99)"
 
-# Messages, and what SUBSCRIBE says of its other channels, are no replies to the next command.
-ask ok PING,reply-lost "sys.exit(b'b' not in ask(b'SUBSCRIBE a b;PING', 12)[10])"
+# The proxy does not mistake the extra replies to a multi-channel SUBSCRIBE for the reply to the next command.
+expect_result ok PING,reply-lost "sys.exit(b'b' not in call(b'SUBSCRIBE a b;PING', 12)[10])"
 
-# A single run has the same result as in the sweep: the port opens again, and a command is sent again.
+# A single run with --fault behaves as it does in a sweep. The port reopens after `refuse`, and a resent command is detected.
 expect 0 "^passed$" --fault "refuse A for 1300ms" -- $shop
 expect 1 "^failed: exit status 1; the same RPUSH was resent$" --fault "fault any on RPUSH : execute-then reset" -- $shop resend
 
-# The server does not run a command that the fault refuses.
+# The server does not execute a command for which the fault injects an error reply.
 expect 0 "^b'-MISCONF no disk.* b':0" --fault 'fault any on SET : error "-MISCONF no disk"' -- "$python" -c "import socket
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'SET a 1\r\nEXISTS a\r\n')
 lines = stream.makefile('rb')
 print(lines.readline(), lines.readline())"
 
-# Each fault needs something of the server.
+# The sweep reports an error if the server rejects a command that a fault depends on.
 spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG ''"
 expect 2 "refuses CONFIG SET maxmemory-policy noeviction: ERR unknown command" --quick --only SCARD,oom -- $shop
-[ "$(grep -o "the --spawn server" "$folder/said" | wc -l)" = 1 ] || { cat "$folder/said"; exit 1; } # one error is enough
+[ "$(grep -o "the --spawn server" "$dir/output" | wc -l)" = 1 ] || { cat "$dir/output"; exit 1; } # the error is reported only once
 
-# A server that is no child of the command, as in a container, would be that of the next run too.
-mkfifo "$folder/starts"
-(read -r port place <"$folder/starts" && cd "$place" && exec redis-server --port "$port" --bind 127.0.0.1 --save '') >"$folder/log" &
-spawn="echo {port} \$PWD >$folder/starts; sleep 99"
+# The sweep rejects a server that outlives the --spawn command (in a container, for example), because the next run would reuse it.
+mkfifo "$dir/starts"
+(read -r port server_dir <"$dir/starts" && cd "$server_dir" && exec redis-server --port "$port" --bind 127.0.0.1 --save '') >"$dir/log" &
+spawn="echo {port} \$PWD >$dir/starts; sleep 99"
 expect 2 "left a server running" -- $shop
 kill $!
-spawn=$own
+spawn=$default_spawn
 
-# What cannot be swept.
+# The sweep exits with status 2 for an unusable test command, an unsupported fault or an invalid --spawn command.
 expect 2 "must connect to {port} or REDIS_URL, set to redis://127.0.0.1:" -- true
 expect 2 "not supported.*: crash A" --fault "crash A" -- $shop
 expect 2 "got 'conn=3'$" --fault "fault any conn=3 : close" -- $shop
@@ -471,4 +471,4 @@ spawn="redis-server"
 expect 2 "^scn: --spawn .*{port}" -- true
 spawn="echo oh; exit 3 # {port}"
 expect 2 "^scn: .*exited.*: oh$" -- true
-finish
+check_cleanup_and_exit

@@ -1,88 +1,88 @@
-"""A shop takes three orders, handles them, and fails if one is missing. `scn sweep` tests it.
+"""Example client for `scn sweep` that adds three orders to a queue, processes them, and fails if any is missing.
 
-usage: shop.py HOST:PORT,... [MISTAKE]
-    resend  adds an order again if there was no reply, although it may have been added
-    hurry   as resend, and ends once it has handled each order
-    ignore  takes an error such as -LEAVING for an empty reply
-    early   acknowledges an order before it is handled
-    forget  does not add an order again that was not added
-    leave   ends well if it cannot get an order
+usage: shop.py HOST:PORT,... [BUG]
+    resend           resend ADDJOB if there is no reply, even though the order may have been added
+    resend-and-exit  like resend, but exit as soon as every order has been processed
+    ignore-errors    treat an error such as -LEAVING as an empty reply
+    ack-early        acknowledge an order before processing it
+    no-retry         do not retry an order that was not added
+    exit-on-error    exit with status 0 if fetching or acknowledging an order fails
 """
 import socket
 import sys
 
 ORDERS = ["tea", "cups", "spoons"]
 nodes = [node.rsplit(":", 1) for node in sys.argv[1].split(",")]
-mistake = sys.argv[2] if len(sys.argv) > 2 else None
+bug = sys.argv[2] if len(sys.argv) > 2 else None
 failures = []
 
 
-class Refused(Exception):
-    """A node replied with an error."""
+class ReplyError(Exception):
+    """Raised when a node returns an error reply."""
 
 
-def complete(data):
+def decode_line(data):
     if not data.endswith(b"\r\n"):
         raise ConnectionError("the reply is incomplete")
     return data[:-2].decode("latin-1")
 
 
 def read_reply(stream):
-    line = complete(stream.readline())
+    line = decode_line(stream.readline())
     kind, text = line[0], line[1:]
     if kind == "*":
         return [read_reply(stream) for _ in range(int(text))]
     if kind == "$":
-        return complete(stream.read(int(text) + 2))
-    if kind == "-" and mistake != "ignore":
-        raise Refused(text)
+        return decode_line(stream.read(int(text) + 2))
+    if kind == "-" and bug != "ignore-errors":
+        raise ReplyError(text)
     return None if kind == "-" else text
 
 
-def ask(*words):
-    """Sends a command and returns the reply. After a failure the next command goes to another node."""
+def call(*args):
+    """Sends a command and returns the reply. On failure, switches to the next node and raises the error."""
     try:
         with socket.create_connection(nodes[0], timeout=1) as connection:
-            connection.sendall(" ".join(words).encode() + b"\r\n")
+            connection.sendall(" ".join(args).encode() + b"\r\n")
             return read_reply(connection.makefile("rb"))
-    except (OSError, Refused) as failure:
+    except (OSError, ReplyError) as failure:
         nodes.append(nodes.pop(0))
         failures.append(failure)
         raise
 
 
 def add(order):
-    """Returns False if nobody knows whether the order was added."""
+    """Adds an order. Returns True on success, or False if the outcome is unknown."""
     while True:
         try:
-            ask("ADDJOB", "orders", order, "1000", "RETRY", "10")
+            call("ADDJOB", "orders", order, "1000", "RETRY", "10")
             return True
-        except (OSError, Refused) as error:
-            # After this refusal too, the order may come.
+        except (OSError, ReplyError) as error:
+            # The job may still be delivered after a NOREPL timeout.
             is_uncertain = isinstance(error, OSError) or "NOREPL Timeout" in str(error)
-            if is_uncertain and mistake not in ("resend", "hurry"):
+            if is_uncertain and bug not in ("resend", "resend-and-exit"):
                 return False
 
 
 def handle_orders():
-    """Returns the orders that were handled, once no more come."""
+    """Processes orders until GETJOB returns no job. Returns the set of processed orders."""
     handled = set()
     while True:
         try:
-            jobs = ask("GETJOB", "TIMEOUT", "60000", "FROM", "orders")
+            jobs = call("GETJOB", "TIMEOUT", "60000", "FROM", "orders")
             if not jobs:
                 return handled
             [[_, job, order]] = jobs
-            if mistake == "early":
-                ask("ACKJOB", job)
+            if bug == "ack-early":
+                call("ACKJOB", job)
             handled.add(order)
-            if mistake != "early":
-                ask("ACKJOB", job)
-            if mistake == "hurry" and len(handled) == len(ORDERS):
+            if bug != "ack-early":
+                call("ACKJOB", job)
+            if bug == "resend-and-exit" and len(handled) == len(ORDERS):
                 return handled
-        except (OSError, Refused):
-            # An order that was not acknowledged comes again.
-            if mistake == "leave":
+        except (OSError, ReplyError):
+            # Disque redelivers unacknowledged orders, so it is safe to continue.
+            if bug == "exit-on-error":
                 sys.exit()
 
 
@@ -93,6 +93,6 @@ while missing:
     missing = [order for order in missing if order not in handled]
     if set(missing) & set(added):
         sys.exit("not handled: " + ", ".join(missing))
-    if mistake == "forget":
+    if bug == "no-retry":
         break
-    # The others were not added after all.
+    # Any orders that are still missing were never added, so the next iteration retries them.

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Fails unless a worker handles each of three jobs. `scn sweep` runs this. usage: worker.sh WORKER
-# Runs `WORKER NODES orders`, which must print `ID BODY` for each job that it takes, and ends it by SIGTERM.
+# Test command for `scn sweep` that checks that a worker processes three jobs. usage: worker.sh WORKER
+# The worker is run as `WORKER NODES orders`, must print `ID BODY` for each job it receives, and is stopped with SIGTERM.
 set -eu
 exec {control}<>"/dev/tcp/${DISQUE_CONTROL/:/\/}"
 printf '%s\r\n' "produce A queue=orders count=3 every=1ms retry=10" "advance 1s" >&"$control"
@@ -8,10 +8,10 @@ read -r -u "$control" _
 read -r -u "$control" _
 exec {jobs}< <(exec "$1" "$DISQUE_NODES" orders)
 worker=$!
-declare -A done=()
-while [ "${#done[@]}" -lt 3 ] && read -r -u "$jobs" _ body; do
-    done[$body]=1
+declare -A handled=()
+while [ "${#handled[@]}" -lt 3 ] && read -r -u "$jobs" _ body; do
+    handled[$body]=1
 done
 kill "$worker"
 wait "$worker" || [ "$?" = 143 ] # 128 + SIGTERM
-[ "${#done[@]}" = 3 ]
+[ "${#handled[@]}" = 3 ]
