@@ -2,12 +2,12 @@ cmake_minimum_required(VERSION 3.25)
 project(disque-testtube VERSION 0.1.0 LANGUAGES C
         DESCRIPTION "A Disque cluster in a test tube")
 
-option(TESTTUBE_ONLY_MOCKD "Build only mockd and disque-server, which need no library but libevent" OFF)
-option(TESTTUBE_WERROR "Warnings are errors" OFF)
-option(TESTTUBE_SANITIZE "AddressSanitizer, LeakSanitizer and UndefinedBehaviorSanitizer" OFF)
-option(TESTTUBE_COVERAGE "Count lines, functions and branches for lcov" OFF)
-option(TESTTUBE_FUZZ "Build the fuzz targets with libFuzzer (needs clang)" OFF)
-set(TESTTUBE_FUZZ_SECONDS 20 CACHE STRING "How long each fuzz target looks for new inputs")
+option(TESTTUBE_ONLY_MOCKD "Build only mockd and disque-server (requires only libevent)" OFF)
+option(TESTTUBE_WERROR "Treat compiler warnings as errors" OFF)
+option(TESTTUBE_SANITIZE "Enable AddressSanitizer, LeakSanitizer and UndefinedBehaviorSanitizer" OFF)
+option(TESTTUBE_COVERAGE "Instrument the code for lcov coverage reports" OFF)
+option(TESTTUBE_FUZZ "Build the fuzz targets with libFuzzer (requires clang)" OFF)
+set(TESTTUBE_FUZZ_SECONDS 20 CACHE STRING "Time to run each fuzz target, in seconds")
 option(TESTTUBE_TESTS "Build the tests and benchmarks" ${PROJECT_IS_TOP_LEVEL})
 
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
@@ -28,27 +28,27 @@ else()
     endif()
 endif()
 
-# How every target is compiled. Never global flags: targets link to `project_options`, what is measured to `base_options`. Aliasing
-# is not strict, as in most of what is written on sockets: it would save the client 0.2 % of its instructions.
+# Common compiler flags. Most targets link to project_options, while code that must not be instrumented links to base_options.
+# Strict aliasing is disabled, as is usual for socket code. Enabling it would save only 0.2% of the client's instructions.
 add_library(base_options INTERFACE)
 target_compile_features(base_options INTERFACE c_std_11)
 target_compile_definitions(base_options INTERFACE _GNU_SOURCE MOCKD_VERSION="${PROJECT_VERSION}")
 target_compile_options(base_options INTERFACE -Wall -Wextra -Wno-unused-parameter -Wshadow -Wconversion -Wstrict-prototypes
                                        -Wmissing-prototypes -fno-strict-aliasing)
 target_include_directories(base_options INTERFACE ${PROJECT_SOURCE_DIR})
-set(CMAKE_C_VISIBILITY_PRESET hidden) # of what is not in a library's header
+set(CMAKE_C_VISIBILITY_PRESET hidden) # export only the symbols declared in public headers
 if(TESTTUBE_WERROR)
     target_compile_options(base_options INTERFACE -Werror)
 endif()
 if(CMAKE_C_COMPILER_ID MATCHES Clang)
-    target_compile_options(base_options INTERFACE -gdwarf-4) # what valgrind 3.19 reads
-    target_compile_options(base_options INTERFACE -Wno-enum-float-conversion) # constants are enums here
+    target_compile_options(base_options INTERFACE -gdwarf-4) # valgrind 3.19 cannot read clang's DWARF 5
+    target_compile_options(base_options INTERFACE -Wno-enum-float-conversion) # numeric constants are declared as enums
 endif()
 
-# Inlining across files is worth a third of what mockd takes, and a seventh of what the client does. Fat objects:
-# a library may be linked by whoever knows nothing of that.
-set(lto_flags "$<$<C_COMPILER_ID:GNU>:-flto=auto;-ffat-lto-objects>")
-set(whole_program "$<$<CONFIG:RelWithDebInfo>:${lto_flags}>")
+# Link-time optimization cuts mockd's cost by a third and the client's by a seventh. Fat objects allow programs built
+# without LTO to link to the libraries.
+set(gcc_lto_flags "$<$<C_COMPILER_ID:GNU>:-flto=auto;-ffat-lto-objects>")
+set(lto_flags "$<$<CONFIG:RelWithDebInfo>:${gcc_lto_flags}>")
 
 add_library(project_options INTERFACE)
 target_link_libraries(project_options INTERFACE base_options)
@@ -56,9 +56,9 @@ if(TESTTUBE_SANITIZE)
     target_compile_options(project_options INTERFACE -fsanitize=address,undefined -fno-sanitize-recover=all
                                            -fno-omit-frame-pointer)
     target_link_options(project_options INTERFACE -fsanitize=address,undefined)
-    if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # programs start in two thirds of the time; clang does it by itself
-        set(is_program "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>")
-        target_link_options(project_options INTERFACE "$<${is_program}:-static-libasan;-static-libubsan>")
+    if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # static sanitizer runtimes (clang's default) cut startup time by a third
+        set(is_executable "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>")
+        target_link_options(project_options INTERFACE "$<${is_executable}:-static-libasan;-static-libubsan>")
     endif()
 endif()
 if(TESTTUBE_COVERAGE)

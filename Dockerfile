@@ -1,6 +1,6 @@
-# Builds mockd on any machine that has Docker:
-#     docker build -t mockd .                             the image that docs/install.md starts
-#     docker build --target files --output files .        the files that docs/install.md installs
+# Builds mockd using only Docker. See docs/install.md for how to use the results.
+#     docker build -t mockd .                             build the container image
+#     docker build --target files --output files .        export the release artifacts to ./files
 FROM debian:bookworm AS source
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates git make python3
 COPY . /source

@@ -1,6 +1,6 @@
-# Each target is a line or two over cmake. `make help` lists those that users need, `make help-all` also those for changes. A target without
-# a text behind ## is a part of another one, and can be run alone.
-# Everything is built in build/PRESET; the presets are in CMakePresets.json.
+# A thin wrapper around CMake. Output goes to build/PRESET, where PRESET is defined in CMakePresets.json.
+# `make help` lists the common targets, and `make help-all` lists every target that has a ## description. The remaining
+# targets are specialized or are prerequisites of other targets, but can also be run directly.
 
 .DEFAULT_GOAL := help
 FUZZ_SECONDS ?= 20
@@ -12,15 +12,15 @@ WORKLOAD ?= read_jobs_counting
 SOURCE ?= client/base/counter.c
 BASELINE ?= tests/bench/baselines
 
-# The Debian packages that are needed besides those of mockd.
+# Debian packages required in addition to mockd's own build dependencies.
 BUILD_PACKAGES = libhiredis-dev libcmocka-dev python3
 TEST_PACKAGES = $(BUILD_PACKAGES) g++ valgrind redis-tools iproute2 python3-redis
 RELEASE_PACKAGES = python3-pip python3-setuptools python3-wheel
 FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist python3-redis redis-tools npm \
 	$$(command -v node >/dev/null || echo nodejs) $$(command -v go >/dev/null || echo golang-go)
 
-# Debian's redis-server package starts a service, so it is not installed. The server is the same binary as redis-check-rdb in
-# redis-tools, and this directory has a symlink to it for machines without another redis-server.
+# Installing Debian's redis-server package would start a service. The same binary ships as redis-check-rdb in redis-tools,
+# so tests/support/bin provides a redis-server symlink to it as a fallback.
 export PATH := $(PATH):$(CURDIR)/tests/support/bin
 
 .PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm playground diagrams test-page test-playground test-fixtures test-npm test-determinism coverage bench bench-update overhead profile bench-client \
@@ -37,170 +37,170 @@ deps-build:
 deps-test:
 	@scripts/deps $(TEST_PACKAGES)
 
-demo: ## build scn and mockd in build/release/bin, run the scenarios, and measure the counter overhead
+demo: ## build scn and mockd, run the scenarios, and measure the overhead of origin counting
 	@scripts/demo
 
-mockd: ## build only mockd and disque-server, with no library but libevent: build/mockd/bin has them
+mockd: ## build only mockd and disque-server in build/mockd/bin (requires only libevent)
 	@scripts/deps && cmake --preset mockd >/dev/null && scripts/build build/mockd
 
-build: deps-build ## build all but the tests, optimized: build/release/bin has mockd and scn
+build: deps-build ## build the optimized programs and libraries in build/release
 	@cmake --preset release >/dev/null
 	@scripts/build build/release --target client/all mockd/all scenarios/scn/all libraries
 
-# Freed memory that is used again sooner makes the tests a quarter faster.
+# A smaller AddressSanitizer quarantine reuses freed memory sooner, which speeds up the tests by about 25%.
 test: export ASAN_OPTIONS ?= quarantine_size_mb=8
-test: deps-test ## build with sanitizers and run the tests that find nearly every mistake, in three minutes
+test: deps-test ## build with sanitizers and run the main test suite (about three minutes)
 	@cmake --preset dev >/dev/null && scripts/build build/dev && scripts/test --label-exclude slow
 
-test-all: deps-test ## run every test: those too that measure, compile or take long; ARGS='-L slow': only those
+test-all: deps-test ## run all tests, including the slow ones (ARGS='-L slow' runs only the slow tests)
 	@cmake --preset dev >/dev/null && scripts/build build/dev --target all slow-tests && scripts/test $(ARGS)
 
-# emcc starts Python for each file, and the one of pyenv takes four times as long to start as Debian's.
+# emcc starts Python for every source file. Use the system Python because pyenv's takes four times as long to start.
 wasm playground npm: export EMSDK_PYTHON ?= /usr/bin/python3
 wasm:
 	@scripts/deps emscripten && scripts/debian-files build/wasm/source hiredis
 	@emcmake cmake -S . -B build/wasm -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DTESTTUBE_TESTS=OFF \
 		-DHIREDIS_SOURCE="$(CURDIR)/build/wasm/source" >build/wasm/log 2>&1 || { cat build/wasm/log; exit 1; }
 
-# Build the playground, build/playground/index.html: write and run scenarios in a browser.
+# Build build/playground/index.html, a page for writing and running scenarios in a browser.
 playground: wasm
 	@scripts/build build/wasm --target playground
 
-# Build the npm package, build/npm/disque-mockd-VERSION.tgz: mockd where only Node is installed.
+# Build the npm package, build/npm/disque-mockd-VERSION.tgz, which needs only Node.js to run mockd.
 npm: wasm
 	@command -v npm >/dev/null || scripts/deps npm
 	@scripts/build build/wasm --target mockd-js && packaging/npm.sh build/wasm/bin build/npm
 
-diagrams: deps-build ## draw the runs of scenarios that README.md and docs/ show, in docs/images
+diagrams: deps-build ## regenerate the diagrams and screenshots in docs/images
 	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
 	@python3 tests/browser/pictures.py build/dev/bin/scn $(REPORT)
 
-test-packages: test-fixtures test-page test-playground test-npm ## test the fixtures, the pages and the npm package as people use them
+test-packages: test-fixtures test-page test-playground test-npm ## run end-to-end tests of the language fixtures, web pages and npm package
 
-# Use a report, and the page of a running cluster, in a real Chromium, as people do.
+# Test the HTML reports and mockd's web UI in Chromium.
 test-page: deps-build
 	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn mockd-server
 	@python3 tests/browser/test_page.py build/dev/bin/scn
 	@python3 tests/browser/test_sweep.py build/dev/bin/scn
 	@python3 tests/browser/test_web.py build/dev/bin/mockd
 
-# Test the packages in fixtures/, with the test runners of their languages.
+# Test each package in fixtures/ using its language's test runner.
 test-fixtures: deps-build mockd
 	@scripts/deps $(FIXTURE_PACKAGES)
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
 	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
 
-# Test the npm package, and that scenarios have the same event log in WebAssembly.
+# Test the npm package, and check that the WebAssembly and native builds produce identical event logs.
 test-npm: deps-build mockd npm playground
 	@scripts/deps $(FIXTURE_PACKAGES)
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
 	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_package.py build/mockd/bin/mockd build/fixtures build/npm/mockd
 	@node tests/system/wasm_logs.js build/release/bin/scn build/wasm/bin/scn.js
 
-# Use the playground in a real Chromium, as people do.
+# Test the playground in Chromium.
 test-playground: deps-build playground
 	@scripts/deps $(BUILD_PACKAGES) chromium && python3 tests/browser/test_playground.py build/playground/index.html
 
-soak: test-determinism torture fuzz guarantees test-why test-mutants ## look for errors for an hour or two; each of these also runs alone: test-determinism torture fuzz guarantees test-why test-mutants
+soak: test-determinism torture fuzz guarantees test-why test-mutants ## run test-determinism, torture, fuzz, guarantees, test-why and test-mutants (1-2 hours)
 
-# The same seed gives the same event log: SEEDS=200 seeds on gcc and clang, -O0 and -O2.
+# Check that gcc and clang builds at -O0 and -O2 produce identical event logs for SEEDS seeds (default 200).
 test-determinism:
 	@scripts/deps $(BUILD_PACKAGES) clang && cmake -DSOURCE="$(CURDIR)" -DBINARY="$(CURDIR)/build" -DSEEDS=$(SEEDS) \
 		"-DBUILDS=gcc -O0;gcc -O2;clang -O0;clang -O2" -P tests/system/seeds.cmake
 
-coverage: ## report which lines, functions and branches the tests reach, in HTML too; fails below coverage/floor
+coverage: ## report line, function and branch coverage; fail if it is below coverage/floor
 	@scripts/deps $(TEST_PACKAGES) lcov libjson-xs-perl && cmake --preset coverage >/dev/null && scripts/build build/coverage
 	@ctest --preset coverage && cmake --build --preset report
 
-bench: deps-test ## verify the counter, measure the client, and compare the results with the baseline
+bench: deps-test ## verify the origin counter, benchmark the client, and compare with the baseline
 	@cmake --preset release >/dev/null && scripts/build build/release --target lockstep-ours
 	@build/release/tests/lockstep-ours 300000 1
 	@build/release/tools/bench --compare "$(BASELINE)"
 
-bench-update: deps-test ## record the baseline for `make bench` in BASELINE=tests/bench/baselines
+bench-update: deps-test ## record a new baseline for `make bench` in BASELINE (default tests/bench/baselines)
 	@cmake --preset release >/dev/null && build/release/tools/bench --update "$(BASELINE)"
 
-overhead: deps-test ## report what counting costs, to the instruction; OUT=docs: for the page there
+overhead: deps-test ## report the instruction cost of origin counting (OUT=docs updates docs/overhead.md)
 	@cmake --preset release >/dev/null && build/release/tools/overhead --output-dir $(OUT)
 
-profile: deps-test ## list the hottest functions of WORKLOAD=read_jobs_counting and the hottest lines in SOURCE=client/base/counter.c
+profile: deps-test ## list the hottest functions in WORKLOAD (default read_jobs_counting) and lines in SOURCE (default client/base/counter.c)
 	@cmake --preset release >/dev/null && build/release/tools/hotspots --source "$(SOURCE)" $(WORKLOAD)
 
-# What a job costs a client over TCP: hiredis alone, disq, its worker.
+# Compare the per-job cost over TCP of plain hiredis, disq and the disq worker.
 bench-client: deps-test
 	@cmake --preset release >/dev/null && build/release/tools/peers
 
-# What mockd takes in time and memory, beside the real Disque.
+# Measure mockd's time and memory usage for comparison with a real Disque server.
 bench-mockd: deps-test
 	@cmake --preset release >/dev/null && cmake --build --preset release --target mockd-costs
 
-# Make each reply to a client go wrong, and each allocation fail, one after the other.
+# Test the client by injecting a fault into every reply and every allocation, one at a time.
 torture: deps-build
 	@cmake --preset dev >/dev/null && cmake --build --preset dev --target torture-all
 
-# Let each fuzz target look for FUZZ_SECONDS=20; says how many inputs it tried.
+# Run each fuzz target for FUZZ_SECONDS seconds (default 20) and print the number of inputs tried.
 fuzz:
 	@scripts/deps $(BUILD_PACKAGES) clang libclang-rt-dev && cmake --preset fuzz -DTESTTUBE_FUZZ_SECONDS=$(FUZZ_SECONDS) >/dev/null
 	@cmake --build --preset fuzz && ctest --preset fuzz --verbose >build/fuzz/log 2>&1; status=$$?; \
 	grep -E 'Done|Passed|Failed|ERROR' build/fuzz/log; exit $$status
 
-explore: deps-build ## run random scenarios for DURATION=10m, from seed FIRST_SEED=1 on; those that fail are made short and written to build/explore
+explore: deps-build ## run random scenarios for DURATION (default 10m), starting at FIRST_SEED (default 1); save minimized failures in build/explore
 	@cmake --preset release -B build/explore -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g" >/dev/null
 	@scripts/build build/explore --target explore
 	@build/explore/tests/explore/explore --seeds $(FIRST_SEED).. --budget $(DURATION) --output-dir build/explore
 
-# Try each fault at each moment, and compare with docs/guarantees.md; ARGS=--write: write its tables anew.
+# Run exhaustive fault injection and compare the results with docs/guarantees.md. ARGS=--write regenerates its tables.
 guarantees: deps-build
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
 	@/usr/bin/python3 tests/guarantees.py build/release/bin/scn $(ARGS)
 
-# Try whether the causes that `why` names are causes, in COUNT=10000 random scenarios from number FIRST_SEED=1 on.
+# Validate the `why` diagnoses against COUNT random scenarios (default 10000), starting at FIRST_SEED (default 1).
 test-why: deps-build
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
-	@/usr/bin/python3 tests/system/causes.py build/release/bin/scn build/judge $(FIRST_SEED) $(or $(COUNT),10000)
+	@/usr/bin/python3 tests/system/causes.py build/release/bin/scn build/test-why $(FIRST_SEED) $(or $(COUNT),10000)
 
-# Have `make explore` find mutants that are planted in the nodes, one after the other.
+# Mutation testing: introduce known bugs into the node code one at a time, and check that `make explore` detects each one.
 test-mutants: deps-build
 	@cmake --preset release >/dev/null && cmake --build --preset release --target mutants
 
 ARCHS ?= x86_64 aarch64
-# Build mockd and scn for any Linux on x86-64 and arm64, without libraries: build/static/ARCH/bin has them.
+# Build statically linked mockd and scn binaries in build/static/ARCH/bin for each architecture in ARCHS.
 static:
 	@scripts/deps valgrind $(patsubst %,gcc-%-linux-gnu,$(subst _,-,$(filter-out $(shell uname -m),$(ARCHS))))
 	@scripts/debian-files build/static/files $(patsubst %,musl-dev:%,$(subst x86_64,amd64,$(subst aarch64,arm64,$(ARCHS)))) \
 		libevent hiredis
-	@for processor in $(ARCHS); do \
-		cmake --preset $$processor >build/static/log 2>&1 || { cat build/static/log; exit 1; }; \
-		scripts/build build/static/$$processor --target mockd-server scn || exit; \
+	@for arch in $(ARCHS); do \
+		cmake --preset $$arch >build/static/log 2>&1 || { cat build/static/log; exit 1; }; \
+		scripts/build build/static/$$arch --target mockd-server scn || exit; \
 	done
 
 image-files: ARCHS = $(shell uname -m)
-# Build what is in the container image; the Dockerfile copies it.
+# Build the contents of the container image in build/image-files, for the Dockerfile to copy.
 image-files: static
 	@/usr/bin/python3 packaging/release.py image
 
-release: static npm playground ## put into build/release-files what a release has: programs, packages for pip and npm, container images, the playground
+release: static npm playground ## build the binaries, pip and npm packages, container images and playground in build/release-files
 	@scripts/deps $(RELEASE_PACKAGES) && /usr/bin/python3 packaging/release.py
 
-test-release: ## install what `make release` has built and use it, arm64 too; root also runs the pipelines of docs/ci.md with it
+test-release: ## install and test the release artifacts, including arm64; as root, also run the pipelines in docs/ci.md
 	@scripts/deps $(FIXTURE_PACKAGES) python3-yaml qemu-user-static && /usr/bin/python3 tests/release/test_release.py build/release-files
 
-# Run the steps of the Dockerfile without Docker, in a fresh Debian; TARGET=files: those of the release; needs root.
+# Run the Dockerfile's steps on a fresh Debian system without Docker. TARGET=files builds the release stage. Requires root.
 test-dockerfile:
 	@/usr/bin/python3 tests/release/test_dockerfile.py $(TARGET)
 
-# Build and test on another Debian release (RELEASE=trixie), including the WebAssembly and static builds; needs root.
+# Build and test on another Debian release (RELEASE, default trixie), including the WebAssembly and static builds. Requires root.
 test-debian:
 	@tests/debian.sh $(RELEASE)
 
-format: ## lay out all C files as .clang-format says
+format: ## format all C files with clang-format
 	@scripts/deps clang-format && git ls-files -co --exclude-standard '*.[ch]' | xargs clang-format -i
 
-clean: ## forget everything that was built
+clean: ## remove the build directory
 	@rm -rf build
 
-help: listed = demo|mockd|build|test|coverage|bench|overhead|explore|release|help-all
-help-all: listed = [a-z-]+
-help-all: ## list every target
+help: HELP_TARGETS = demo|mockd|build|test|coverage|bench|overhead|explore|release|help-all
+help-all: HELP_TARGETS = [a-z-]+
+help-all: ## also list the maintainer targets
 help help-all:
-	@awk -F ':.*## ' '/^($(listed)):.*## / {printf "  make %-15s %s\n", $$1, $$2}' Makefile
+	@awk -F ':.*## ' '/^($(HELP_TARGETS)):.*## / {printf "  make %-15s %s\n", $$1, $$2}' Makefile

@@ -1,38 +1,38 @@
 add_library(disq STATIC
-    state/call.c
-    dispatch/scheduler.c
-    state/invariants.c
-    disq.c
-    commands/command.c
     base/conn.c
-    dispatch/conn_manager.c
     base/counter.c
     base/env.c
     base/error.c
     base/fields.c
     base/heap.c
-    state/job.c
-    commands/job_commands.c
-    commands/node_commands.c
     base/options.c
+    base/reply.c
+    base/writer.c
+    state/call.c
+    state/invariants.c
+    state/job.c
     state/origins.c
     state/pool.c
-    commands/queue_commands.c
-    base/reply.c
-    dispatch/request.c
-    commands/results.c
-    dispatch/routes.c
-    commands/scan.c
+    dispatch/conn_manager.c
     dispatch/discovery.c
-    dispatch/send.c
     dispatch/isolation.c
+    dispatch/request.c
+    dispatch/routes.c
+    dispatch/scheduler.c
+    dispatch/send.c
+    commands/command.c
+    commands/job_commands.c
+    commands/node_commands.c
+    commands/queue_commands.c
+    commands/results.c
+    commands/scan.c
     worker/worker.c
     worker/worker_calls.c
-    base/writer.c
+    disq.c
 )
-set_target_properties(disq PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library contains it
+set_target_properties(disq PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
 target_link_libraries(disq PRIVATE project_options PkgConfig::HIREDIS)
-target_compile_options(disq PRIVATE ${whole_program})
+target_compile_options(disq PRIVATE ${lto_flags})
 target_include_directories(disq PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)
 
 # Connects libdisq to a simulated cluster in the same process.

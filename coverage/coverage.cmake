@@ -1,5 +1,5 @@
-# What the coverage preset has besides: every build forgets the counts of earlier runs, and the target
-# `report` shows what the tests since then have reached.
+# Extra targets for the coverage preset. Every build resets the coverage counters, and the `report` target reports the
+# coverage of the tests run since the last build.
 find_program(LCOV lcov REQUIRED)
 find_program(GENHTML genhtml REQUIRED)
 

@@ -1,15 +1,15 @@
-# The cluster. It does no I/O and needs nothing but libc.
-set(core
+# The cluster core, which performs no I/O and depends only on libc.
+set(core_sources
     base/age_list.c
     base/arena.c
     base/bytes.c
+    base/duration.c
     base/map.c
     base/node_name.c
     base/passwords.c
     base/pattern.c
     base/reply.c
     base/resp.c
-    base/duration.c
     base/value.c
     base/vars.c
     base/words.c
@@ -65,22 +65,22 @@ set(core
     cluster/missing_replicas.c
     cluster/process.c
     cluster/recording.c
-    why/job_events.c
     why/history.c
+    why/job_events.c
     why/why.c
     why/why_clients.c
-    why/why_undelivered.c
     why/why_duplicate.c
+    why/why_undelivered.c
     steps/args.c
     steps/background.c
     steps/chaos.c
     steps/checks.c
     steps/cluster_options.c
     steps/control.c
+    steps/deferred_steps.c
     steps/expect.c
     steps/fault.c
     steps/jobs.c
-    steps/deferred_steps.c
     steps/links.c
     steps/nodes.c
     steps/queries.c
@@ -89,37 +89,37 @@ set(core
     steps/step.c
 )
 
-add_library(mockd-core STATIC EXCLUDE_FROM_ALL ${core})
+add_library(mockd-core STATIC EXCLUDE_FROM_ALL ${core_sources})
 target_link_libraries(mockd-core PRIVATE base_options)
 
-# The same, and what serves it on sockets and threads, which a browser lacks.
-set(server server/cli.c server/host_files.c server/output_file.c)
+# The full library adds the server layer to the core. Sources that need sockets or threads are omitted under Emscripten.
+set(server_sources server/cli.c server/host_files.c server/output_file.c)
 if(NOT EMSCRIPTEN)
-    list(APPEND server
-        server/remote_links.c
+    list(APPEND server_sources
         server/host.c
         server/host_time.c
         server/listener.c
         server/listener_hosts.c
         server/node_ports.c
+        server/remote_links.c
         server/save_file.c
         server/server_thread.c
         server/socket.c
     )
 endif()
-add_library(mockd STATIC ${core} ${server})
-set_target_properties(mockd PROPERTIES POSITION_INDEPENDENT_CODE ON) # a shared one is made of it too
+add_library(mockd STATIC ${core_sources} ${server_sources})
+set_target_properties(mockd PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
 target_link_libraries(mockd PRIVATE project_options PkgConfig::EVENT Threads::Threads)
-target_compile_options(mockd PRIVATE ${whole_program})
+target_compile_options(mockd PRIVATE ${lto_flags})
 
-# What tests link in addition, to share one virtual clock with a cluster.
+# Optional library that lets a test program share the cluster's virtual clock.
 if(NOT EMSCRIPTEN)
     add_library(clock STATIC clock_interpose.c)
     set_target_properties(clock PROPERTIES POSITION_INDEPENDENT_CODE ON)
-    target_link_libraries(clock PRIVATE base_options) # a sanitizer reads the clock before it is ready
+    target_link_libraries(clock PRIVATE base_options) # no sanitizers, because they read the clock before they finish initializing
 endif()
 
-# The page of `mockd --web`, as one file in an array.
+# Embed the web UI (`mockd --web`) as a single HTML file in a C array.
 set(page ${CMAKE_CURRENT_BINARY_DIR}/page.c)
 file(GLOB page_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/mockd/html/* ${CMAKE_CURRENT_SOURCE_DIR}/server/web.*)
 add_custom_command(OUTPUT ${page}
@@ -130,17 +130,17 @@ add_custom_command(OUTPUT ${page}
 add_library(web_page STATIC ${page})
 target_link_libraries(web_page PRIVATE project_options)
 
-set(served
+set(service_sources
     server/http_rules.c
     server/service.c
     server/settings.c
     server/web.c
 )
 
-# The same for Node, which carries the bytes: core.js and core.wasm of the npm package.
+# WebAssembly build for the npm package (core.js and core.wasm). Node.js handles the network I/O.
 if(EMSCRIPTEN)
     add_executable(mockd-js
-        ${served}
+        ${service_sources}
         server/host_time.c
         server/js_host.c
         server/listener_hosts.c
@@ -155,17 +155,17 @@ if(EMSCRIPTEN)
 endif()
 
 add_executable(mockd-server
-    ${served}
+    ${service_sources}
     server/daemon.c
     server/disque_server.c
     server/http.c
 )
 set_target_properties(mockd-server PROPERTIES OUTPUT_NAME mockd)
 target_link_libraries(mockd-server PRIVATE web_page PkgConfig::EVENT_HTTP mockd project_options)
-target_compile_options(mockd-server PRIVATE ${whole_program})
-target_link_options(mockd-server PRIVATE ${whole_program})
+target_compile_options(mockd-server PRIVATE ${lto_flags})
+target_link_options(mockd-server PRIVATE ${lto_flags})
 
-# Called by this name it takes that server's command line.
+# Create the disque-server symlink. When invoked under that name, mockd accepts disque-server's command line.
 add_custom_command(TARGET mockd-server POST_BUILD
     COMMAND ${CMAKE_COMMAND} -E create_symlink mockd disque-server
     WORKING_DIRECTORY $<TARGET_FILE_DIR:mockd-server> VERBATIM)

@@ -1,20 +1,20 @@
-# What `cmake --install` puts where: headers under their library's name, each library shared and static, both with
-# nothing but the API visible, and what find_package and pkg-config look for. Projects that embed this one with
-# add_subdirectory or FetchContent get the same targets and headers from the build directory.
+# Install rules for the programs, documentation, headers, libraries, and CMake and pkg-config package files. Each library is
+# built both shared and static, and exports only its public API. Projects that embed this one with add_subdirectory or
+# FetchContent get the same targets and headers from the build directory.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
 set(packaging ${CMAKE_CURRENT_LIST_DIR})
-set(installed ${PROJECT_BINARY_DIR}/installed)
+set(staging_dir ${PROJECT_BINARY_DIR}/installed)
 
 # Create the manifest now, so that `sudo cmake --install` does not leave a file owned by root in the build directory.
 if(PROJECT_IS_TOP_LEVEL AND NOT EXISTS ${PROJECT_BINARY_DIR}/install_manifest.txt)
     file(TOUCH ${PROJECT_BINARY_DIR}/install_manifest.txt)
 endif()
 
-file(MAKE_DIRECTORY ${installed})
-file(CREATE_LINK mockd ${installed}/disque-server SYMBOLIC)
-install(FILES ${installed}/disque-server DESTINATION ${CMAKE_INSTALL_BINDIR})
+file(MAKE_DIRECTORY ${staging_dir})
+file(CREATE_LINK mockd ${staging_dir}/disque-server SYMBOLIC)
+install(FILES ${staging_dir}/disque-server DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(TARGETS mockd-server RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES mockd/mockd.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 if(TESTTUBE_ONLY_MOCKD)
@@ -24,43 +24,43 @@ install(TARGETS scn RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES scenarios/scn/runner/scn.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd MESSAGE_NEVER)
 install(DIRECTORY scenarios/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd/examples MESSAGE_NEVER
-        FILES_MATCHING PATTERN *.scn PATTERN scn EXCLUDE) # the program
+        FILES_MATCHING PATTERN *.scn PATTERN scn EXCLUDE) # scenarios/scn contains the runner's source code
 
-# In this tree headers are included by their path from its root, in others by that of the installed ones.
-function(install_source source folder)
+# Installs a header or example, rewriting its #include paths from the source tree layout to the installed layout.
+function(install_source source dir)
     cmake_path(GET source FILENAME name)
     file(READ ${PROJECT_SOURCE_DIR}/${source} text)
     string(REPLACE "\"client/disq.h\"" "<disq/disq.h>" text "${text}")
     string(REPLACE "\"client/adapters/" "\"disq/" text "${text}")
     string(REGEX REPLACE "\"(mockd/[a-z]+.h)\"" "<\\1>" text "${text}")
-    file(WRITE ${installed}/staged "${text}")
-    file(MAKE_DIRECTORY ${installed}/${folder})
-    file(COPY_FILE ${installed}/staged ${installed}/${folder}/${name} ONLY_IF_DIFFERENT) # avoids needless rebuilds
+    file(WRITE ${staging_dir}/staged "${text}")
+    file(MAKE_DIRECTORY ${staging_dir}/${dir})
+    file(COPY_FILE ${staging_dir}/staged ${staging_dir}/${dir}/${name} ONLY_IF_DIFFERENT) # avoids needless rebuilds
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${source})
-    install(FILES ${installed}/${folder}/${name} DESTINATION ${folder})
+    install(FILES ${staging_dir}/${dir}/${name} DESTINATION ${dir})
 endfunction()
 
-add_custom_target(libraries) # all that is installed
+add_custom_target(libraries) # builds all installable libraries
 
-# The shared library of the same objects, as NAME_shared, exported as PACKAGE::NAME; what follows is linked.
+# Builds a shared library from LIBRARY's objects and exports it as PACKAGE::LIBRARY. Extra arguments are link dependencies.
 function(add_shared library name package)
     add_library(${library}_shared SHARED $<TARGET_OBJECTS:${library}>)
     set_target_properties(${library}_shared PROPERTIES OUTPUT_NAME ${name} EXPORT_NAME ${library}
                           VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR})
     target_link_libraries(${library}_shared PRIVATE $<BUILD_INTERFACE:project_options> ${ARGN})
-    target_link_options(${library}_shared PRIVATE ${whole_program} LINKER:--as-needed)
+    target_link_options(${library}_shared PRIVATE ${lto_flags} LINKER:--as-needed)
     target_include_directories(${library}_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
-                               $<BUILD_INTERFACE:${installed}/${CMAKE_INSTALL_INCLUDEDIR}>)
+                               $<BUILD_INTERFACE:${staging_dir}/${CMAKE_INSTALL_INCLUDEDIR}>)
     add_library(${package}::${library} ALIAS ${library}_shared)
     install(TARGETS ${library}_shared EXPORT ${package}Targets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
     add_dependencies(libraries ${library}_shared)
 endfunction()
 
-# The static one: all objects in one, in which what is hidden is local. What compilers leave for optimizing whole
-# programs is for single objects only. Defines PACKAGE::LIBRARY_static, which links the remaining arguments.
+# Defines PACKAGE::LIBRARY_static. Extra arguments are link dependencies. LIBRARY's objects are merged into one so that hidden
+# symbols can be made local. LTO sections are stripped because they are not valid in the merged object.
 function(add_static library name package)
-    set(object ${installed}/${name}.o)
-    set(archive ${installed}/lib${name}.a)
+    set(object ${staging_dir}/${name}.o)
+    set(archive ${staging_dir}/lib${name}.a)
     add_custom_command(OUTPUT ${archive}
         COMMAND ${CMAKE_LINKER} -r --whole-archive -o ${object} $<TARGET_FILE:${library}>
         COMMAND ${CMAKE_OBJCOPY} --localize-hidden --wildcard --remove-section=.gnu.lto_*
@@ -76,29 +76,29 @@ function(add_static library name package)
     set(target ${package}::${library}_static)
     add_library(${target} STATIC IMPORTED GLOBAL)
     set_target_properties(${target} PROPERTIES IMPORTED_LOCATION ${archive})
-    target_include_directories(${target} INTERFACE ${installed}/${CMAKE_INSTALL_INCLUDEDIR})
+    target_include_directories(${target} INTERFACE ${staging_dir}/${CMAKE_INSTALL_INCLUDEDIR})
     target_link_libraries(${target} INTERFACE ${ARGN})
     add_dependencies(${target} ${library}_static)
 endfunction()
 
 function(install_package package)
-    set(folder ${CMAKE_INSTALL_LIBDIR}/cmake/${package})
-    configure_package_config_file(${packaging}/${package}Config.cmake.in ${installed}/${package}Config.cmake
-                                  INSTALL_DESTINATION ${folder} PATH_VARS CMAKE_INSTALL_LIBDIR
+    set(dir ${CMAKE_INSTALL_LIBDIR}/cmake/${package})
+    configure_package_config_file(${packaging}/${package}Config.cmake.in ${staging_dir}/${package}Config.cmake
+                                  INSTALL_DESTINATION ${dir} PATH_VARS CMAKE_INSTALL_LIBDIR
                                   CMAKE_INSTALL_INCLUDEDIR)
-    write_basic_package_version_file(${installed}/${package}ConfigVersion.cmake
+    write_basic_package_version_file(${staging_dir}/${package}ConfigVersion.cmake
                                      COMPATIBILITY SameMinorVersion)
-    install(FILES ${installed}/${package}Config.cmake ${installed}/${package}ConfigVersion.cmake
-            DESTINATION ${folder})
-    install(EXPORT ${package}Targets NAMESPACE ${package}:: DESTINATION ${folder})
+    install(FILES ${staging_dir}/${package}Config.cmake ${staging_dir}/${package}ConfigVersion.cmake
+            DESTINATION ${dir})
+    install(EXPORT ${package}Targets NAMESPACE ${package}:: DESTINATION ${dir})
 endfunction()
 
-# The prefix is where the file is: what is installed can be moved.
+# Installs NAME.pc. The prefix is relative to the .pc file so that the installation is relocatable.
 function(install_pkgconfig name)
-    file(RELATIVE_PATH up /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
-    string(REGEX REPLACE "/$" "" up "${up}")
-    configure_file(${packaging}/${name}.pc.in ${installed}/${name}.pc @ONLY)
-    install(FILES ${installed}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
+    file(RELATIVE_PATH relative_prefix /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
+    string(REGEX REPLACE "/$" "" relative_prefix "${relative_prefix}")
+    configure_file(${packaging}/${name}.pc.in ${staging_dir}/${name}.pc @ONLY)
+    install(FILES ${staging_dir}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 endfunction()
 
 add_shared(disq disq disq PkgConfig::HIREDIS)
@@ -114,7 +114,7 @@ install_pkgconfig(disq)
 add_shared(mockd mockd mockd PkgConfig::EVENT Threads::Threads)
 add_shared(lab mockd-lab mockd)
 target_link_libraries(lab_shared PUBLIC mockd_shared disq_shared)
-set_target_properties(lab_shared PROPERTIES INSTALL_RPATH "$ORIGIN") # it finds the other two beside it
+set_target_properties(lab_shared PROPERTIES INSTALL_RPATH "$ORIGIN") # look for libmockd and libdisq in the same directory
 add_shared(clock mockd-clock mockd)
 target_link_libraries(clock_shared INTERFACE mockd_shared)
 add_static(mockd mockd mockd PkgConfig::EVENT Threads::Threads)

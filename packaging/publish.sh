@@ -1,6 +1,6 @@
 #!/bin/sh
-# Hands files of `make release` to the registry of npm, to that of container images, or to the releases of GitHub. What is already
-# there does no harm, so it can be run again. usage: publish.sh npm|image|release vVERSION
+# Publishes the artifacts built by `make release` to npm, a container registry or GitHub Releases. The script is idempotent,
+# so it is safe to rerun. Usage: publish.sh npm|image|release vVERSION
 set -eu
 tag=$2 version=${2#v}
 notes=$("$(dirname "$0")/notes.sh" "$tag")
@@ -8,14 +8,14 @@ cd "$(dirname "$0")/../build/release-files"
 
 case $1 in
 npm)
-    # To sign where the package was built, npm demands the address of the repository in package.json.
+    # Provenance is disabled because npm would require a repository URL in package.json.
     [ -n "$(npm view "disque-mockd@$version" version 2>/dev/null)" ] || npm publish --provenance=false "./disque-mockd-$version.tgz"
     ;;
-image) # its name, with the registry, is in $IMAGE
+image) # $IMAGE is the image name, including the registry
     podman manifest rm mockd >/dev/null 2>&1 || true
     podman manifest create mockd
-    for processor in amd64 arm64; do
-        podman manifest add mockd "docker-archive:$PWD/mockd-$version-image-$processor.tar"
+    for arch in amd64 arm64; do
+        podman manifest add mockd "docker-archive:$PWD/mockd-$version-image-$arch.tar"
     done
     for name in "$version" latest; do
         podman manifest push --all --format v2s2 mockd "docker://$IMAGE:$name"

@@ -1,10 +1,10 @@
-# Compiles the libraries of a static program from their sources in TESTTUBE_FILES.
+# Builds libevent and hiredis from the sources in TESTTUBE_FILES, for linking into the static binaries.
 set(EVENT__LIBRARY_TYPE STATIC CACHE INTERNAL "")
 foreach(part OPENSSL TESTS REGRESS BENCHMARK SAMPLES DEBUG_MODE)
     set(EVENT__DISABLE_${part} ON CACHE INTERNAL "")
 endforeach()
 add_subdirectory(${TESTTUBE_FILES}/libevent ${PROJECT_BINARY_DIR}/libevent EXCLUDE_FROM_ALL)
-target_compile_options(event_core_static PRIVATE -w) # not code of this project
+target_compile_options(event_core_static PRIVATE -w) # suppress warnings in third-party code
 add_library(PkgConfig::EVENT ALIAS event_core_static)
 add_library(PkgConfig::EVENT_HTTP ALIAS event_extra_static)
 

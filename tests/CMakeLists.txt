@@ -1,24 +1,24 @@
-# Every test has a label (unit, system, scenario, fuzz, bench) and a timeout, and nearly all can run beside any other. `make test` has to
-# take three minutes: what measures, compiles or takes long has the label `slow` as well, and is left to `make test-all`.
+# Every test has a label (unit, system, scenario, fuzz or bench) and a timeout, and nearly all tests can run in parallel. To keep
+# `make test` under three minutes, benchmarks and long-running tests are also labeled `slow` and run only in `make test-all`.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
-# Many tests leave faults unfinished on purpose. The examples, including system/outside, keep the warning.
+# Disable unused-result warnings because many tests deliberately leave faults unfinished. The examples keep the warnings.
 add_compile_definitions(MOCKD_CHECK_RESULT=)
 
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 
-# Gives a test its label. A test that takes ten minutes has hung, even on a machine that does much else.
+# Sets a test's label, skip code and timeout. Ten minutes is long enough to indicate a hang even on a heavily loaded machine.
 function(label_test test label)
     set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT 600 SKIP_RETURN_CODE 77)
 endfunction()
 
-# Leaves tests to `make test-all`.
+# Marks the given tests as slow, so that `make test` skips them and `make test-all` runs them.
 function(mark_slow)
     set_property(TEST ${ARGN} APPEND PROPERTY LABELS slow)
 endfunction()
-add_custom_target(slow-tests) # builds the programs that only they need
+add_custom_target(slow-tests) # builds the programs that only slow tests need
 
-# tests/unit/NAME.c, linked with the libraries named after it.
+# Adds a unit test built from tests/unit/NAME.c. Extra arguments are libraries to link.
 function(add_unit_test name)
     add_executable(${name} ${PROJECT_SOURCE_DIR}/tests/unit/${name}.c)
     target_link_libraries(${name} PRIVATE project_options PkgConfig::CMOCKA ${ARGN})
@@ -26,7 +26,7 @@ function(add_unit_test name)
     label_test(unit/${name} unit)
 endfunction()
 
-# tests/system/NAME.c, the same for what looks at the whole.
+# Adds a system test built from tests/system/NAME.c. Extra arguments are libraries to link.
 function(add_system_test name)
     add_executable(${name} ${PROJECT_SOURCE_DIR}/tests/system/${name}.c)
     target_link_libraries(${name} PRIVATE project_options PkgConfig::CMOCKA ${ARGN})
@@ -34,8 +34,8 @@ function(add_system_test name)
     label_test(system/${name} system)
 endfunction()
 
-# tests/system/NAME.cmake, a script; definitions such as -DSCN=... follow the name. The test NAME_all is slow, and the same
-# script without -DQUICK=ON. Likewise for shell scripts and --quick.
+# Adds a test that runs tests/system/NAME.cmake. Extra arguments are definitions such as -DSCN=PATH. A test named NAME_all runs
+# the same script and is marked slow. By convention, it omits -DQUICK=ON.
 function(add_script_test name)
     string(REGEX REPLACE "_all$" "" script ${name})
     add_test(NAME system/${name}
@@ -47,7 +47,7 @@ function(add_script_test name)
     endif()
 endfunction()
 
-# tests/system/NAME.sh, with what follows the name as its arguments.
+# Adds a test that runs tests/system/NAME.sh with the extra arguments. A test named NAME_all runs the same script and is marked slow.
 function(add_shell_test name)
     string(REGEX REPLACE "_all$" "" script ${name})
     add_test(NAME system/${name} COMMAND ${PROJECT_SOURCE_DIR}/tests/system/${script}.sh ${ARGN}
@@ -58,29 +58,29 @@ function(add_shell_test name)
     endif()
 endfunction()
 
-# The scenarios of one folder, in process and in virtual time. On a busy machine, one can take more than the usual minute.
-function(add_scenarios folder)
-    add_test(NAME ${folder} COMMAND scn run --quiet --timeout 10m ${folder} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-    label_test(${folder} scenario)
+# Adds a test that runs all scenarios in DIR in virtual time. The default one-minute timeout is too short on a loaded machine.
+function(add_scenarios dir)
+    add_test(NAME ${dir} COMMAND scn run --quiet --timeout 10m ${dir} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+    label_test(${dir} scenario)
 endfunction()
 
 add_custom_target(fuzz-all)
 
-# tests/fuzz/NAME.c, linked with the libraries named after it. Everywhere it replays the files of
-# tests/fuzz/corpus/NAME; in the fuzz preset it goes on from there, for TESTTUBE_FUZZ_SECONDS.
+# Adds a fuzz test built from tests/fuzz/NAME.c. Extra arguments are libraries to link. The test replays tests/fuzz/corpus/NAME.
+# With the fuzz preset, it then fuzzes for TESTTUBE_FUZZ_SECONDS, using that corpus as the seed.
 function(add_fuzz_test name)
     set(corpus ${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name})
     add_executable(${name} ${PROJECT_SOURCE_DIR}/tests/fuzz/${name}.c)
     target_link_libraries(${name} PRIVATE project_options ${ARGN})
     add_dependencies(fuzz-all ${name})
     if(TESTTUBE_FUZZ)
-        set(found ${PROJECT_BINARY_DIR}/corpus/${name}) # what is new goes there, not into the source tree
-        file(MAKE_DIRECTORY ${found})
+        set(new_corpus ${PROJECT_BINARY_DIR}/corpus/${name}) # keep newly discovered inputs out of the source tree
+        file(MAKE_DIRECTORY ${new_corpus})
         target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-        # libFuzzer's own exit code for a crash is 77, which ctest takes for a skipped test.
+        # Override libFuzzer's crash exit code (77), which ctest would report as a skipped test.
         add_test(NAME fuzz/${name} COMMAND ${name} -error_exitcode=1 -timeout=10
                                            -max_total_time=${TESTTUBE_FUZZ_SECONDS}
-                                           -artifact_prefix=${found}- ${found} ${corpus})
+                                           -artifact_prefix=${new_corpus}- ${new_corpus} ${corpus})
     else()
         target_sources(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/support/fuzz_replay.c)
         add_test(NAME fuzz/${name} COMMAND ${name} ${corpus})
@@ -98,12 +98,12 @@ foreach(part node net client runner)
     include(fuzz/${part}.cmake OPTIONAL)
 endforeach()
 
-file(GLOB folders CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
+file(GLOB scenario_dirs CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
      ${PROJECT_SOURCE_DIR}/scenarios/* ${PROJECT_SOURCE_DIR}/scenarios/conformance/*)
-foreach(folder ${folders})
-    file(GLOB scenarios ${PROJECT_SOURCE_DIR}/${folder}/*.scn)
+foreach(dir ${scenario_dirs})
+    file(GLOB scenarios ${PROJECT_SOURCE_DIR}/${dir}/*.scn)
     if(scenarios)
-        add_scenarios(${folder})
+        add_scenarios(${dir})
     endif()
 endforeach()
 
@@ -120,20 +120,20 @@ add_shell_test(manuals $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_shell_test(survive $<TARGET_FILE:scn> --quick)
 add_shell_test(survive_all $<TARGET_FILE:scn>)
 add_shell_test(over_tcp $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
-find_program(DEBIAN_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH) # starts much faster than that of pyenv
+find_program(DEBIAN_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH) # prefer the system Python, which starts much faster than pyenv's
 find_program(DEBIAN_PYTHON python3)
 add_shell_test(client_sweep $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:example-hello> --quick)
 add_shell_test(client_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:example-hello>)
 add_shell_test(real_sweep $<TARGET_FILE:scn> ${DEBIAN_PYTHON} --quick)
 add_shell_test(real_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON})
-# The proxy itself has to take more files than it is given.
+# Start with a low soft limit on open files to check that the proxy raises the limit.
 add_test(NAME system/test_proxy
          COMMAND sh -c "ulimit -Sn 100; exec \"$0\" \"$@\"" ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/test_proxy.py
                  $<TARGET_FILE:behind_proxy>
                  "redis-server --port {port} --bind 127.0.0.1 --save '' --maxmemory 100mb --maxmemory-policy allkeys-lru \\
                   --rename-command CLUSTER NONE --rename-command ECHO CLUSTER")
 label_test(system/test_proxy system)
-set_tests_properties(system/test_proxy PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_leaks=0) # it would search each time a server ends
+set_tests_properties(system/test_proxy PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_leaks=0) # avoid a leak scan on every server exit
 foreach(language python node go php ruby)
     add_test(NAME system/worker_in_${language}
              COMMAND ${PROJECT_SOURCE_DIR}/tests/system/workers.sh $<TARGET_FILE:scn> ${PROJECT_BINARY_DIR}/workers ${language}
@@ -142,48 +142,48 @@ foreach(language python node go php ruby)
     mark_slow(system/worker_in_${language})
 endforeach()
 foreach(queue bullmq celery rq)
-    add_test(NAME system/queue_of_${queue}
+    add_test(NAME system/queue_${queue}
              COMMAND ${PROJECT_SOURCE_DIR}/tests/system/queues.sh $<TARGET_FILE:scn> ${PROJECT_BINARY_DIR}/queues ${queue}
              WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-    label_test(system/queue_of_${queue} system)
-    mark_slow(system/queue_of_${queue})
+    label_test(system/queue_${queue} system)
+    mark_slow(system/queue_${queue})
 endforeach()
 add_shell_test(examples $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:example-hello>)
 add_shell_test(examples_without_a_job $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:example-hello>)
 
-# An outside project is built with the compiler of this one.
+# Build the external test project with the same compiler and instrumentation as this project.
 if(CMAKE_C_COMPILER_ID MATCHES Clang)
     find_program(CXX clang++)
 else()
     find_program(CXX g++ c++)
 endif()
 if(TESTTUBE_SANITIZE)
-    set(outside_flags -fsanitize=address,undefined)
+    set(instrumentation_flags -fsanitize=address,undefined)
 elseif(TESTTUBE_COVERAGE)
-    set(outside_flags --coverage)
+    set(instrumentation_flags --coverage)
 endif()
 add_script_test(install -DNM=${CMAKE_NM} -DOBJDUMP=${CMAKE_OBJDUMP} -DCC=${CMAKE_C_COMPILER} -DCXX=${CXX}
-                "-DFLAGS=${outside_flags}")
+                "-DFLAGS=${instrumentation_flags}")
 add_script_test(only_mockd -DCC=${CMAKE_C_COMPILER})
 add_script_test(embedded -DCC=${CMAKE_C_COMPILER})
 mark_slow(system/install system/only_mockd system/embedded)
 
-# The cluster does no I/O: its library links with libc alone, of which it uses nothing for that.
-add_executable(core_alone EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/system/outside/core.c)
-target_link_libraries(core_alone PRIVATE base_options mockd-core c gcc)
-target_link_options(core_alone PRIVATE -nodefaultlibs)
-add_script_test(core -DPROGRAM=$<TARGET_FILE:core_alone> -DLIBRARY=$<TARGET_FILE:mockd-core> -DNM=${CMAKE_NM})
+# Check that the cluster core performs no I/O: it must link against libc alone and must not use any of libc's I/O functions.
+add_executable(core_standalone EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/system/outside/core.c)
+target_link_libraries(core_standalone PRIVATE base_options mockd-core c gcc)
+target_link_options(core_standalone PRIVATE -nodefaultlibs)
+add_script_test(core -DPROGRAM=$<TARGET_FILE:core_standalone> -DLIBRARY=$<TARGET_FILE:mockd-core> -DNM=${CMAKE_NM})
 mark_slow(system/core)
-add_dependencies(slow-tests core_alone)
+add_dependencies(slow-tests core_standalone)
 
-# The programs of docs/c-library.md: client and cluster in one event loop.
+# Test the examples in docs/c-library.md, which run a client and a cluster in one event loop.
 add_executable(async ${PROJECT_SOURCE_DIR}/tests/system/outside/async.c)
 target_link_libraries(async PRIVATE project_options clock mockd PkgConfig::EVENT PkgConfig::HIREDIS)
 add_test(NAME system/async COMMAND async)
 label_test(system/async system)
 set_tests_properties(system/async PROPERTIES PASS_REGULAR_EXPRESSION "^hello\n")
-add_test(NAME system/example_of_a_test COMMAND example-test_shop)
-label_test(system/example_of_a_test system)
+add_test(NAME system/example_test_shop COMMAND example-test_shop)
+label_test(system/example_test_shop system)
 
 add_system_test(test_layers)
 target_sources(test_layers PRIVATE support/source_rules.c)
@@ -196,12 +196,12 @@ add_test(NAME system/why COMMAND ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/sy
          ${PROJECT_BINARY_DIR} 3 WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 label_test(system/why system)
 
-# Whether causes are causes: small random scenarios run again without them. `make test-why` tries thousands.
+# Validate the `why` diagnoses by rerunning random scenarios without the reported cause. `make test-why` runs thousands more.
 add_test(NAME system/causes COMMAND ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/causes.py $<TARGET_FILE:scn>
          ${PROJECT_BINARY_DIR}/causes 0 150)
 label_test(system/causes system)
 
-# The commands of the documentation, page by page. Two pages build everything, by `make build`.
+# Adds a test that runs the commands in the given documentation pages.
 function(add_documentation_test name)
     add_test(NAME system/${name} COMMAND ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/documentation.py
              ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/${name} $<TARGET_FILE_DIR:scn> ${ARGN})
@@ -210,11 +210,11 @@ endfunction()
 file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/*.md ${PROJECT_SOURCE_DIR}/docs/*.md)
 list(REMOVE_ITEM pages README.md docs/c-library.md)
 add_documentation_test(documentation ${pages})
-add_documentation_test(documentation_that_builds README.md docs/c-library.md)
-mark_slow(system/documentation system/documentation_that_builds)
-set_tests_properties(system/documentation system/documentation_that_builds PROPERTIES TIMEOUT 3600 COST 90) # they compile
+add_documentation_test(documentation_build README.md docs/c-library.md)
+mark_slow(system/documentation system/documentation_build)
+set_tests_properties(system/documentation system/documentation_build PROPERTIES TIMEOUT 3600 COST 90) # the documented commands include builds
 
-# Other versions lay out some lines differently.
+# Check formatting only with clang-format 14, because other versions format some lines differently.
 find_program(CLANG_FORMAT NAMES clang-format-14 clang-format)
 if(CLANG_FORMAT)
     execute_process(COMMAND ${CLANG_FORMAT} --version OUTPUT_VARIABLE version)
@@ -224,7 +224,7 @@ if(CLANG_FORMAT)
 endif()
 
 find_library(HIREDIS_STATIC NAMES libhiredis.a HINTS ${HIREDIS_LIBRARY_DIRS})
-if(NOT TESTTUBE_COVERAGE) # what is measured is compiled without counts
+if(NOT TESTTUBE_COVERAGE) # benchmarked code must not have coverage instrumentation
     add_subdirectory(bench EXCLUDE_FROM_ALL)
 endif()
 add_subdirectory(torture)
@@ -235,7 +235,7 @@ add_subdirectory(mutants)
 get_property(tests DIRECTORY PROPERTY TESTS)
 set_property(TEST ${tests} APPEND PROPERTY ENVIRONMENT_MODIFICATION PATH=path_list_append:${CMAKE_CURRENT_SOURCE_DIR}/support/bin)
 
-# `make coverage` leaves out what is slow. These reach many lines that no other test does.
+# `make coverage` skips slow tests. Remove the `slow` label from these three because they cover many lines that no other test does.
 if(TESTTUBE_COVERAGE)
     set_tests_properties(system/survive_all system/client_sweep_all system/real_sweep_all PROPERTIES LABELS system)
 endif()

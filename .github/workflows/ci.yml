@@ -1,4 +1,4 @@
-# Tests, counter overhead and coverage, reported as docs/ci.md recommends. `.ci/run` also runs the other tests.
+# Reports test results, counter overhead and coverage as described in docs/ci.md. Use .ci/run for the full test suite.
 name: ci
 on: [push, pull_request]
 

@@ -1,7 +1,7 @@
-# Pushing a tag such as v0.1.0 runs the tests and publishes that version. Each registry has its own job, so one that is not set up
-# blocks neither the GitHub release nor the other registries. Failed jobs can be rerun.
+# Pushing a tag such as v0.1.0 runs the tests and publishes that version. Each registry has its own job, so an unconfigured
+# registry does not block the GitHub release or the other registries. Failed jobs can safely be rerun.
 #
-# No credentials are stored. The registries need this setup:
+# No credentials are stored in the repository. Each registry requires a one-time setup:
 # - PyPI: make this workflow the trusted publisher of pytest-disque-mockd.
 # - npm: trusted publishing requires an existing package, so the first run fails. Publish disque-mockd-0.1.0.tgz from the GitHub
 #   release with `npm publish FILE`, then make this workflow its trusted publisher.
@@ -31,7 +31,7 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - run: make deps
       - run: .ci/run 2>&1 | tee "$RUNNER_TEMP/log"
-      - name: Fail if a test was skipped for lack of a tool
+      - name: Fail if a test was skipped because of a missing tool
         run: | # Debian 12 does not package RQ 2
           if grep -E '^Skipped: .*(is not installed|cannot run)|^OK \(skipped=' "$RUNNER_TEMP/log" | grep -v 'RQ 2'; then exit 1; fi
 
@@ -39,13 +39,13 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: debian:bookworm
-      options: --privileged # for tests in a root folder of their own
+      options: --privileged # some tests run in a chroot
     timeout-minutes: 90
     steps:
       - run: apt-get update && apt-get install --yes git make
       - uses: actions/checkout@v4
       - run: packaging/notes.sh "$GITHUB_REF_NAME"
-      - run: git config --global --add safe.directory "$PWD" # which belongs to another user
+      - run: git config --global --add safe.directory "$PWD" # the checkout is owned by a different user
       - run: make release test-release
       - uses: actions/upload-artifact@v4
         with:
@@ -98,7 +98,7 @@ jobs:
           path: build/release-files
       - uses: actions/setup-node@v4
         with:
-          node-version: 24 # its npm supports trusted publishing
+          node-version: 24 # includes an npm version that supports trusted publishing
       - run: packaging/publish.sh npm "$GITHUB_REF_NAME"
 
   image:
@@ -135,7 +135,7 @@ jobs:
       - run: mkdir page && cp mockd-*-playground.html page/index.html
       - uses: actions/upload-pages-artifact@v3
         with:
-          name: page-${{ github.run_attempt }} # it cannot be replaced
+          name: page-${{ github.run_attempt }} # use a new name on each rerun because this artifact cannot be overwritten
           path: page
       - uses: actions/deploy-pages@v4
         with:

@@ -1,4 +1,4 @@
-# The page that draws event logs, and that of `scn sweep`, each as one file in an array.
+# Embed the event log viewer and the `scn sweep` report, each as a single HTML file in a C array.
 file(GLOB page_files CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/mockd/html/*)
 foreach(name page sweep_page)
     set(page ${CMAKE_CURRENT_BINARY_DIR}/${name}.c)
@@ -12,7 +12,7 @@ endforeach()
 add_library(page STATIC ${pages})
 target_link_libraries(page PRIVATE project_options)
 
-# The runner without main.c, which tests and fuzz targets link too.
+# The scenario runner is a library without main.c so that tests and fuzz targets can link to it.
 add_library(scn_runner STATIC
     runner/calls.c
     runner/client_steps.c
@@ -26,16 +26,16 @@ add_library(scn_runner STATIC
     runner/meter.c
     runner/mock_steps.c
     runner/options.c
-    runner/scenario.c
+    runner/process_pool.c
     runner/report.c
     runner/run.c
+    runner/scenario.c
     runner/server_change.c
     runner/steps.c
-    runner/target_mock.c
     $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/subprocess.c>
+    runner/target_mock.c
     $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/target_real.c>
     runner/text.c
-    runner/process_pool.c
 )
 target_link_libraries(scn_runner PUBLIC disq PRIVATE project_options lab)
 if(TESTTUBE_SANITIZE OR TESTTUBE_COVERAGE)
@@ -53,17 +53,17 @@ if(EXISTS ${VALGRIND_INCLUDE_DIR}/valgrind/callgrind.h AND NOT EMSCRIPTEN)
     set_property(SOURCE runner/meter.c APPEND PROPERTY COMPILE_OPTIONS -isystem ${CMAKE_CURRENT_BINARY_DIR}/include)
 endif()
 
-# `scn survive`.
+# Exhaustive fault injection for scenarios (`scn survive`).
 add_library(scn_survive STATIC
     survive/attempt.c
-    survive/results.c
     survive/injection.c
-    survive/test_scenario.c
+    survive/results.c
     survive/survive.c
+    survive/test_scenario.c
 )
 target_link_libraries(scn_survive PUBLIC scn_runner PRIVATE project_options)
 
-# Programs and servers of others, and the proxy between them.
+# The fault proxy, and support for running external clients and servers.
 add_library(scn_proxy STATIC
     proxy/client_process.c
     proxy/command_name.c
@@ -79,24 +79,24 @@ add_library(scn_proxy STATIC
 )
 target_link_libraries(scn_proxy PUBLIC scn_runner PRIVATE project_options)
 
-# `scn sweep`.
+# Fault injection for external test commands (`scn sweep`).
 add_library(scn_sweep STATIC
+    sweep/allow_list.c
     sweep/cause.c
     sweep/fault.c
-    sweep/allow_list.c
     sweep/plan.c
     sweep/regression_test.c
     sweep/results.c
     sweep/scheduler.c
     sweep/server.c
+    sweep/slot.c
     sweep/sweep.c
     sweep/sweep_page.c
     sweep/verdict.c
-    sweep/slot.c
 )
 target_link_libraries(scn_sweep PUBLIC scn_proxy PRIVATE project_options page)
 
-# `scn bench`.
+# Scenario benchmarks (`scn bench`).
 add_library(scn_bench STATIC bench/bench.c bench/measure.c)
 target_link_libraries(scn_bench PUBLIC scn_runner PRIVATE project_options)
 

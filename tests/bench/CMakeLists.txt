@@ -78,8 +78,8 @@ get_target_property(disq_sources disq SOURCES)
 list(TRANSFORM disq_sources PREPEND ${PROJECT_SOURCE_DIR}/client/)
 add_executable(bench-peers peers.c harness.c tally.c ${disq_sources})
 target_link_libraries(bench-peers PRIVATE base_options ${hiredis})
-target_compile_options(bench-peers PRIVATE ${release_flags} ${whole_program})
-target_link_options(bench-peers PRIVATE ${whole_program} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc
+target_compile_options(bench-peers PRIVATE ${release_flags} ${lto_flags})
+target_link_options(bench-peers PRIVATE ${lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc
                     LINKER:--wrap=write,--wrap=send,--wrap=read,--wrap=recv,--wrap=poll)
 
 # Somebody's own client, as docs/benchmarking.md counts it: the same digits each time.
@@ -94,7 +94,7 @@ include(report.cmake)
 add_executable(bench-mockd-load mockd/main.c mockd/inside.c mockd/tcp.c)
 target_link_libraries(bench-mockd-load PRIVATE base_options bench-lab bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
 target_compile_options(bench-mockd-load PRIVATE ${release_flags})
-target_link_options(bench-mockd-load PRIVATE ${whole_program})
+target_link_options(bench-mockd-load PRIVATE ${lto_flags})
 
 add_custom_target(mockd-costs COMMAND bench-mockd-load $<TARGET_FILE:mockd-server> USES_TERMINAL VERBATIM)
 add_dependencies(mockd-costs bench-mockd-load mockd-server)

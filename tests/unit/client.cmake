@@ -3,7 +3,7 @@ add_unit_test(test_env disq)
 add_unit_test(test_disq_conn disq)
 add_unit_test(test_libevent lab PkgConfig::EVENT)
 
-# What plays the servers, for tests of the client.
+# Scripted servers for testing the client.
 add_library(client_fixture STATIC
     support/client_fixture.c
     support/scripted_env.c

@@ -30,6 +30,6 @@ add_unit_test(test_sweep scn_sweep)
 target_sources(test_sweep PRIVATE support/scripted_runs.c)
 target_link_options(test_sweep PRIVATE -Wl,--wrap=poll,--wrap=real_now_us,--wrap=isatty,--wrap=memcmp,--wrap=strcmp)
 
-# Runs tests/system/test_proxy.py.
+# Helper program that runs tests/system/test_proxy.py behind the fault proxy.
 add_executable(behind_proxy ${PROJECT_SOURCE_DIR}/tests/support/behind_proxy.c)
 target_link_libraries(behind_proxy PRIVATE project_options scn_sweep)
