@@ -197,7 +197,7 @@ class Release(unittest.TestCase):
     def test_programs_run_in_an_empty_root(self):
         """The same seed gives the same event log on both processors."""
         logs = set()
-        for processor in PROCESSORS:
+        for processor in ARCHS:
             root = Root(self.folder(), processor)
             folder = f"/{self.unpack(root.folder, processor)}"
             self.assert_serves(root.command(f"{folder}/mockd"))
@@ -213,7 +213,7 @@ class Release(unittest.TestCase):
         self.assertEqual(printed, commit)
 
     def test_images_have_all_that_their_entry_point_needs(self):
-        for processor, name in PROCESSORS.items():
+        for processor, name in ARCHS.items():
             with self.subTest(processor):
                 path = find_file(f"mockd-*-image-{name}.tar")
                 self.assertLess(path.stat().st_size, IMAGE_SIZE_MAX)
