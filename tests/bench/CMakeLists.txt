@@ -1,11 +1,11 @@
-# What is measured is compiled as a release is, whatever the preset: copies of the libraries, without
-# sanitizers and coverage counts, and with hiredis linked statically, so that --wrap sees its allocations.
+# Benchmarked code is built with release flags in every preset, so it uses separate copies of the libraries without
+# sanitizers or coverage. hiredis is linked statically so that --wrap intercepts its allocations.
 separate_arguments(release_flags UNIX_COMMAND "${CMAKE_C_FLAGS_RELWITHDEBINFO}")
 
-function(add_plain_copy library)
+function(add_release_copy library)
     get_target_property(sources ${library} SOURCES)
-    get_target_property(folder ${library} SOURCE_DIR)
-    list(TRANSFORM sources PREPEND ${folder}/)
+    get_target_property(dir ${library} SOURCE_DIR)
+    list(TRANSFORM sources PREPEND ${dir}/)
     add_library(bench-${library} STATIC EXCLUDE_FROM_ALL ${sources})
     target_link_libraries(bench-${library} PRIVATE base_options ${ARGN})
     target_compile_options(bench-${library} PRIVATE ${release_flags})
@@ -13,23 +13,24 @@ endfunction()
 
 if(HIREDIS_STATIC)
     set(hiredis ${HIREDIS_STATIC})
-    set(hiredis_named "hiredis ${HIREDIS_VERSION}")
+    set(hiredis_label "hiredis ${HIREDIS_VERSION}")
 else()
     set(hiredis PkgConfig::HIREDIS)
-    set(hiredis_named "hiredis ${HIREDIS_VERSION}, shared: its allocations are not seen")
+    set(hiredis_label "hiredis ${HIREDIS_VERSION}, shared (allocations not counted)")
 endif()
 
-add_plain_copy(mockd PkgConfig::EVENT)
-add_plain_copy(disq ${hiredis})
-add_plain_copy(lab)
+add_release_copy(mockd PkgConfig::EVENT)
+add_release_copy(disq ${hiredis})
+add_release_copy(lab)
 
 # Compile the client like the shared library, with link-time optimization (LTO). The workloads are compiled without it, so
 # the client is not inlined into them.
 set_target_properties(bench-disq PROPERTIES POSITION_INDEPENDENT_CODE ON)
 target_compile_options(bench-disq PRIVATE ${lto_flags})
 
-# Counters to compare ours with: the same interface, so that a program linked with one never takes ours from the
-# library. Each is tried in lockstep with a plain list; `lockstep-ours 10000000 SEED` goes on for longer.
+# Alternative counters for comparison. Each implements client/base/counter.h and overrides the library's counter at
+# link time. The lockstep tests check each counter against a reference model. For a longer test, run `lockstep-ours
+# 10000000 SEED`.
 set(dict_counter counters/dict_counter.c)
 set(counter_ours)
 set(counter_sorted_list counters/sorted_list.c counters/list_counter.c ${dict_counter})
@@ -55,25 +56,25 @@ target_link_libraries(lockstep-sanitized PRIVATE project_options disq)
 add_test(NAME bench/lockstep-sanitized COMMAND lockstep-sanitized 10000 2)
 label_test(bench/lockstep-sanitized bench)
 
-# Two workload programs per counter: loads-COUNTER measures the client, and counter-loads-COUNTER the counter alone. They
+# Two workload programs per counter: workloads-COUNTER measures the client, and counter-workloads-COUNTER the counter alone. They
 # are separate because a second caller of the counter would stop the compiler from inlining it into the client.
 foreach(counter ${counters})
     set_source_files_properties(${counter_${counter}} PROPERTIES COMPILE_OPTIONS "${lto_flags}")
-    add_executable(loads-${counter} workloads.c job_workloads.c backlog_workloads.c)
-    add_executable(counter-loads-${counter} counter_workloads.c)
-    foreach(program loads-${counter} counter-loads-${counter})
+    add_executable(workloads-${counter} workloads.c job_workloads.c backlog_workloads.c)
+    add_executable(counter-workloads-${counter} counter_workloads.c)
+    foreach(program workloads-${counter} counter-workloads-${counter})
         target_sources(${program} PRIVATE harness.c tally.c ${counter_${counter}})
         target_link_libraries(${program} PRIVATE base_options bench-lab bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
         target_compile_options(${program} PRIVATE ${release_flags})
         target_link_options(${program} PRIVATE ${lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
-        list(APPEND all_loads ${program})
+        list(APPEND all_workloads ${program})
     endforeach()
-    set_target_properties(loads-${counter} PROPERTIES ENABLE_EXPORTS ON) # keeps the public API, as a shared library does
-    string(APPEND loads_json
-           ",\n    \"${counter}\": [\"$<TARGET_FILE:loads-${counter}>\", \"$<TARGET_FILE:counter-loads-${counter}>\"]")
+    set_target_properties(workloads-${counter} PROPERTIES ENABLE_EXPORTS ON) # export the public API, as the shared library does
+    string(APPEND workloads_json
+           ",\n    \"${counter}\": [\"$<TARGET_FILE:workloads-${counter}>\", \"$<TARGET_FILE:counter-workloads-${counter}>\"]")
 endforeach()
 
-# The same job by hiredis alone and by disq, which is compiled as the shared library is: all of it at once.
+# Compares plain hiredis with disq. As in the shared library, disq is built with whole-program optimization.
 get_target_property(disq_sources disq SOURCES)
 list(TRANSFORM disq_sources PREPEND ${PROJECT_SOURCE_DIR}/client/)
 add_executable(bench-peers peers.c harness.c tally.c ${disq_sources})
@@ -82,7 +83,7 @@ target_compile_options(bench-peers PRIVATE ${release_flags} ${lto_flags})
 target_link_options(bench-peers PRIVATE ${lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc
                     LINKER:--wrap=write,--wrap=send,--wrap=read,--wrap=recv,--wrap=poll)
 
-# Somebody's own client, as docs/benchmarking.md counts it: the same digits each time.
+# Checks that the "Your own client" recipe in docs/benchmarking.md gives reproducible instruction counts.
 add_executable(bench-shop ${PROJECT_SOURCE_DIR}/client/examples/test_shop.c)
 target_link_libraries(bench-shop PRIVATE base_options clock bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
 target_compile_options(bench-shop PRIVATE ${release_flags})
@@ -99,10 +100,10 @@ target_link_options(bench-mockd-load PRIVATE ${lto_flags})
 add_custom_target(mockd-costs COMMAND bench-mockd-load $<TARGET_FILE:mockd-server> USES_TERMINAL VERBATIM)
 add_dependencies(mockd-costs bench-mockd-load mockd-server)
 
-# The counter itself is tried with sanitizers in `make test`. All else measures, or tries what it is compared with.
+# `make test` runs only the sanitized counter test. All other tests in this directory are marked as slow.
 set_target_properties(lockstep-sanitized PROPERTIES EXCLUDE_FROM_ALL OFF)
 get_property(tests DIRECTORY PROPERTY TESTS)
 list(REMOVE_ITEM tests bench/lockstep-sanitized)
 mark_slow(${tests})
-add_dependencies(slow-tests ${all_loads} lockstep-ours lockstep-sorted_list lockstep-append_list lockstep-no_expiry bench-peers
+add_dependencies(slow-tests ${all_workloads} lockstep-ours lockstep-sorted_list lockstep-append_list lockstep-no_expiry bench-peers
                  bench-mockd-load bench-shop)

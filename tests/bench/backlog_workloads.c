@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Workloads with many pending calls or held jobs, and about one wakeup for each of them. If a wakeup visits
- * the whole backlog, the cost per unit grows by orders of magnitude. */
+/* Workloads that build up a large backlog of calls or jobs and wake the client about once per item. If each
+ * wakeup scans the whole backlog, the cost per item grows by orders of magnitude. */
 #include "client/lab/lab.h"
 #include "tests/bench/workloads.h"
 
@@ -11,25 +11,25 @@ struct backlog {
     struct lab *lab;
     struct disq_env env;
     struct disq *client;
-    const struct disq_job *previous; /* the job that the worker's handler left pending last */
+    const struct disq_job *previous; /* most recent job left pending by the handler */
     int64_t unhandled, retries;
 };
 
 /* ---- Calls ---- */
 
-/* Finishes all pending calls, which must have this result. */
+/* Waits for all pending calls and checks that each one returns `expected`. */
 static void finish_all(struct disq *client, int expected)
 {
     while (disq_pending(client) > 0) {
         disq_wait(client);
-        load_need(disq_finish(client) == expected, "a call has an unexpected result");
+        require(disq_finish(client) == expected, "call returned an unexpected result");
     }
 }
 
 static void start_addjobs(struct disq *client, int64_t count)
 {
     for (int64_t i = 0; i < count; i++) {
-        load_need(disq_addjob_start(client, "work", "x", 1, NULL) == 0, "cannot start ADDJOB");
+        require(disq_addjob_start(client, "work", "x", 1, NULL) == 0, "cannot start ADDJOB");
         disq_process(client);
     }
 }
@@ -51,21 +51,23 @@ static void add_jobs_while_down(void *ctx, int64_t count)
     finish_all(backlog->client, DISQ_CANNOT_CONNECT);
 }
 
-/* The GETJOBs have no deadline, so the next deadline cannot be found by looking at the first few. */
+/* Starts GETJOB calls without a timeout, then cancels them. This is the worst case for a deadline search that
+ * stops at the first call with a deadline. */
 static void cancel_getjobs(void *ctx, int64_t count)
 {
     struct disq *client = ((struct backlog *)ctx)->client;
 
     for (int64_t i = 0; i < count; i++) {
-        load_need(disq_getjob_start(client, "work", NULL) == 0, "cannot start GETJOB");
+        require(disq_getjob_start(client, "work", NULL) == 0, "cannot start GETJOB");
         disq_process(client);
-        load_need(disq_next_deadline(client) == DISQ_NEVER, "unexpected deadline");
+        require(disq_next_deadline(client) == DISQ_NEVER, "unexpected deadline");
     }
     disq_cancel(client);
     finish_all(client, DISQ_CANCELLED);
 }
 
-/* The copy of each ACKJOB for the job's origin waits for a frozen node until connecting times out. */
+/* Acknowledges jobs that originated on a frozen node. Each ACKJOB is also sent to that node, so it remains
+ * pending until the connection attempt times out. */
 static void ack_to_frozen_origin(void *ctx, int64_t count)
 {
     struct disq *client = ((struct backlog *)ctx)->client;
@@ -73,34 +75,35 @@ static void ack_to_frozen_origin(void *ctx, int64_t count)
     const char *id = text;
     struct disq_hello hello;
 
-    load_need(disq_hello(client, &hello) == 0, "HELLO failed");
+    require(disq_hello(client, &hello) == 0, "HELLO failed");
     for (size_t i = 0; i < hello.node_count; i++)
         if (strcmp(hello.nodes[i].id, hello.id) != 0)
             snprintf(text, sizeof(text), "D-%.8s-%024d-05a1", hello.nodes[i].id, 0);
     for (int64_t i = 0; i < count; i++) {
-        load_need(disq_ackjob_start(client, &id, 1) == 0, "cannot start ACKJOB");
+        require(disq_ackjob_start(client, &id, 1) == 0, "cannot start ACKJOB");
         disq_process(client);
     }
     finish_all(client, 0);
 }
 
-/* The first PING times out, and all others are resent on a new connection. */
+/* Pipelines PINGs. The first one times out, which makes the client resend the rest on a new connection. */
 static void resend_after_timeout(void *ctx, int64_t count)
 {
     struct disq *client = ((struct backlog *)ctx)->client;
 
     for (int64_t i = 0; i <= count; i++) {
-        load_need(disq_ping_start(client) == 0, "cannot start PING");
+        require(disq_ping_start(client) == 0, "cannot start PING");
         disq_process(client);
     }
     disq_wait(client);
-    load_need(disq_finish(client) == DISQ_TIMEOUT, "PING did not time out");
+    require(disq_finish(client) == DISQ_TIMEOUT, "PING did not time out");
     finish_all(client, 0);
 }
 
-/* ---- A worker ---- */
+/* ---- Worker ---- */
 
-/* Completes each of the first jobs while handling the next one, and retries the rest after an hour. */
+/* Leaves each job pending until the next one arrives. The last `retries` jobs are instead scheduled for a
+ * retry in one hour. */
 static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct backlog *backlog = ctx;
@@ -113,14 +116,14 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
     return backlog->previous != NULL ? DISQ_JOB_PENDING : disq_worker_retry(worker, job, 3600);
 }
 
-static void add_jobs_outside(void *ctx)
+static void add_jobs_unmeasured(void *ctx)
 {
     struct backlog *backlog = ctx;
 
     add_jobs(backlog, backlog->unhandled);
 }
 
-/* The retried jobs fill the worker, which sends heartbeats for them and evicts some to make room. */
+/* Fills a worker with jobs awaiting a retry, so that it must send heartbeats and evict some of them. */
 static void hold_jobs(void *ctx, int64_t count)
 {
     struct backlog *backlog = ctx;
@@ -130,16 +133,16 @@ static void hold_jobs(void *ctx, int64_t count)
 
     backlog->unhandled = count;
     backlog->retries = count * 3 / 4;
-    tally_outside(add_jobs_outside, backlog);
-    load_need(disq_worker_run(worker) == 0, "the worker failed");
+    tally_outside(add_jobs_unmeasured, backlog);
+    require(disq_worker_run(worker) == 0, "worker failed");
     disq_worker_free(worker);
 }
 
-/* ---- Measuring ---- */
+/* ---- Measurement ---- */
 
 static const struct {
     const char *name;
-    const char *step; /* runs after the client has connected to A */
+    const char *step; /* scenario step to run after the client connects to node A */
     void (*work)(void *ctx, int64_t units);
 } cases[] = {
     {"backlog_addjob", "link *->* delay=1ms", add_jobs},
@@ -150,22 +153,22 @@ static const struct {
     {"backlog_worker", "heal", hold_jobs},
 };
 
-void load_backlog(int64_t units)
+void workload_backlog(int64_t units)
 {
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         for (int64_t count = units; count <= 3 * units; count *= 3) {
             struct backlog backlog = {.lab = lab_new(&(struct mockd_options){.nodes = 2})};
 
-            load_need(backlog.lab != NULL, "out of memory");
+            require(backlog.lab != NULL, "out of memory");
             backlog.lab->wait_budget_us = DISQ_NEVER;
             mockd_end_log(backlog.lab->cluster);
             tally_env(&backlog.env, &backlog.lab->env);
             backlog.client = disq_new(&(struct disq_options){.nodes = "A", .env = &backlog.env});
-            load_need(disq_ping(backlog.client) == 0, "cannot connect");
-            load_need(mockd_step(backlog.lab->cluster, cases[i].step) == 0, cases[i].step);
-            load_measure(cases[i].name, cases[i].work, &backlog, count, NULL);
+            require(disq_ping(backlog.client) == 0, "cannot connect");
+            require(mockd_step(backlog.lab->cluster, cases[i].step) == 0, cases[i].step);
+            workload_measure(cases[i].name, cases[i].work, &backlog, count, NULL);
             disq_free(backlog.client);
-            load_need(lab_free(backlog.lab) == 0, "a fault did not trigger");
+            require(lab_free(backlog.lab) == 0, "fault did not trigger");
         }
     }
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs a program under callgrind, and reads what callgrind wrote: how many instructions each function took."""
+"""Runs a program under callgrind and parses the instruction counts from its output."""
 
 import collections
 import pathlib
@@ -7,37 +7,36 @@ import shutil
 import subprocess
 import tempfile
 
-# Counts repeat to the instruction when nothing around the program varies: hence an environment of its own, with
-# symbols bound at the start, and processor features masked down to what every x86-64 has, because glibc picks its
-# memcpy by them.
+# A fixed environment makes instruction counts reproducible. Symbols are bound at startup rather than lazily, and
+# optional x86-64 CPU features are masked because glibc uses them to select its memcpy implementation.
 MASKED = "-AVX2,-ERMS,-AVX_Fast_Unaligned_Load"
 ENVIRONMENT = {"LD_BIND_NOW": "1", "GLIBC_TUNABLES": "glibc.cpu.hwcaps=" + MASKED}
 
 
 class Failure(Exception):
-    """What cannot be measured, and why."""
+    """A measurement or comparison failed. The message is shown to the user."""
 
 
 class Profile:
-    """What one measured stretch cost."""
+    """Instruction counts for one call to measured()."""
 
     def __init__(self):
         self.total = 0
-        self.calls = collections.Counter()  # (caller, callee): how often
-        self.called = collections.Counter()  # (caller, callee): cost, with what the callee called
+        self.calls = collections.Counter()  # (caller, callee): number of calls
+        self.call_costs = collections.Counter()  # (caller, callee): inclusive cost
         self.functions = collections.Counter()  # function: cost, excluding calls
         self.lines = collections.Counter()  # (file, line number): cost, including calls
 
-    def inclusive_of(self, function):
+    def inclusive_cost(self, function):
         """Returns the cost of all calls to the function, including its callees."""
-        return sum(cost for (caller, callee), cost in self.called.items() if callee == function != caller)
+        return sum(cost for (caller, callee), cost in self.call_costs.items() if callee == function != caller)
 
-    def calls_of(self, function):
+    def call_count(self, function):
         return sum(count for (_, callee), count in self.calls.items() if callee == function)
 
 
-def read(text):
-    """Reads callgrind's format as `run` asks for it, with nothing abbreviated. The line after calls= has their cost."""
+def parse(text):
+    """Parses uncompressed callgrind output. The line after each calls= line holds the cost of those calls."""
     profile = Profile()
     file = function = callee = None
     count = None  # from the preceding calls= line; 0 for a call that started before the measurement
@@ -59,7 +58,7 @@ def read(text):
                 profile.functions[function] += cost
             elif count > 0:
                 profile.calls[function, callee] += count
-                profile.called[function, callee] += cost
+                profile.call_costs[function, callee] += cost
             if count != 0:
                 profile.lines[file, number] += cost
             count = None
@@ -69,7 +68,7 @@ def read(text):
 def valgrind():
     path = shutil.which("valgrind")
     if path is None:
-        raise Failure("valgrind is needed to count instructions, and not installed: apt-get install valgrind")
+        raise Failure("valgrind is required to count instructions; install it with `apt-get install valgrind`")
     return path
 
 
@@ -78,15 +77,15 @@ def version():
 
 
 def run(command, toggles=("measured",)):
-    """The profiles of all calls of the function `measured`, and what the program printed."""
-    with tempfile.TemporaryDirectory(prefix="bench-") as folder:
-        out = pathlib.Path(folder, "out")
+    """Runs the command under callgrind. Returns a list with one Profile per call to measured(), and the command's output."""
+    with tempfile.TemporaryDirectory(prefix="bench-") as directory:
+        out = pathlib.Path(directory, "out")
         arguments = [valgrind(), "--quiet", "--tool=callgrind", "--callgrind-out-file=%s" % out, "--compress-strings=no",
                      "--compress-pos=no", "--zero-before=measured", "--dump-after=measured"]
         arguments += ["--toggle-collect=" + name for name in toggles]
-        done = subprocess.run(arguments + ["--"] + list(command), env=ENVIRONMENT, text=True, stdout=subprocess.PIPE,
+        result = subprocess.run(arguments + ["--"] + list(command), env=ENVIRONMENT, text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, check=False)
         parts = sorted(out.parent.glob("out.*"), key=lambda part: int(part.suffix[1:]))
-        if done.returncode != 0 or not parts:
-            raise Failure("under valgrind, this failed: %s\n%s" % (" ".join(command), done.stderr.strip()))
-        return [read(part.read_text()) for part in parts], done.stdout
+        if result.returncode != 0 or not parts:
+            raise Failure("command failed under valgrind: %s\n%s" % (" ".join(command), result.stderr.strip()))
+        return [parse(part.read_text()) for part in parts], result.stdout

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Measures a workload from within; callgrind, if it runs the program, from without. */
+/* Measures a workload's time, allocations and I/O calls. Instructions are counted separately by callgrind. */
 #include "tests/bench/workloads.h"
 
 #include <inttypes.h>
@@ -9,7 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-/* A function that callgrind has to see as one, whatever the compiler would make of it. */
+/* Prevents the compiler from inlining or cloning a function that callgrind must find by name. */
 #if defined(__clang__)
 #define MEASURED __attribute__((noinline))
 #else
@@ -31,8 +31,8 @@ static int64_t now_ns(clockid_t clock)
     return now.tv_sec * INT64_C(1000000000) + now.tv_nsec;
 }
 
-void load_measure(const char *name, void (*work)(void *ctx, int64_t units), void *ctx, int64_t units,
-                  size_t (*held_bytes)(void *ctx))
+void workload_measure(const char *name, void (*work)(void *ctx, int64_t units), void *ctx, int64_t units,
+                      size_t (*held_bytes)(void *ctx))
 {
     int64_t started_ns = now_ns(CLOCK_MONOTONIC), took_ns;
     int64_t cpu_ns = now_ns(CLOCK_PROCESS_CPUTIME_ID);
@@ -50,33 +50,33 @@ void load_measure(const char *name, void (*work)(void *ctx, int64_t units), void
            tally.clock_reads, held_bytes != NULL ? held_bytes(ctx) : 0);
 }
 
-void load_need(bool holds, const char *what)
+void require(bool condition, const char *message)
 {
-    if (holds)
+    if (condition)
         return;
-    fprintf(stderr, "bench: %s\n", what);
+    fprintf(stderr, "bench: %s\n", message);
     exit(1);
 }
 
-void load_on_new_page(load_fn *run, int64_t units)
+void run_on_aligned_stack(workload_fn *run, int64_t units)
 {
     alignas(4096) volatile char page[4096];
 
     page[0] = 'x';
     run(units);
-    load_need(page[0] == 'x', "the page is gone"); /* so that it is there */
+    require(page[0] == 'x', "stack was overwritten"); /* keeps `page` alive during the call */
 }
 
-int load_main(const struct load *loads, int argc, char **argv)
+int workload_main(const struct workload *workloads, int argc, char **argv)
 {
-    for (const struct load *load = loads; load->name != NULL; load++) {
+    for (const struct workload *workload = workloads; workload->name != NULL; workload++) {
         if (argc < 2) {
-            printf("{\"name\": \"%s\", \"what\": \"%s\"}\n", load->name, load->what);
-        } else if (strcmp(argv[1], load->name) == 0) {
-            load_on_new_page(load->run, argc > 2 ? atoll(argv[2]) : load->units);
+            printf("{\"name\": \"%s\", \"what\": \"%s\"}\n", workload->name, workload->description);
+        } else if (strcmp(argv[1], workload->name) == 0) {
+            run_on_aligned_stack(workload->run, argc > 2 ? atoll(argv[2]) : workload->units);
             return 0;
         }
     }
-    load_need(argc < 2, "no such workload");
+    require(argc < 2, "unknown workload; run without arguments for a list");
     return 0;
 }

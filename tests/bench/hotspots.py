@@ -14,7 +14,7 @@ from measure import Failure
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
-def arguments(argv):
+def parse_arguments(argv):
     parser = argparse.ArgumentParser(prog="hotspots", description=__doc__)
     parser.add_argument("workload", metavar="WORKLOAD")
     parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # passed by build/PRESET/tools/hotspots
@@ -42,11 +42,11 @@ def print_table(title, rows, total):
 
 
 def main(argv):
-    options = arguments(argv)
+    options = parse_arguments(argv)
     source = (ROOT / options.source).resolve()
     if not source.exists() or not source.is_relative_to(ROOT):
         raise Failure("--source: expected a file or directory in %s, got %s" % (ROOT, options.source))
-    rows = measure.rows_of(measure.Build(options.build).program(options.counter, options.workload), options.workload)
+    rows = measure.run_workload(measure.Build(options.build).program(options.counter, options.workload), options.workload)
     [(_, total)] = per_unit(rows, lambda profile: {"total": profile.total})
     lines = []
     for (file, number), cost in per_unit(rows, lambda profile: profile.lines):

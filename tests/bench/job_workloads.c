@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The case study's loads on a cluster of three nodes, all in this process and in virtual time. */
+/* Job processing workloads. The client and the simulated cluster run in this process, in virtual time. */
 #include "client/base/counter.h"
 #include "client/lab/lab.h"
 #include "client/state/client.h"
@@ -10,15 +10,15 @@
 
 enum { NODES = 3, BODY_SIZE = 100, MISSES_MAX = 1000, WARM_UP_JOBS = 30 };
 
-/* Jobs come as fast as they can, as in the study, or a millisecond apart, so that some leave the window all
- * the time. */
+/* Job timing. Jobs are processed either back to back, or 1 ms apart so that old jobs continually expire from
+ * the counter's window. */
 struct pace {
     int64_t window_ms; /* 0 for the client's default */
-    int64_t job_takes_us;
+    int64_t job_duration_us;
 };
 
-/* at_once uses the same window as scenarios/bench/read-jobs.scn, so their results are comparable. */
-static const struct pace at_once = {0}, apart = {.window_ms = 200, .job_takes_us = 1000};
+/* back_to_back uses the same window as scenarios/bench/read-jobs.scn, so the results are comparable. */
+static const struct pace back_to_back = {0}, spaced = {.window_ms = 200, .job_duration_us = 1000};
 
 struct bench {
     struct lab *lab;
@@ -28,16 +28,16 @@ struct bench {
     char body[BODY_SIZE + 1];
 };
 
-/* Counting origins or not. If so, it never moves: a reader elsewhere has other work to do than one that
- * stays. */
-static void start(struct bench *bench, const struct pace *pace, bool count_origins)
+/* Creates the cluster and the client. The client never moves to another node, because moving would change the
+ * work being measured. */
+static void setup(struct bench *bench, const struct pace *pace, bool count_origins)
 {
     memset(bench, 0, sizeof(*bench));
     memset(bench->body, 'x', BODY_SIZE);
     bench->pace = pace;
     bench->lab = lab_new(&(struct mockd_options){.nodes = NODES});
-    load_need(bench->lab != NULL, "out of memory");
-    bench->lab->wait_budget_us = DISQ_NEVER; /* time stands still */
+    require(bench->lab != NULL, "out of memory");
+    bench->lab->wait_budget_us = DISQ_NEVER; /* disable the limit on total wait time */
     tally_env(&bench->env, &bench->lab->env);
     bench->client = disq_new(&(struct disq_options){
         .nodes = "A",
@@ -46,10 +46,10 @@ static void start(struct bench *bench, const struct pace *pace, bool count_origi
         .move_min_jobs = INT32_MAX,
         .origin_window_ms = pace->window_ms,
     });
-    load_need(bench->client != NULL && disq_ping(bench->client) == 0, "no client");
+    require(bench->client != NULL && disq_ping(bench->client) == 0, "cannot create or connect the client");
 }
 
-static void stop(struct bench *bench)
+static void teardown(struct bench *bench)
 {
     disq_free(bench->client);
     lab_free(bench->lab);
@@ -63,20 +63,20 @@ static size_t held_bytes(void *ctx)
     return counter != NULL ? disq_counter_size_bytes(counter) : 0;
 }
 
-/* ---- Jobs that wait on the nodes, as many on each, which keeps them alone ---- */
+/* ---- Setup: unreplicated jobs, spread evenly across the nodes ---- */
 
-static void add_waiting_job(struct bench *bench, struct mockd_conn *conn)
+static void enqueue_job(struct bench *bench, struct mockd_conn *conn)
 {
     char request[BODY_SIZE + 100], reply[100];
     int size;
 
     size = snprintf(request, sizeof(request), "ADDJOB work %s 0 REPLICATE 1\r\n", bench->body);
-    load_need(mockd_send(conn, request, (size_t)size) == size, "cannot send");
-    load_need(mockd_advance(bench->lab->cluster, 0) == 0, "the cluster does not come to rest");
-    load_need(mockd_recv(conn, reply, sizeof(reply)) > 0 && reply[0] == '+', "a job was refused");
+    require(mockd_send(conn, request, (size_t)size) == size, "cannot send request");
+    require(mockd_advance(bench->lab->cluster, 0) == 0, "cannot advance the cluster's clock");
+    require(mockd_recv(conn, reply, sizeof(reply)) > 0 && reply[0] == '+', "ADDJOB failed");
 }
 
-static void add_waiting_jobs(struct bench *bench, int64_t jobs)
+static void enqueue_jobs(struct bench *bench, int64_t jobs)
 {
     struct mockd *cluster = bench->lab->cluster;
     struct mockd_conn *conns[NODES];
@@ -84,19 +84,19 @@ static void add_waiting_jobs(struct bench *bench, int64_t jobs)
     for (int i = 0; i < NODES; i++)
         conns[i] = mockd_connect(cluster, mockd_node_name(cluster, i));
     for (int64_t i = 0; i < jobs; i++)
-        add_waiting_job(bench, conns[i % NODES]);
+        enqueue_job(bench, conns[i % NODES]);
     for (int i = 0; i < NODES; i++)
         mockd_close(conns[i]);
 }
 
-/* ---- A worker, which reads from the first node; the others' jobs come there by federation ---- */
+/* ---- Worker: reads from node A, which imports the other nodes' jobs through federation ---- */
 
-static void do_job(void *ctx)
+static void process_job(void *ctx)
 {
     const struct bench *bench = ctx;
 
-    load_need(mockd_advance(bench->lab->cluster, bench->pace->job_takes_us) == 0,
-              "the cluster does not come to rest");
+    require(mockd_advance(bench->lab->cluster, bench->pace->job_duration_us) == 0,
+            "cannot advance the cluster's clock");
 }
 
 static void read_jobs(void *ctx, int64_t jobs)
@@ -107,25 +107,25 @@ static void read_jobs(void *ctx, int64_t jobs)
     struct disq_job *job = NULL;
 
     for (int misses = 0; jobs > 0 && misses < MISSES_MAX;) {
-        load_need(disq_getjob(client, "work", &options, &job) == 0, "getjob failed");
+        require(disq_getjob(client, "work", &options, &job) == 0, "GETJOB failed");
         if (job == NULL) {
-            misses++; /* the others' are on their way */
+            misses++; /* jobs from the other nodes are still in flight */
             continue;
         }
-        if (bench->pace->job_takes_us > 0)
-            tally_outside(do_job, bench);
-        load_need(disq_ackjob(client, &job->id, 1, NULL) == 0, "ackjob failed");
+        if (bench->pace->job_duration_us > 0)
+            tally_outside(process_job, bench);
+        require(disq_ackjob(client, &job->id, 1, NULL) == 0, "ACKJOB failed");
         disq_job_free(client, job);
         jobs--;
     }
-    load_need(jobs == 0, "jobs were lost");
+    require(jobs == 0, "timed out waiting for jobs");
 }
 
-/* Opens connections to all nodes. Their memory is then not allocated while we measure: a single calloc takes
- * up to 60,000 instructions if it meets a heap full of holes. */
+/* Opens connections to all nodes before the measurement starts. Otherwise their allocations would skew the
+ * result, because one calloc can take 60,000 instructions on a fragmented heap. */
 static void warm_up(struct bench *bench)
 {
-    add_waiting_jobs(bench, WARM_UP_JOBS);
+    enqueue_jobs(bench, WARM_UP_JOBS);
     read_jobs(bench, WARM_UP_JOBS);
 }
 
@@ -134,47 +134,48 @@ static void measure_read_jobs(const char *name, const struct pace *pace, bool co
     for (int i = 0; i < 2; i++, jobs *= 3) {
         struct bench bench;
 
-        start(&bench, pace, count_origins);
+        setup(&bench, pace, count_origins);
         warm_up(&bench);
-        add_waiting_jobs(&bench, jobs);
-        load_measure(name, read_jobs, &bench, jobs, held_bytes);
-        stop(&bench);
+        enqueue_jobs(&bench, jobs);
+        workload_measure(name, read_jobs, &bench, jobs, held_bytes);
+        teardown(&bench);
     }
 }
 
-void load_read_jobs(int64_t jobs)
+void workload_read_jobs(int64_t jobs)
 {
-    measure_read_jobs("read_jobs", &at_once, false, jobs);
+    measure_read_jobs("read_jobs", &back_to_back, false, jobs);
 }
 
-void load_read_jobs_counting(int64_t jobs)
+void workload_read_jobs_counting(int64_t jobs)
 {
-    measure_read_jobs("read_jobs_counting", &at_once, true, jobs);
+    measure_read_jobs("read_jobs_counting", &back_to_back, true, jobs);
 }
 
-void load_read_jobs_apart(int64_t jobs)
+void workload_read_jobs_apart(int64_t jobs)
 {
-    measure_read_jobs("read_jobs_apart", &apart, false, jobs);
+    measure_read_jobs("read_jobs_apart", &spaced, false, jobs);
 }
 
-void load_read_jobs_apart_counting(int64_t jobs)
+void workload_read_jobs_apart_counting(int64_t jobs)
 {
-    measure_read_jobs("read_jobs_apart_counting", &apart, true, jobs);
+    measure_read_jobs("read_jobs_apart_counting", &spaced, true, jobs);
 }
 
-/* ---- In the cluster ---- */
+/* ---- Server-side cost of a job ---- */
 
 #define BULK(size, text) "$" #size "\r\n" text "\r\n"
 
-/* Sends a request, and receives the reply. */
-static void ask(struct mockd *cluster, struct mockd_conn *conn, const char *request, char *reply, size_t room)
+/* Sends a request and stores the reply in `reply`. Exits if the request fails. */
+static void roundtrip(struct mockd *cluster, struct mockd_conn *conn, const char *request, char *reply,
+                      size_t capacity)
 {
     mockd_send(conn, request, strlen(request));
-    load_need(mockd_advance(cluster, 0) == 0, "the cluster does not come to rest");
-    load_need(mockd_recv(conn, reply, room) > 0 && reply[0] != '-', "a request was refused");
+    require(mockd_advance(cluster, 0) == 0, "cannot advance the cluster's clock");
+    require(mockd_recv(conn, reply, capacity) > 0 && reply[0] != '-', "request failed");
 }
 
-static void live(void *ctx, int64_t jobs)
+static void run_job_lifecycles(void *ctx, int64_t jobs)
 {
     static const char addjob_q[] = "*4\r\n" BULK(6, "ADDJOB") BULK(1, "q") BULK(5, "hello") BULK(1, "0");
     static const char getjob_q[] = "*3\r\n" BULK(6, "GETJOB") BULK(4, "FROM") BULK(1, "q");
@@ -184,22 +185,22 @@ static void live(void *ctx, int64_t jobs)
     char reply[256];
 
     for (; jobs > 0; jobs--) {
-        ask(cluster, conn, addjob_q, reply, sizeof(reply));
+        roundtrip(cluster, conn, addjob_q, reply, sizeof(reply));
         memcpy(strstr(ackjob, "D-"), reply + 1, 40);
-        ask(cluster, conn, getjob_q, reply, sizeof(reply));
-        ask(cluster, conn, ackjob, reply, sizeof(reply));
+        roundtrip(cluster, conn, getjob_q, reply, sizeof(reply));
+        roundtrip(cluster, conn, ackjob, reply, sizeof(reply));
     }
     mockd_close(conn);
 }
 
-void load_job_in_mockd(int64_t jobs)
+void workload_job_in_mockd(int64_t jobs)
 {
     for (int i = 0; i < 2; i++, jobs *= 3) {
         struct mockd *cluster = mockd_new(NULL);
 
-        load_need(cluster != NULL, "out of memory");
-        live(cluster, WARM_UP_JOBS);
-        load_measure("job_in_mockd", live, cluster, jobs, NULL);
+        require(cluster != NULL, "out of memory");
+        run_job_lifecycles(cluster, WARM_UP_JOBS);
+        workload_measure("job_in_mockd", run_job_lifecycles, cluster, jobs, NULL);
         mockd_free(cluster);
     }
 }

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""What a workload costs per unit: a job, a call, an event. Each figure is a slope, (count at 3 N - count at N) / 2 N,
-so that whatever a run does only once cancels out."""
+"""Measures a workload's cost per unit (a job, call or event). Each result is the slope (count at 3N - count at N) / 2N,
+so one-time costs cancel out."""
 
 import json
 import os
@@ -12,31 +12,31 @@ import subprocess
 import callgrind
 from callgrind import Failure
 
-# What a workload tells of itself; instructions are callgrind's.
-TOLD = ("allocations", "sends", "receives", "waits", "clock_reads")
-EXACT = ("instructions",) + TOLD + ("held_bytes",)
+# Metrics that the workload program reports itself. Instruction counts come from callgrind.
+SELF_REPORTED = ("allocations", "sends", "receives", "waits", "clock_reads")
+EXACT = ("instructions",) + SELF_REPORTED + ("held_bytes",)
 
 
 class Build:
-    """Where CMake put the workloads, and what they were made with."""
+    """The paths of the workload programs and the toolchain that built them, as recorded in build.json."""
 
-    def __init__(self, folder):
-        path = pathlib.Path(folder, "build.json")
+    def __init__(self, directory):
+        path = pathlib.Path(directory, "build.json")
         if not path.exists():
-            raise Failure("%s is not there: configure with cmake first" % path)
-        told = json.loads(path.read_text())
-        self.loads = told.pop("loads")
-        self.programs = told.pop("programs")
-        self.made_with = told
+            raise Failure("%s not found; configure the build with cmake first" % path)
+        info = json.loads(path.read_text())
+        self.programs_by_counter = info.pop("workloads")
+        self.programs = info.pop("programs")
+        self.build_info = info
 
     def workloads(self, counter):
         """Maps each workload's name to the program that runs it with this counter."""
-        if counter not in self.loads:
-            raise Failure("there is no counter %s; there are: %s" % (counter, ", ".join(self.loads)))
+        if counter not in self.programs_by_counter:
+            raise Failure('unknown counter "%s"; expected one of: %s' % (counter, ", ".join(self.programs_by_counter)))
         programs = {}
-        for program in self.loads[counter]:
+        for program in self.programs_by_counter[counter]:
             if not os.access(program, os.X_OK):
-                raise Failure("%s is not built: cmake --build --preset release --target bench-loads" % program)
+                raise Failure("%s has not been built; run `cmake --build --preset release --target bench-workloads`" % program)
             listing = subprocess.run([program], stdout=subprocess.PIPE, text=True, check=True).stdout
             programs.update((json.loads(line)["name"], program) for line in listing.splitlines())
         return programs
@@ -44,12 +44,12 @@ class Build:
     def program(self, counter, workload):
         programs = self.workloads(counter)
         if workload not in programs:
-            raise Failure("there is no workload %s; there are: %s" % (workload, ", ".join(programs)))
+            raise Failure('unknown workload "%s"; expected one of: %s' % (workload, ", ".join(programs)))
         return programs[workload]
 
     def toolchain(self):
-        """Whatever figures depend on. Valgrind shows a program one of a few processors, whatever the real one."""
-        return dict(self.made_with, libc=os.confstr("CS_GNU_LIBC_VERSION"), valgrind=callgrind.version(),
+        """Describes the toolchain and CPU. Only a few CPU features matter, because valgrind emulates a small set of CPU models."""
+        return dict(self.build_info, libc=os.confstr("CS_GNU_LIBC_VERSION"), valgrind=callgrind.version(),
                     processor=processor() + ", libc told " + callgrind.MASKED)
 
 
@@ -63,7 +63,7 @@ def processor():
 
 
 def toolchain_name(toolchain):
-    """A file name for it."""
+    """Returns the name of the toolchain's baseline file, without the extension."""
     words = [re.sub(r".*\) ?", "gcc ", toolchain["compiler"]), toolchain["libc"], toolchain["valgrind"],
              toolchain["hiredis"].split(",")[0], toolchain["processor"].split(",")[0]]
     if "clang" in toolchain["compiler"]:
@@ -72,7 +72,7 @@ def toolchain_name(toolchain):
 
 
 def pairs(rows):
-    """The measurements at N and at 3 N of each name."""
+    """Groups consecutive rows into pairs: the measurement at N units and the measurement at 3N units."""
     return [(rows[i], rows[i + 1]) for i in range(0, len(rows), 2)]
 
 
@@ -80,27 +80,27 @@ def slope(low, high, key):
     return round((high[key] - low[key]) / (high["units"] - low["units"]), 4)
 
 
-def rows_of(program, workload, units=None, functions=()):
-    """What each measurement counted in all; of functions, how often they were called and what that took."""
+def run_workload(program, workload, units=None, functions=()):
+    """Runs a workload and returns the totals of each measurement, including the call count and cost of each of `functions`."""
     command = [program, workload] + ([str(units)] if units else [])
-    profiles, printed = callgrind.run(command, toggles=("measured", "outside_*"))
-    rows = [json.loads(line) for line in printed.splitlines()]
+    profiles, output = callgrind.run(command, toggles=("measured", "outside_*"))
+    rows = [json.loads(line) for line in output.splitlines()]
     if len(rows) != len(profiles):
-        raise Failure("valgrind wrote %d counts of %d measurements: %s" % (len(profiles), len(rows), " ".join(command)))
+        raise Failure("got %d callgrind profiles for %d measurements: %s" % (len(profiles), len(rows), " ".join(command)))
     for row, profile in zip(rows, profiles):
         row["instructions"] = profile.total
         row["profile"] = profile
         for name in functions:
-            row[name] = profile.inclusive_of(name)
-            row[name + " calls"] = profile.calls_of(name)
+            row[name] = profile.inclusive_cost(name)
+            row[name + " calls"] = profile.call_count(name)
     return rows
 
 
 def count(program, workload, units=None):
-    """The exact figures, by name: most workloads have one."""
-    rows = rows_of(program, workload, units)
-    figures = {}
+    """Runs a workload and returns its per-unit costs, keyed by measurement name. Most workloads have one measurement."""
+    rows = run_workload(program, workload, units)
+    results = {}
     for low, high in pairs(rows):
-        figures[low["name"]] = {key: slope(low, high, key) for key in EXACT}
-        figures[low["name"]]["held_bytes"] = high["held_bytes"]
-    return figures
+        results[low["name"]] = {key: slope(low, high, key) for key in EXACT}
+        results[low["name"]]["held_bytes"] = high["held_bytes"]
+    return results

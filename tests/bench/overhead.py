@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""overhead: what it costs a client to count where its jobs come from, exact, with our counter and with others."""
+"""overhead: measures the cost of counting job origins with the client's counter and with three alternatives."""
 
 import argparse
 import concurrent.futures
@@ -17,61 +17,60 @@ COUNTERS = ("ours", "no_expiry", "append_list", "sorted_list")
 OFF, ON = ("read_jobs", "read_jobs_apart"), ("read_jobs_counting", "read_jobs_apart_counting")
 CALLS = ("disq_getjob", "disq_ackjob", "disq_job_free", "disq_counter_add")
 
-# A list of 1,000,000 events takes 750,000 instructions for each: a few units of it have to do.
+# The list counters get fewer iterations, because each iteration can take over a million instructions.
 LIST_UNITS = 100
 
 
-def arguments(argv):
+def parse_arguments(argv):
     parser = argparse.ArgumentParser(prog="overhead", description=__doc__)
-    parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # given by the program in build/PRESET/bin
-    parser.add_argument("--output-dir", type=pathlib.Path, metavar="DIR",
-                        help="write overhead.md and overhead.svg there")
+    parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # passed by build/PRESET/tools/overhead
+    parser.add_argument("--output-dir", type=pathlib.Path, metavar="DIR", help="write overhead.md and overhead.svg to DIR")
     return parser.parse_args(argv)
 
 
-# ---- Measuring ----
+# ---- Measurement ----
 
 
 def runs():
-    """(counter, workload, units) of all that is run; those that take long come first."""
+    """Returns a (counter, workload, units) tuple for each run, with the slowest runs first."""
     found = [(counter, "counter_large") for counter in reversed(COUNTERS)]
     found += [(counter, "counter") for counter in reversed(COUNTERS)]
     found += [("ours", workload) for workload in OFF]
     found += [(counter, workload) for counter in COUNTERS for workload in ON]
-    found += [(counter, "count_incoming") for counter in COUNTERS if counter != "no_expiry"] # it ends when all expired
+    found += [(counter, "count_incoming") for counter in COUNTERS if counter != "no_expiry"]  # no_expiry would never finish
     return [(counter, workload, LIST_UNITS if "list" in counter and workload.startswith("counter") else None)
             for counter, workload in found]
 
 
-def figures_of(low, high):
-    """Per unit, with what each call took of it."""
-    figures = {key: measure.slope(low, high, key) for key in measure.EXACT + CALLS + tuple(c + " calls" for c in CALLS)}
-    figures["held_bytes"] = high["held_bytes"]
-    return figures
+def per_unit_costs(low, high):
+    """Returns the per-unit costs, including the cost and call count of each function in CALLS."""
+    results = {key: measure.slope(low, high, key) for key in measure.EXACT + CALLS + tuple(c + " calls" for c in CALLS)}
+    results["held_bytes"] = high["held_bytes"]
+    return results
 
 
 def measure_all(build):
-    """Figures by counter, then by name of the measurement."""
+    """Returns all results, keyed by counter and then by measurement name."""
     found = {counter: {} for counter in COUNTERS}
-    wanted = runs()
+    planned = runs()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        def run(what):
-            return measure.rows_of(build.program(*what[:2]), *what[1:], functions=CALLS)
-        for (counter, _, _), rows in zip(wanted, pool.map(run, wanted)):
+        def run(spec):
+            return measure.run_workload(build.program(*spec[:2]), *spec[1:], functions=CALLS)
+        for (counter, _, _), rows in zip(planned, pool.map(run, planned)):
             for low, high in measure.pairs(rows):
-                found[counter][low["name"]] = figures_of(low, high)
+                found[counter][low["name"]] = per_unit_costs(low, high)
     return found
 
 
-def write(folder, document):
-    folder.mkdir(parents=True, exist_ok=True)
-    folder.joinpath("overhead.md").write_text(overhead_report.markdown(document))
-    folder.joinpath("overhead.svg").write_text(chart.draw(document))
-    print("overhead: wrote overhead.md and overhead.svg in %s" % folder, file=sys.stderr)
+def write(directory, document):
+    directory.mkdir(parents=True, exist_ok=True)
+    directory.joinpath("overhead.md").write_text(overhead_report.markdown(document))
+    directory.joinpath("overhead.svg").write_text(chart.draw(document))
+    print("overhead: wrote overhead.md and overhead.svg to %s" % directory, file=sys.stderr)
 
 
 def main(argv):
-    options = arguments(argv)
+    options = parse_arguments(argv)
     build = measure.Build(options.build)
     document = {"toolchain": build.toolchain(), "counters": measure_all(build)}
     if options.output_dir:

@@ -12,7 +12,7 @@ count() {
     rm -r "$dir"
 }
 
-# The ports must be the same, and free.
+# Find a free port range. Both runs must use the same ports, because the counts depend on them.
 port=20000
 until "$1" $port >/dev/null; do
     port=$((port + 10))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""peers: what a job costs clients of a server on TCP, by hiredis alone and by disq: GETJOB and ACKJOB, 100 bytes."""
+"""peers: compares the client-side cost of fetching and acknowledging a 100-byte job over TCP with plain hiredis and with disq."""
 
 import argparse
 import contextlib
@@ -13,25 +13,25 @@ import measure
 import tables
 from measure import Failure
 
-UNITS = 320  # times 16 jobs or not, for a slope
-CLOCKED_UNITS = 16000
+UNITS = 320  # number of jobs; a multiple of the worker's batch size of 16
+TIMED_UNITS = 16000
 
 
-def arguments(argv):
+def parse_arguments(argv):
     parser = argparse.ArgumentParser(prog="peers", description=__doc__)
-    parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # given by the program in build/PRESET/bin
-    parser.add_argument("--repeat", type=int, default=3, metavar="N", help="runs by the clock, of which the best "
-                        "counts; 0: count only")
-    parser.add_argument("--json", action="store_true", help="print the figures as JSON")
+    parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # passed by build/PRESET/tools/peers
+    parser.add_argument("--repeat", type=int, default=3, metavar="N",
+                        help="report the best of N timed runs, or skip timing if N is 0 (default 3)")
+    parser.add_argument("--json", action="store_true", help="print the results as JSON")
     return parser.parse_args(argv)
 
 
-# ---- Measuring ----
+# ---- Measurement ----
 
 
 @contextlib.contextmanager
 def server(mockd):
-    """A node on a port of the system's choice: where it is, in words of a command line."""
+    """Runs a mockd node on an ephemeral port, and yields its host and port as command-line arguments."""
     with subprocess.Popen([mockd, "--port", "0", "--exit-with-parent"], stdout=subprocess.PIPE, text=True) as process:
         try:
             node = json.loads(process.stdout.readline())["nodes"][0]
@@ -40,67 +40,67 @@ def server(mockd):
             process.terminate()
 
 
-def count(program, client, where):
-    """Exact: nothing in it depends on when an answer comes."""
-    profiles, printed = callgrind.run([program, client] + where + [str(UNITS)])
-    low, high = [json.loads(line) for line in printed.splitlines()]
+def count(program, client, address):
+    """Returns the instructions, allocations and system calls per job. These counts do not depend on server timing."""
+    profiles, output = callgrind.run([program, client] + address + [str(UNITS)])
+    low, high = [json.loads(line) for line in output.splitlines()]
     low["instructions"], high["instructions"] = [profile.total for profile in profiles]
-    figures = {key: measure.slope(low, high, key) for key in ("instructions", "allocations")}
-    figures["system_calls"] = sum(measure.slope(low, high, key) for key in ("sends", "receives", "waits"))
-    return figures
+    results = {key: measure.slope(low, high, key) for key in ("instructions", "allocations")}
+    results["system_calls"] = sum(measure.slope(low, high, key) for key in ("sends", "receives", "waits"))
+    return results
 
 
-def clock(program, client, where, repeat):
-    """The best of so many runs: microseconds of the client's CPU, and jobs a second."""
+def measure_time(program, client, address, repeat):
+    """Returns the client's CPU time per job in microseconds and its jobs per second, as the best of `repeat` runs."""
     rows = []
     for _ in range(repeat):
-        done = subprocess.run([program, client] + where + [str(CLOCKED_UNITS)], stdout=subprocess.PIPE, text=True,
+        result = subprocess.run([program, client] + address + [str(TIMED_UNITS)], stdout=subprocess.PIPE, text=True,
                               check=True)
-        rows.append(json.loads(done.stdout.splitlines()[-1]))
+        rows.append(json.loads(result.stdout.splitlines()[-1]))
     return {"cpu_us": min(row["cpu_ns"] / row["units"] / 1000 for row in rows),
             "jobs_s": max(row["units"] / row["took_ns"] * 1e9 for row in rows)}
 
 
 def measure_all(build, repeat):
-    """Figures by client. All on one CPU: waking another one would cost more than a job."""
+    """Returns the results for each client. All processes share one CPU, because waking another CPU costs more than a job."""
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
     program = build.programs["peers"]
     listed = subprocess.run([program], stdout=subprocess.PIPE, text=True, check=True).stdout
     clients = {row["name"]: row["what"] for row in map(json.loads, listed.splitlines())}
-    figures = {}
-    with server(build.programs["mockd"]) as where:
-        for client, what in clients.items():
-            figures[client] = {"what": what} | count(program, client, where)
+    results = {}
+    with server(build.programs["mockd"]) as address:
+        for client, description in clients.items():
+            results[client] = {"what": description} | count(program, client, address)
             if repeat > 0:
-                figures[client] |= clock(program, client, where, repeat)
-    return figures
+                results[client] |= measure_time(program, client, address, repeat)
+    return results
 
 
-# ---- Telling ----
+# ---- Output ----
 
 EXACT = (("instructions", "instr", "%.0f"), ("allocations", "allocs", "%.2f"), ("system_calls", "sys calls", "%.2f"))
-CLOCKED = (("cpu_us", "CPU us", "%.2f"), ("jobs_s", "jobs/s", "%.0f"))
+TIMED = (("cpu_us", "CPU us", "%.2f"), ("jobs_s", "jobs/s", "%.0f"))
 
 
-def print_table(figures):
-    columns = EXACT + (CLOCKED if "cpu_us" in figures["disq"] else ())
-    print("A job fetched and acknowledged, per job, in the client. What is counted is the same every time%s.\n" %
-          ("; CPU and jobs/s are not, and only compare within this table" if "cpu_us" in figures["disq"] else ""))
+def print_table(results):
+    columns = EXACT + (TIMED if "cpu_us" in results["disq"] else ())
+    print("Client cost of fetching and acknowledging one job. Counts are deterministic.%s\n" %
+          ("\nCPU time and jobs/s vary between runs, so compare them only within this table." if columns != EXACT else ""))
     print(tables.text(["", ""] + [label for _, label, _ in columns],
-                      [[name, row["what"].ljust(40)] + [form % row[key] for key, _, form in columns]
-                       for name, row in figures.items()]))
+                      [[name, row["what"].ljust(40)] + [fmt % row[key] for key, _, fmt in columns]
+                       for name, row in results.items()]))
 
 
 def main(argv):
-    options = arguments(argv)
+    options = parse_arguments(argv)
     build = measure.Build(options.build)
     toolchain = build.toolchain()
-    figures = measure_all(build, options.repeat)
+    results = measure_all(build, options.repeat)
     if options.json:
-        print(json.dumps({"toolchain": toolchain, "baselines": figures}, indent=1))
+        print(json.dumps({"toolchain": toolchain, "baselines": results}, indent=1))
         return 0
-    print(tables.head(toolchain) + "\n")
-    print_table(figures)
+    print(tables.format_toolchain(toolchain) + "\n")
+    print_table(results)
     return 0
 
 

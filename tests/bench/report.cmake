@@ -1,26 +1,26 @@
-# bench, the program that measures: Python, as is what reports on it. It finds the workloads by build.json.
+# The benchmark tools are Python scripts, which locate the workload programs through build.json.
 find_package(Python3 COMPONENTS Interpreter)
 if(NOT Python3_FOUND)
     message(STATUS "bench and make overhead need python3, which was not found")
     return()
 endif()
 
-# Not one that only looks for another, as that one would have to be in PATH.
+# Resolve the real interpreter, because a wrapper script would depend on PATH to find it.
 execute_process(COMMAND ${Python3_EXECUTABLE} -c "import sys; print(sys.executable, end='')" OUTPUT_VARIABLE python)
 
 execute_process(COMMAND ${CMAKE_C_COMPILER} --version OUTPUT_VARIABLE compiler)
 string(REGEX REPLACE "\n.*" "" compiler "${compiler}")
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # it says what it was called: cc, or gcc-12
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # gcc reports the name it was invoked by, such as cc or gcc-12
     string(REGEX REPLACE "^[^ ]+" "gcc" compiler "${compiler}")
-    set(lto_named " -flto")
+    set(lto_label " -flto")
 endif()
-string(SUBSTRING "${loads_json}" 1 -1 loads_json)
+string(SUBSTRING "${workloads_json}" 1 -1 workloads_json)
 file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/build.json CONTENT "{
   \"compiler\": \"${compiler}\",
-  \"flags\": \"${CMAKE_C_FLAGS_RELWITHDEBINFO}${lto_named}\",
-  \"hiredis\": \"${hiredis_named}\",
+  \"flags\": \"${CMAKE_C_FLAGS_RELWITHDEBINFO}${lto_label}\",
+  \"hiredis\": \"${hiredis_label}\",
   \"programs\": {\"peers\": \"$<TARGET_FILE:bench-peers>\", \"mockd\": \"$<TARGET_FILE:mockd-server>\"},
-  \"loads\": {${loads_json}
+  \"workloads\": {${workloads_json}
   }
 }
 ")
@@ -36,10 +36,10 @@ exec '${python}' '${script}' --build '${CMAKE_CURRENT_BINARY_DIR}' \"$@\"
 " FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
     set(${name}_command ${python} ${script} --build ${CMAKE_CURRENT_BINARY_DIR} PARENT_SCOPE)
 endfunction()
-add_custom_target(bench-loads DEPENDS ${all_loads})
-add_python_program(bench loads-ours counter-loads-ours)
-add_python_program(hotspots loads-ours counter-loads-ours)
-add_python_program(overhead bench-loads)
+add_custom_target(bench-workloads DEPENDS ${all_workloads})
+add_python_program(bench workloads-ours counter-workloads-ours)
+add_python_program(hotspots workloads-ours counter-workloads-ours)
+add_python_program(overhead bench-workloads)
 add_python_program(peers bench-peers mockd-server)
 
 function(add_bench_test name)
@@ -47,9 +47,9 @@ function(add_bench_test name)
     label_test(bench/${name} bench)
 endfunction()
 
-# The figures in the tree are those of the last commit: what rises has to be meant.
+# Fails if a measurement exceeds the committed baseline by more than 1%.
 add_bench_test(gate ${bench_command} --compare ${CMAKE_CURRENT_SOURCE_DIR}/baselines)
 set_tests_properties(bench/gate PROPERTIES SKIP_RETURN_CODE 4)
 add_bench_test(bench ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py ${CMAKE_CURRENT_BINARY_DIR})
 add_bench_test(peers ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_peers.py ${peers_command})
-set_tests_properties(bench/peers PROPERTIES RUN_SERIAL ON) # on a busy machine a client waits once more for a reply
+set_tests_properties(bench/peers PROPERTIES RUN_SERIAL ON) # CPU contention can add a system call while waiting for a reply

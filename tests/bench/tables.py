@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Tables for a terminal and in Markdown: the first column to the left, the others to the right."""
+"""Formats tables as plain text or Markdown. The first column is left-aligned and the others are right-aligned."""
 
 
-def head(toolchain):
-    """What the figures were made with."""
-    return "%(compiler)s %(flags)s; %(hiredis)s; %(libc)s; %(valgrind)s\n%(processor)s" % toolchain
+def format_toolchain(toolchain):
+    """Returns a two-line description of the toolchain and CPU."""
+    return ("%(compiler)s %(flags)s; %(hiredis)s; %(libc)s; %(valgrind)s\n%(processor)s" % toolchain).replace(
+        ", libc told ", "; glibc.cpu.hwcaps=")
 
 
 def text(columns, rows):

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The functions named outside_… are where callgrind stops counting instructions: what they call is not the
- * client. The linker sends every malloc of the program here (--wrap), which is why hiredis is linked
- * statically and why the counts are a global: malloc has no argument for them. */
+/* Callgrind pauses counting inside the outside_* functions, because the code they call is not part of the
+ * client. Allocations are intercepted with the linker's --wrap option, which requires a static hiredis. The
+ * counts are global because malloc takes no context argument. */
 #include "tests/bench/tally.h"
 
 #include <stdbool.h>
@@ -35,8 +35,8 @@ void *__wrap_realloc(void *old, size_t size)
     return __real_realloc(old, size);
 }
 
-/* Between these two nothing is the measured code's. */
-static bool leave(int64_t *calls)
+/* Counts one call in *calls and pauses counting. Returns the previous state for resume_counting(). */
+static bool pause_counting(int64_t *calls)
 {
     bool was_counting = is_counting;
 
@@ -45,7 +45,7 @@ static bool leave(int64_t *calls)
     return was_counting;
 }
 
-static void come_back(bool was_counting)
+static void resume_counting(bool was_counting)
 {
     is_counting = was_counting;
 }
@@ -53,59 +53,59 @@ static void come_back(bool was_counting)
 static int64_t outside_now_us(void *ctx)
 {
     const struct disq_env *real = ctx;
-    bool was_counting = leave(&counts.clock_reads);
+    bool was_counting = pause_counting(&counts.clock_reads);
     int64_t now_us = real->now_us(real->ctx);
 
-    come_back(was_counting);
+    resume_counting(was_counting);
     return now_us;
 }
 
 static int outside_connect(void *ctx, const char *address)
 {
     const struct disq_env *real = ctx;
-    bool was_counting = leave(&(int64_t){0});
+    bool was_counting = pause_counting(&(int64_t){0});
     int handle = real->connect(real->ctx, address);
 
-    come_back(was_counting);
+    resume_counting(was_counting);
     return handle;
 }
 
 static ssize_t outside_send(void *ctx, int handle, const void *bytes, size_t size)
 {
     const struct disq_env *real = ctx;
-    bool was_counting = leave(&counts.sends);
+    bool was_counting = pause_counting(&counts.sends);
     ssize_t sent = real->send(real->ctx, handle, bytes, size);
 
-    come_back(was_counting);
+    resume_counting(was_counting);
     return sent;
 }
 
 static ssize_t outside_recv(void *ctx, int handle, void *bytes, size_t size)
 {
     const struct disq_env *real = ctx;
-    bool was_counting = leave(&counts.receives);
+    bool was_counting = pause_counting(&counts.receives);
     ssize_t received = real->recv(real->ctx, handle, bytes, size);
 
-    come_back(was_counting);
+    resume_counting(was_counting);
     return received;
 }
 
 static void outside_close(void *ctx, int handle)
 {
     const struct disq_env *real = ctx;
-    bool was_counting = leave(&(int64_t){0});
+    bool was_counting = pause_counting(&(int64_t){0});
 
     real->close(real->ctx, handle);
-    come_back(was_counting);
+    resume_counting(was_counting);
 }
 
 static int outside_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     const struct disq_env *real = ctx;
-    bool was_counting = leave(&counts.waits);
+    bool was_counting = pause_counting(&counts.waits);
     int rc = real->wait(real->ctx, ready, count, deadline_us);
 
-    come_back(was_counting);
+    resume_counting(was_counting);
     return rc;
 }
 
@@ -132,10 +132,10 @@ void tally_env(struct disq_env *env, const struct disq_env *real)
 
 static __attribute__((noinline)) void outside_work(void (*work)(void *ctx), void *ctx)
 {
-    bool was_counting = leave(&(int64_t){0});
+    bool was_counting = pause_counting(&(int64_t){0});
 
     work(ctx);
-    come_back(was_counting);
+    resume_counting(was_counting);
 }
 
 void tally_outside(void (*work)(void *ctx), void *ctx)

@@ -23,49 +23,49 @@ def bench(*arguments):
 
 class Bench(unittest.TestCase):
     def setUp(self):
-        holder = tempfile.TemporaryDirectory()
-        self.addCleanup(holder.cleanup)
-        self.folder = pathlib.Path(holder.name)
+        temp_dir = tempfile.TemporaryDirectory()
+        self.addCleanup(temp_dir.cleanup)
+        self.directory = pathlib.Path(temp_dir.name)
 
-    def test_the_same_build_has_the_same_figures(self):
-        self.assertEqual(bench("--update", self.folder).returncode, 0)
-        done = bench("--compare", self.folder)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        self.assertRegex(done.stdout, r"count_incoming +instructions +([\d.]+) +\1 +=")
-        self.assertNotIn("%", done.stdout)
+    def test_same_build_matches_baseline(self):
+        self.assertEqual(bench("--update", self.directory).returncode, 0)
+        result = bench("--compare", self.directory)
+        self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
+        self.assertRegex(result.stdout, r"count_incoming +instructions +([\d.]+) +\1 +=")
+        self.assertNotIn("%", result.stdout)
 
-    def test_a_counter_that_was_slowed_down_is_found(self):
-        bench("--update", self.folder)
-        done = bench("--counter", "slowed_down", "--compare", self.folder)
-        self.assertEqual(done.returncode, 3, done.stdout + done.stderr)
-        self.assertRegex(done.stdout, r"count_incoming +instructions .*\+[\d.]+ % !")
+    def test_detects_slower_counter(self):
+        bench("--update", self.directory)
+        result = bench("--counter", "slowed_down", "--compare", self.directory)
+        self.assertEqual(result.returncode, 3, result.stdout + result.stderr)
+        self.assertRegex(result.stdout, r"count_incoming +instructions .*\+[\d.]+ % !")
 
     def test_update_creates_missing_directory(self):
-        self.assertEqual(bench("--update", self.folder / "new" / "baseline").returncode, 0)
-        self.assertEqual(len(list(self.folder.glob("new/baseline/*.json"))), 1)
+        self.assertEqual(bench("--update", self.directory / "new" / "baseline").returncode, 0)
+        self.assertEqual(len(list(self.directory.glob("new/baseline/*.json"))), 1)
 
     def test_profile_lists_hottest_line_first(self):
-        done = run("hotspots", "count_incoming", "--source", "tests/bench/counter_workloads.c")
-        self.assertRegex(done.stdout, r"including calls\n.*counter_load\.c:\d+ +disq_counter_add\(", done.stderr)
+        result = run("hotspots", "count_incoming", "--source", "tests/bench/counter_workloads.c")
+        self.assertRegex(result.stdout, r"including calls\n.*counter_workloads\.c:\d+ +disq_counter_add\(", result.stderr)
 
     def test_profile_does_not_charge_callers(self):
-        done = run("hotspots", "count_incoming", "--top", "1")
-        self.assertRegex(done.stdout, r"excluding calls\n.* disq_counter_add\n", done.stderr)
+        result = run("hotspots", "count_incoming", "--top", "1")
+        self.assertRegex(result.stdout, r"excluding calls\n.* disq_counter_add\n", result.stderr)
 
     def test_profile_excludes_cluster(self):
         profile = run("hotspots", "read_jobs", "--source", "mockd")
         self.assertEqual(profile.returncode, 0, profile.stderr)
         self.assertNotRegex(profile.stdout, r"mockd/\S+:\d+")
 
-    def test_figures_of_another_toolchain_are_not_compared(self):
-        done = bench("--compare", self.folder)
-        self.assertEqual(done.returncode, 4)
-        self.assertIn("--update %s" % self.folder, done.stdout)
+    def test_reports_missing_baseline(self):
+        result = bench("--compare", self.directory)
+        self.assertEqual(result.returncode, 4)
+        self.assertIn("--update %s" % self.directory, result.stdout)
 
-    def test_an_unknown_workload_is_named_with_those_that_there_are(self):
-        done = bench("drink_tea")
-        self.assertEqual((done.returncode, done.stdout), (1, ""))
-        self.assertRegex(done.stderr, "drink_tea; there are: .*read_jobs")
+    def test_unknown_workload_lists_valid_names(self):
+        result = bench("drink_tea")
+        self.assertEqual((result.returncode, result.stdout), (1, ""))
+        self.assertRegex(result.stderr, "drink_tea.*read_jobs")
 
 
 if __name__ == "__main__":

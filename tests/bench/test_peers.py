@@ -10,10 +10,10 @@ PEERS = None
 
 
 class Peers(unittest.TestCase):
-    def test_allocations_and_system_calls_are_those_of_the_docs(self):
-        done = subprocess.run([*PEERS, "--repeat", "0", "--json"], text=True, stdout=subprocess.PIPE, cwd="/", check=True)
-        figures = {name: (row["allocations"], row["system_calls"]) for name, row in json.loads(done.stdout)["baselines"].items()}
-        self.assertEqual(figures, {"redisCommand": (35, 4), "redisCommandArgv": (19, 4), "disq": (0, 4), "disq_counting": (0, 4),
+    def test_counts_match_documentation(self):
+        result = subprocess.run([*PEERS, "--repeat", "0", "--json"], text=True, stdout=subprocess.PIPE, cwd="/", check=True)
+        results = {name: (row["allocations"], row["system_calls"]) for name, row in json.loads(result.stdout)["baselines"].items()}
+        self.assertEqual(results, {"redisCommand": (35, 4), "redisCommandArgv": (19, 4), "disq": (0, 4), "disq_counting": (0, 4),
                                    "worker": (0, 2), "worker_counting": (0, 2), "worker_16": (0, 2 / 16)})
 
 

@@ -2,18 +2,18 @@
 /* Workloads for the client and the cluster. */
 #include "tests/bench/workloads.h"
 
-static const struct load loads[] = {
-    {"read_jobs", load_read_jobs, 1000, "a worker gets and acknowledges jobs from three nodes"},
-    {"read_jobs_counting", load_read_jobs_counting, 1000, "the same, counting where they come from"},
-    {"read_jobs_apart", load_read_jobs_apart, 1000, "read_jobs, a millisecond of cluster time apart"},
-    {"read_jobs_apart_counting", load_read_jobs_apart_counting, 1000,
-     "the same, counting: jobs leave the window all the time"},
-    {"job_in_mockd", load_job_in_mockd, 1000, "ADDJOB, GETJOB and ACKJOB of one job in a node of mockd"},
-    {"backlog", load_backlog, 500, "a call or job among many pending ones, with and without faults"},
+static const struct workload workloads[] = {
+    {"read_jobs", workload_read_jobs, 1000, "fetch and acknowledge jobs from three nodes"},
+    {"read_jobs_counting", workload_read_jobs_counting, 1000, "read_jobs with origin counting"},
+    {"read_jobs_apart", workload_read_jobs_apart, 1000, "read_jobs with 1 ms of virtual time per job"},
+    {"read_jobs_apart_counting", workload_read_jobs_apart_counting, 1000,
+     "read_jobs_apart with origin counting and continuous expiry"},
+    {"job_in_mockd", workload_job_in_mockd, 1000, "server-side cost of ADDJOB, GETJOB and ACKJOB"},
+    {"backlog", workload_backlog, 500, "many pending calls or jobs, with and without faults"},
     {0},
 };
 
 int main(int argc, char **argv)
 {
-    return load_main(loads, argc, argv);
+    return workload_main(workloads, argc, argv);
 }

@@ -2,43 +2,42 @@
 #ifndef TESTS_BENCH_WORKLOADS_H
 #define TESTS_BENCH_WORKLOADS_H
 
-/* The workloads that bench measures, in a program of their own. What is measured is only what happens inside
- * the function `measured`, less that inside those named outside_… (see tally.h). */
+/* Harness for benchmark workloads. Callgrind counts only the instructions executed inside measured(),
+ * excluding calls to the outside_* functions in tally.c. */
 
 #include "tests/bench/tally.h"
 
-/* Measures a workload at that many units, and at three times as many: what differs is what units cost. */
-typedef void load_fn(int64_t units);
+/* Measures a workload at `units` and at 3 * `units`, so that subtracting the results cancels fixed costs. */
+typedef void workload_fn(int64_t units);
 
-struct load {
+struct workload {
     const char *name;
-    load_fn *run;
-    int64_t units; /* default size */
-    const char *what;
+    workload_fn *run;
+    int64_t units; /* default number of jobs, calls or events */
+    const char *description;
 };
 
-/* Implements `PROGRAM [WORKLOAD [UNITS]]`: runs one workload, or lists them all if none is named. `loads`
- * ends with a zeroed entry. Returns the exit status. */
-int load_main(const struct load *loads, int argc, char **argv);
+/* Implements `PROGRAM [WORKLOAD [UNITS]]`, which runs the named workload or lists all workloads if none is
+ * given. `workloads` must end with a zeroed entry. Returns the exit status. */
+int workload_main(const struct workload *workloads, int argc, char **argv);
 
-load_fn load_read_jobs;
-load_fn load_read_jobs_counting;
-load_fn load_read_jobs_apart;
-load_fn load_read_jobs_apart_counting;
-load_fn load_job_in_mockd;
-load_fn load_backlog;
+workload_fn workload_read_jobs;
+workload_fn workload_read_jobs_counting;
+workload_fn workload_read_jobs_apart;
+workload_fn workload_read_jobs_apart_counting;
+workload_fn workload_job_in_mockd;
+workload_fn workload_backlog;
 
-/* Does the work between a tally's start and stop, and tells the report what that took. The bytes are those
- * which the counter holds by then; NULL: there is none. */
-void load_measure(const char *name, void (*work)(void *ctx, int64_t units), void *ctx, int64_t units,
-                  size_t (*held_bytes)(void *ctx));
+/* Measures one call to `work` and prints the result as a line of JSON. `held_bytes` is called afterwards to
+ * get the counter's memory usage, and may be NULL if the workload has no counter. */
+void workload_measure(const char *name, void (*work)(void *ctx, int64_t units), void *ctx, int64_t units,
+                      size_t (*held_bytes)(void *ctx));
 
-/* Runs it with a stack that begins at a page boundary: memcpy counts differently for addresses that are the
- * same modulo a page, and where a stack begins depends on the working directory, which valgrind hands down in
- * the environment. */
-void load_on_new_page(load_fn *run, int64_t units);
+/* Runs a workload on a page-aligned stack. The instruction count of memcpy depends on page offsets, and the
+ * stack address otherwise varies with the working directory, which valgrind passes in the environment. */
+void run_on_aligned_stack(workload_fn *run, int64_t units);
 
-/* Ends the program, saying why, unless it holds. */
-void load_need(bool holds, const char *what);
+/* Prints `message` and exits if `condition` is false. */
+void require(bool condition, const char *message);
 
 #endif

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The study's second version: time does not go back, so a new time goes to the end. */
+/* Append-only variant of the list counter. Time is monotonic, so a new timestamp always goes at the end. */
 #include "tests/bench/counters/dict_counter.h"
 
-size_t list_counter_place(const int64_t *times, size_t count, int64_t now_us)
+size_t list_counter_insert_index(const int64_t *times, size_t count, int64_t now_us)
 {
     return count;
 }

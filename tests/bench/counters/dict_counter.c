@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FIRST_CAPACITY = 8 };
+enum { INITIAL_CAPACITY = 8 };
 
-/* ---- The dict ---- */
+/* ---- Hash table ---- */
 
 static uint64_t load_name(const char *prefix)
 {
@@ -29,8 +29,8 @@ static void link_key(struct disq_counter *counter, uint32_t index)
     *bucket = index;
 }
 
-/* Closes the gaps that dropped keys have left. */
-static void gather(struct disq_counter *counter)
+/* Compacts the key array by removing dropped keys, and rebuilds the hash buckets. */
+static void compact(struct disq_counter *counter)
 {
     uint32_t live = 0;
 
@@ -56,7 +56,7 @@ static bool resize(struct disq_counter *counter, uint32_t capacity)
         return false;
     counter->buckets = buckets;
     counter->capacity = capacity;
-    gather(counter);
+    compact(counter);
     return true;
 }
 
@@ -71,7 +71,7 @@ struct dict_key *dict_find(const struct disq_counter *counter, const char *prefi
     return NULL;
 }
 
-struct dict_key *dict_make(struct disq_counter *counter, const char *prefix)
+struct dict_key *dict_add(struct disq_counter *counter, const char *prefix)
 {
     uint32_t capacity = counter->capacity;
 
@@ -105,14 +105,13 @@ struct dict_key *dict_next(const struct disq_counter *counter, const struct dict
     return NULL;
 }
 
-/* ---- The interface of client/base/counter.h, but for what each of these counters does in its own way ----
- */
+/* ---- Functions from client/base/counter.h that all alternative counters share ---- */
 
 struct disq_counter *disq_counter_new(int64_t window_us)
 {
     struct disq_counter *counter = calloc(1, sizeof(*counter));
 
-    if (counter == NULL || !resize(counter, FIRST_CAPACITY))
+    if (counter == NULL || !resize(counter, INITIAL_CAPACITY))
         abort();
     counter->window_us = window_us;
     return counter;
@@ -129,7 +128,7 @@ void disq_counter_free(struct disq_counter *counter)
     free(counter);
 }
 
-bool dict_write(const struct dict_key *key, struct disq_origin *origin)
+bool dict_key_to_origin(const struct dict_key *key, struct disq_origin *origin)
 {
     if (key == NULL)
         return false;
@@ -156,7 +155,7 @@ size_t disq_counter_keys(struct disq_counter *counter, int64_t now_us, struct di
     dict_counter_expire(counter, now_us);
     for (const struct dict_key *key = dict_next(counter, NULL); key != NULL; key = dict_next(counter, key)) {
         if (count++ < size)
-            dict_write(key, &origins[count - 1]);
+            dict_key_to_origin(key, &origins[count - 1]);
     }
     return count;
 }

@@ -2,49 +2,49 @@
 #ifndef TESTS_BENCH_COUNTERS_DICT_COUNTER_H
 #define TESTS_BENCH_COUNTERS_DICT_COUNTER_H
 
-/* What the counters that ours is compared with have in common: a Python dict, in C. It finds its keys by a
- * hash and lists them in the order of their creation. */
+/* Insertion-ordered hash table, modeled on Python's dict. It is the basis of the alternative counters that
+ * the benchmarks compare with the client's counter. */
 
 #include "client/base/counter.h"
 
 struct dict_key {
     uint64_t name;
     bool is_dropped;
-    uint32_t next; /* the index of the next key in the same bucket */
+    uint32_t next; /* index of the next key in the same bucket */
     size_t count;
-    int64_t *times; /* of the lists only: when each of them was counted */
+    int64_t *times; /* event timestamps, oldest first (list counters only) */
     size_t capacity;
 };
 
 struct disq_counter {
     int64_t window_us;
-    int64_t now_us; /* the latest time seen */
+    int64_t now_us; /* latest timestamp seen */
     struct dict_key *keys;
-    uint32_t size; /* dropped keys included */
+    uint32_t size; /* number of entries in `keys`, including dropped keys */
     uint32_t live;
     uint32_t capacity;
-    uint32_t *buckets;     /* the index of the latest key of each */
-    struct dict_key *best; /* of the counter without expiry only */
+    uint32_t *buckets;     /* index of the first key in each hash chain */
+    struct dict_key *best; /* key with the highest count (no_expiry counter only) */
 };
 
-/* Each of these counters has its own: moves time on, and drops what has left the window. */
+/* Advances the window to `now_us` and drops expired events. Each counter has its own implementation. */
 void dict_counter_expire(struct disq_counter *counter, int64_t now_us);
 
-/* The key, or NULL. */
+/* Returns the key with this prefix, or NULL if there is none. */
 struct dict_key *dict_find(const struct disq_counter *counter, const char *prefix);
 
-/* A new key, with a count of 0. NULL: out of memory. Keys may have moved. */
-struct dict_key *dict_make(struct disq_counter *counter, const char *prefix);
+/* Adds a key with a count of 0. Returns NULL if out of memory. May invalidate pointers to other keys. */
+struct dict_key *dict_add(struct disq_counter *counter, const char *prefix);
 
 void dict_drop(struct disq_counter *counter, struct dict_key *key);
 
-/* The key created after this one, or the first one (NULL). NULL: there is none. */
+/* Returns the key after `key` in insertion order, or NULL at the end. Pass NULL to get the first key. */
 struct dict_key *dict_next(const struct disq_counter *counter, const struct dict_key *key);
 
-/* Writes the key and its count. False if key is NULL. */
-bool dict_write(const struct dict_key *key, struct disq_origin *origin);
+/* Copies the key's prefix and count to *origin. Returns false if `key` is NULL. */
+bool dict_key_to_origin(const struct dict_key *key, struct disq_origin *origin);
 
-/* Of the lists only, whose two versions differ in it: the index at which a new time is inserted. */
-size_t list_counter_place(const int64_t *times, size_t count, int64_t now_us);
+/* Returns the index at which to insert `now_us`. Each list counter has its own implementation. */
+size_t list_counter_insert_index(const int64_t *times, size_t count, int64_t now_us);
 
 #endif

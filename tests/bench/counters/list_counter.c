@@ -1,27 +1,27 @@
 /* SPDX-License-Identifier: MIT */
-/* The counter of the case study, in C: each key has a list of times. Whoever asks first cuts off those that
- * have left the window, which a bisection finds. */
+/* C port of the counter from the original Python case study. Each key has a list of timestamps, and every
+ * query first removes the expired ones, which it locates by binary search. */
 #include "tests/bench/counters/dict_counter.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-enum { FIRST_TIMES = 4 };
+enum { INITIAL_CAPACITY = 4 };
 
-static bool is_gone(const struct disq_counter *counter, int64_t time)
+static bool is_expired(const struct disq_counter *counter, int64_t time)
 {
     return counter->now_us - time >= counter->window_us;
 }
 
-/* How many of the key's times have left the window: they are the first ones. */
-static size_t bisect(const struct disq_counter *counter, const struct dict_key *key)
+/* Returns the number of expired timestamps at the start of the key's list. */
+static size_t count_expired(const struct disq_counter *counter, const struct dict_key *key)
 {
     size_t low = 0, high = key->count;
 
     while (low < high) {
         size_t middle = low + (high - low) / 2;
 
-        if (is_gone(counter, key->times[middle]))
+        if (is_expired(counter, key->times[middle]))
             low = middle + 1;
         else
             high = middle;
@@ -29,14 +29,14 @@ static size_t bisect(const struct disq_counter *counter, const struct dict_key *
     return low;
 }
 
-static void cut(struct disq_counter *counter, struct dict_key *key)
+static void remove_expired(struct disq_counter *counter, struct dict_key *key)
 {
-    size_t gone = bisect(counter, key);
+    size_t expired = count_expired(counter, key);
 
-    if (gone == 0)
+    if (expired == 0)
         return;
-    key->count -= gone;
-    memmove(key->times, key->times + gone, key->count * sizeof(*key->times));
+    key->count -= expired;
+    memmove(key->times, key->times + expired, key->count * sizeof(*key->times));
     if (key->count == 0)
         dict_drop(counter, key);
 }
@@ -46,23 +46,23 @@ void dict_counter_expire(struct disq_counter *counter, int64_t now_us)
     if (now_us > counter->now_us)
         counter->now_us = now_us;
     for (struct dict_key *key = dict_next(counter, NULL); key != NULL; key = dict_next(counter, key))
-        cut(counter, key);
+        remove_expired(counter, key);
 }
 
-/* A key whose times have all left the window is new when it comes back. */
-static struct dict_key *find(struct disq_counter *counter, const char *prefix)
+/* Looks up a key. If all of its timestamps have expired, drops the key and returns NULL. */
+static struct dict_key *find_live_key(struct disq_counter *counter, const char *prefix)
 {
     struct dict_key *key = dict_find(counter, prefix);
 
-    if (key == NULL || !is_gone(counter, key->times[key->count - 1]))
+    if (key == NULL || !is_expired(counter, key->times[key->count - 1]))
         return key;
     dict_drop(counter, key);
     return NULL;
 }
 
-static bool has_room(struct dict_key *key)
+static bool ensure_capacity(struct dict_key *key)
 {
-    size_t capacity = key->capacity == 0 ? FIRST_TIMES : 2 * key->capacity;
+    size_t capacity = key->capacity == 0 ? INITIAL_CAPACITY : 2 * key->capacity;
     int64_t *times;
 
     if (key->count < key->capacity)
@@ -77,18 +77,18 @@ static bool has_room(struct dict_key *key)
 int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t now_us)
 {
     struct dict_key *key;
-    size_t place;
+    size_t index;
 
     if (now_us > counter->now_us)
         counter->now_us = now_us;
-    key = find(counter, prefix);
-    if (key == NULL && (key = dict_make(counter, prefix)) == NULL)
+    key = find_live_key(counter, prefix);
+    if (key == NULL && (key = dict_add(counter, prefix)) == NULL)
         return DISQ_NO_MEMORY;
-    if (!has_room(key))
+    if (!ensure_capacity(key))
         return DISQ_NO_MEMORY;
-    place = list_counter_place(key->times, key->count, counter->now_us);
-    memmove(key->times + place + 1, key->times + place, (key->count - place) * sizeof(*key->times));
-    key->times[place] = counter->now_us;
+    index = list_counter_insert_index(key->times, key->count, counter->now_us);
+    memmove(key->times + index + 1, key->times + index, (key->count - index) * sizeof(*key->times));
+    key->times[index] = counter->now_us;
     key->count++;
     return 0;
 }
@@ -103,5 +103,5 @@ bool disq_counter_max(struct disq_counter *counter, int64_t now_us, struct disq_
         if (key->count > best->count)
             best = key;
     }
-    return dict_write(best, max);
+    return dict_key_to_origin(best, max);
 }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* A counter without a window. No counter can do less than find a key and add one to it. */
+/* A counter that never expires events. It only looks up and increments a key, so its cost is a lower
+ * bound. */
 #include "tests/bench/counters/dict_counter.h"
 
 void dict_counter_expire(struct disq_counter *counter, int64_t now_us)
 {
 }
 
-/* Counts only rise, so only the key that was counted last can become the best. */
+/* Counts never decrease, so only the incremented key can become the new maximum. */
 int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t now_us)
 {
     struct dict_key *key = dict_find(counter, prefix);
@@ -15,7 +16,7 @@ int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t n
     if (key == NULL) {
         size_t index = best != NULL ? (size_t)(best - counter->keys) : 0;
 
-        if ((key = dict_make(counter, prefix)) == NULL)
+        if ((key = dict_add(counter, prefix)) == NULL)
             return DISQ_NO_MEMORY;
         best = &counter->keys[index];
     }
@@ -28,5 +29,5 @@ int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t n
 
 bool disq_counter_max(struct disq_counter *counter, int64_t now_us, struct disq_origin *max)
 {
-    return dict_write(counter->best, max);
+    return dict_key_to_origin(counter->best, max);
 }

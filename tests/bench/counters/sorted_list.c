@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* The study's first version: a bisection finds the place of each new time. */
+/* Sorted variant of the list counter, which finds each timestamp's insertion point by binary search. */
 #include "tests/bench/counters/dict_counter.h"
 
-size_t list_counter_place(const int64_t *times, size_t count, int64_t now_us)
+size_t list_counter_insert_index(const int64_t *times, size_t count, int64_t now_us)
 {
     size_t low = 0;
 

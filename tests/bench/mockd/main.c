@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* bench-mockd MOCKD: prints what mockd costs, in time and memory, beside what the real server costs. Times
- * differ from run to run and from machine to machine. */
+/* Prints mockd's time and memory usage alongside reference values for real Disque. Timings vary between runs
+ * and machines. */
 #include "tests/bench/mockd/measurements.h"
 
 #include <malloc.h>
@@ -8,11 +8,11 @@
 #include <stdlib.h>
 #include <time.h>
 
-void need(bool holds, const char *what)
+void require(bool condition, const char *message)
 {
-    if (holds)
+    if (condition)
         return;
-    fprintf(stderr, "bench-mockd: %s\n", what);
+    fprintf(stderr, "bench-mockd: %s\n", message);
     exit(1);
 }
 
@@ -56,21 +56,21 @@ static void print_cell(int width, double value, const char *unit)
     printf(" %*s", width, cell);
 }
 
-void measurements_row(const char *what, double measured, const char *unit, double disque)
+void measurements_row(const char *label, double measured, const char *unit, double disque)
 {
-    printf("%-50s", what);
+    printf("%-50s", label);
     print_cell(14, measured, unit);
     print_cell(16, disque, unit);
     if (disque > 0)
-        printf("  %.3g of it", measured / disque);
+        printf("  %.3gx", measured / disque);
     printf("\n");
     fflush(stdout);
 }
 
 int main(int argc, char **argv)
 {
-    need(argc == 2, "usage: bench-mockd MOCKD");
-    measure_tcp(argv[1]); /* first: a process that holds much memory starts another one slowly */
-    measure_inside();
+    require(argc == 2, "usage: bench-mockd MOCKD");
+    measure_tcp(argv[1]); /* runs first, because fork is slow once this process has a large heap */
+    measure_in_process();
     return 0;
 }

@@ -2,30 +2,29 @@
 #ifndef TESTS_BENCH_MOCKD_MEASUREMENTS_H
 #define TESTS_BENCH_MOCKD_MEASUREMENTS_H
 
-/* The rows of the table that bench-mockd prints, and the stopwatch behind them. */
+/* Table output and measurement helpers for bench-mockd. */
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Starts a group of rows, under this heading. */
+/* Prints the heading for a group of rows. */
 void measurements_group(const char *heading);
 
-/* Prints a row: what was measured, its unit, and what real Disque 1.0-rc1 takes for the same; 0 if that is
- * not known. */
-void measurements_row(const char *what, double measured, const char *unit, double disque);
+/* Prints one result. `disque` is the corresponding value for real Disque 1.0-rc1, or 0 if unknown. */
+void measurements_row(const char *label, double measured, const char *unit, double disque);
 
-/* The CPU time of this process and the time on the wall, in microseconds. */
+/* Return this process's CPU time and the monotonic wall-clock time, respectively, in microseconds. */
 double cpu_us(void);
 double wall_us(void);
 
-/* What malloc has given and not got back, in bytes. */
+/* Returns the number of bytes currently allocated on the heap. */
 double heap_bytes(void);
 
-/* Ends the program, saying why, unless it holds. */
-void need(bool holds, const char *what);
+/* Prints `message` and exits if `condition` is false. */
+void require(bool condition, const char *message);
 
-/* The two groups: what a cluster in this process costs, and what the daemon at this path costs over TCP. */
-void measure_inside(void);
+/* Run the in-process and TCP benchmarks, respectively. `mockd` is the path to the daemon's executable. */
+void measure_in_process(void);
 void measure_tcp(const char *mockd);
 
 #endif

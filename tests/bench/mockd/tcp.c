@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The daemon on TCP: what its process takes on the CPU for the requests of one client, which waits for as
- * many replies as it sent requests. Both run on one CPU, as waking another one would cost more than the
- * request.
+/* Measures the CPU time that the mockd daemon needs to serve one TCP client. Both processes are pinned to the
+ * same CPU, because waking another CPU would cost more than the request itself.
  *
- * Most of it is the system's, and systems differ. So a redis-server, where there is one, is the yardstick: on
- * the machine where the real Disque was measured its LPUSH, 16 pipelined, took REDIS_LPUSH_US, and what the
- * real Disque took there is stretched by as much as LPUSH takes more here. */
+ * Most of the time is spent in the kernel and varies between machines, so redis-server is used for
+ * calibration if it is installed. LPUSH at pipeline depth 16 took REDIS_LPUSH_US on the machine where real
+ * Disque was measured. The Disque timings are scaled by the ratio of the local LPUSH time to that value. */
 #include "tests/bench/mockd/measurements.h"
 
 #include <arpa/inet.h>
@@ -26,51 +25,51 @@ enum { JOBS = 32768, REPEATS = 6, PIPELINED_MAX = 128, STARTS = 20, REDIS_PORT =
 
 struct server {
     pid_t pid;
-    int fd;      /* connected to it */
-    FILE *lines; /* what it prints */
+    int fd;       /* client socket, or -1 if not connected */
+    FILE *output; /* the server's standard output */
 };
 
-static void stay_on_one_cpu(void)
+static void pin_to_one_cpu(void)
 {
     cpu_set_t cpus;
 
     CPU_ZERO(&cpus);
     CPU_SET(0, &cpus);
-    need(sched_setaffinity(0, sizeof(cpus), &cpus) == 0, "no CPU 0");
+    require(sched_setaffinity(0, sizeof(cpus), &cpus) == 0, "cannot pin the process to CPU 0");
 }
 
-static struct server start(char *const argv[])
+static struct server spawn_server(char *const argv[])
 {
     struct server server = {.fd = -1};
-    int ends[2];
+    int fds[2];
 
-    need(pipe(ends) == 0, "no pipe");
+    require(pipe(fds) == 0, "cannot create pipe");
     server.pid = fork();
-    need(server.pid >= 0, "no process");
+    require(server.pid >= 0, "cannot fork");
     if (server.pid == 0) {
-        dup2(ends[1], STDOUT_FILENO);
-        close(ends[0]);
-        close(ends[1]);
+        dup2(fds[1], STDOUT_FILENO);
+        close(fds[0]);
+        close(fds[1]);
         execvp(argv[0], argv);
         _exit(127);
     }
-    close(ends[1]);
-    server.lines = fdopen(ends[0], "r");
-    need(server.lines != NULL, "out of memory");
+    close(fds[1]);
+    server.output = fdopen(fds[0], "r");
+    require(server.output != NULL, "out of memory");
     return server;
 }
 
-static void stop(struct server *server)
+static void stop_server(struct server *server)
 {
     if (server->fd >= 0)
         close(server->fd);
     kill(server->pid, SIGTERM);
     waitpid(server->pid, NULL, 0);
-    fclose(server->lines);
+    fclose(server->output);
 }
 
-/* Whether somebody listens there. */
-static bool dial(struct server *server, int port)
+/* Connects to a port on localhost. Returns false if the connection fails. */
+static bool try_connect(struct server *server, int port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
 
@@ -83,28 +82,28 @@ static bool dial(struct server *server, int port)
     return false;
 }
 
-/* The port of its first node, when it is ready. */
+/* Waits for mockd to print its startup line, and returns the port of the first node. */
 static int read_port(struct server *server)
 {
     char line[4096];
     const char *port = NULL;
 
-    if (fgets(line, sizeof(line), server->lines) != NULL)
+    if (fgets(line, sizeof(line), server->output) != NULL)
         port = strstr(line, "\"port\":");
-    need(port != NULL, "mockd does not say where it is");
+    require(port != NULL, "mockd did not print its port");
     return atoi(port + strlen("\"port\":"));
 }
 
 static struct server start_mockd(const char *path, const char *nodes)
 {
     char *const argv[] = {(char *)(uintptr_t)path, "--nodes", (char *)(uintptr_t)nodes, "--port", "0", NULL};
-    struct server server = start(argv);
+    struct server server = spawn_server(argv);
 
-    need(dial(&server, read_port(&server)), "mockd does not listen");
+    require(try_connect(&server, read_port(&server)), "cannot connect to mockd");
     return server;
 }
 
-static bool is_there(const char *program)
+static bool is_in_path(const char *program)
 {
     char *path = strdup(getenv("PATH") != NULL ? getenv("PATH") : "");
     char *rest = path, file[4096];
@@ -125,9 +124,9 @@ static struct server start_redis(void)
     struct server server;
 
     snprintf(port, sizeof(port), "%d", REDIS_PORT);
-    server = start(argv);
-    while (!dial(&server, REDIS_PORT))
-        need(waitpid(server.pid, NULL, WNOHANG) == 0, "redis-server does not start");
+    server = spawn_server(argv);
+    while (!try_connect(&server, REDIS_PORT))
+        require(waitpid(server.pid, NULL, WNOHANG) == 0, "redis-server failed to start");
     return server;
 }
 
@@ -139,7 +138,8 @@ static double server_cpu_us(const struct server *server)
 
     snprintf(path, sizeof(path), "/proc/%d/schedstat", (int)server->pid);
     file = fopen(path, "r");
-    need(file != NULL && fscanf(file, "%" SCNd64, &ns) == 1, "the system does not count CPU time");
+    require(file != NULL && fscanf(file, "%" SCNd64, &ns) == 1,
+            "cannot read CPU time from /proc/PID/schedstat");
     fclose(file);
     return (double)ns / 1e3;
 }
@@ -149,33 +149,33 @@ static void send_all(int fd, const char *bytes, size_t size)
     while (size > 0) {
         ssize_t sent = send(fd, bytes, size, MSG_NOSIGNAL);
 
-        need(sent > 0, "the server is gone");
+        require(sent > 0, "cannot send to the server");
         bytes += sent;
         size -= (size_t)sent;
     }
 }
 
-/* Replies of so many lines, none of them an error. */
-static size_t receive(int fd, int lines, char *replies, size_t room)
+/* Reads `lines` lines of replies and returns their size in bytes. Exits if the first reply is an error. */
+static size_t receive(int fd, int lines, char *replies, size_t capacity)
 {
     size_t size = 0;
     int seen = 0;
 
     while (seen < lines) {
-        ssize_t got = recv(fd, replies + size, room - size - 1, 0);
+        ssize_t received = recv(fd, replies + size, capacity - size - 1, 0);
 
-        need(got > 0, "the server is gone, or says too much");
-        for (ssize_t i = 0; i < got; i++)
+        require(received > 0, "connection closed or reply too large");
+        for (ssize_t i = 0; i < received; i++)
             seen += replies[size + (size_t)i] == '\n';
-        size += (size_t)got;
+        size += (size_t)received;
     }
     replies[size] = '\0';
-    need(replies[0] != '-', "a request was refused");
+    require(replies[0] != '-', "request failed");
     return size;
 }
 
-/* The same request so many times in one write, until all jobs are through; `lines` has a reply of one. */
-static void repeat(int fd, const char *request, int pipelined, int lines)
+/* Sends `request` JOBS times, in batches of `pipelined`. `lines` is the number of lines in each reply. */
+static void send_pipelined(int fd, const char *request, int pipelined, int lines)
 {
     static char requests[PIPELINED_MAX * 200], replies[PIPELINED_MAX * 400];
     size_t size = strlen(request);
@@ -197,8 +197,8 @@ static const char getjob[] = "*3\r\n" BULK(6, "GETJOB") BULK(4, "FROM") BULK(1, 
 static const char lpush[] = "*3\r\n" BULK(5, "LPUSH") BULK(1, "q") BULK(100, BODY);
 enum { ADDJOB_LINES = 1, GETJOB_LINES = 8, ACKJOB_LINES = 1, ID_SIZE = 40 };
 
-/* Takes jobs and acknowledges each, until there are none. */
-static void work(int fd, int pipelined)
+/* Fetches and acknowledges JOBS jobs, in batches of `pipelined`. */
+static void consume_jobs(int fd, int pipelined)
 {
     static char requests[PIPELINED_MAX * 200], replies[PIPELINED_MAX * 400];
 
@@ -213,7 +213,7 @@ static void work(int fd, int pipelined)
         size = 0;
         for (int k = 0; k < pipelined; k++) {
             reply = strstr(reply, "D-");
-            need(reply != NULL, "no job");
+            require(reply != NULL, "GETJOB returned no job");
             size += (size_t)snprintf(requests + size, sizeof(requests) - size,
                                      "*2\r\n" BULK(6, "ACKJOB") "$40\r\n%.*s\r\n", ID_SIZE, reply);
             reply += ID_SIZE;
@@ -223,46 +223,48 @@ static void work(int fd, int pipelined)
     }
 }
 
-/* What Redis users do instead: a list, and one of what is being worked at. */
-static void work_redis(int fd, int pipelined)
+/* Runs the Redis equivalent of GETJOB and ACKJOB: RPOPLPUSH to a processing list, followed by LREM. */
+static void consume_redis_jobs(int fd, int pipelined)
 {
-    repeat(fd, "*3\r\n" BULK(9, "RPOPLPUSH") BULK(1, "q") BULK(4, "busy"), pipelined, 2);
-    repeat(fd, "*4\r\n" BULK(4, "LREM") BULK(4, "busy") BULK(2, "-1") BULK(100, BODY), pipelined, 1);
+    send_pipelined(fd, "*3\r\n" BULK(9, "RPOPLPUSH") BULK(1, "q") BULK(4, "busy"), pipelined, 2);
+    send_pipelined(fd, "*4\r\n" BULK(4, "LREM") BULK(4, "busy") BULK(2, "-1") BULK(100, BODY), pipelined, 1);
 }
 
-/* What a server takes for a job of this load. The best of a few, as whatever else runs only adds. */
-static double per_job(const struct server *server, void (*load)(int fd, int pipelined), int pipelined)
+/* Returns the server's CPU time per job in microseconds, using the fastest of REPEATS runs to reduce
+ * noise. */
+static double cpu_us_per_job(const struct server *server, void (*workload)(int fd, int pipelined),
+                             int pipelined)
 {
     double best_us = 0;
 
     for (int i = 0; i < REPEATS; i++) {
         double before_us = server_cpu_us(server);
-        double took_us;
+        double elapsed_us;
 
-        load(server->fd, pipelined);
-        took_us = (server_cpu_us(server) - before_us) / JOBS;
-        if (i == 0 || took_us < best_us)
-            best_us = took_us;
+        workload(server->fd, pipelined);
+        elapsed_us = (server_cpu_us(server) - before_us) / JOBS;
+        if (i == 0 || elapsed_us < best_us)
+            best_us = elapsed_us;
     }
     return best_us;
 }
 
-static void add(int fd, int pipelined)
+static void add_jobs(int fd, int pipelined)
 {
-    repeat(fd, addjob, pipelined, ADDJOB_LINES);
+    send_pipelined(fd, addjob, pipelined, ADDJOB_LINES);
 }
 
-static void push(int fd, int pipelined)
+static void push_redis_jobs(int fd, int pipelined)
 {
-    repeat(fd, lpush, pipelined, 1);
+    send_pipelined(fd, lpush, pipelined, 1);
 }
 
-static void measure_pairs(const struct server *mockd, const struct server *redis, double stretch)
+static void measure_consumers(const struct server *mockd, const struct server *redis, double scale)
 {
     static const struct {
         int pipelined;
         double disque_us;
-        const char *what;
+        const char *label;
     } rows[] = {
         {1, 9.1, "GETJOB and ACKJOB"},
         {16, 5.7, "  16 pipelined"},
@@ -270,80 +272,82 @@ static void measure_pairs(const struct server *mockd, const struct server *redis
     };
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        measurements_row(rows[i].what, per_job(mockd, work, rows[i].pipelined), "us",
-                         rows[i].disque_us * stretch);
+        measurements_row(rows[i].label, cpu_us_per_job(mockd, consume_jobs, rows[i].pipelined), "us",
+                         rows[i].disque_us * scale);
         if (redis != NULL)
             measurements_row("  redis-server: RPOPLPUSH and LREM",
-                             per_job(redis, work_redis, rows[i].pipelined), "us", 0);
+                             cpu_us_per_job(redis, consume_redis_jobs, rows[i].pipelined), "us", 0);
     }
 }
 
-/* From the process' start to its first line: at best, as the rest is what else the machine did. */
-static double time_start(char *const argv[])
+/* Returns the microseconds from starting a process to its first line of output, as the best of STARTS
+ * runs. */
+static double time_startup(char *const argv[])
 {
-    double least_us = HUGE_VAL;
+    double best_us = HUGE_VAL;
 
     for (int i = 0; i < STARTS; i++) {
-        double began_us = wall_us(), took_us;
-        struct server server = start(argv);
+        double start_us = wall_us(), elapsed_us;
+        struct server server = spawn_server(argv);
         char line[4096];
 
-        need(fgets(line, sizeof(line), server.lines) != NULL, "mockd says nothing");
-        took_us = wall_us() - began_us;
-        least_us = took_us < least_us ? took_us : least_us;
-        stop(&server);
+        require(fgets(line, sizeof(line), server.output) != NULL, "mockd produced no output");
+        elapsed_us = wall_us() - start_us;
+        best_us = elapsed_us < best_us ? elapsed_us : best_us;
+        stop_server(&server);
     }
-    return least_us;
+    return best_us;
 }
 
-/* The system's own part shows in a program that only says its version. */
-static void measure_starts(const char *path)
+/* Measures cluster startup time. Process creation is timed separately with --version and subtracted. */
+static void measure_startup(const char *path)
 {
     char *mockd = (char *)(uintptr_t)path;
-    double system_us = time_start((char *const[]){mockd, "--version", NULL});
-    double all_us = time_start((char *const[]){mockd, "--nodes", "3", "--port", "0", NULL});
+    double system_us = time_startup((char *const[]){mockd, "--version", NULL});
+    double total_us = time_startup((char *const[]){mockd, "--nodes", "3", "--port", "0", NULL});
 
-    measurements_row("3 nodes ready, without the process' own start", all_us - system_us, "us", 914000);
-    measurements_row("  and for the system to start a process", system_us, "us", 0);
+    measurements_row("start 3 nodes, excluding process creation", total_us - system_us, "us", 914000);
+    measurements_row("  process creation", system_us, "us", 0);
 }
 
-/* So that there are enough for all pairs: some were added when adding was measured. */
-static void add_more(const struct server *server, void (*load)(int fd, int pipelined))
+/* Adds the remaining jobs that measure_consumers() needs. The first third were added by an earlier
+ * benchmark. */
+static void add_remaining_jobs(const struct server *server, void (*workload)(int fd, int pipelined))
 {
     for (int i = 0; i < 2 * REPEATS; i++)
-        load(server->fd, PIPELINED_MAX);
+        workload(server->fd, PIPELINED_MAX);
 }
 
 static void measure_requests(const struct server *mockd, const struct server *redis)
 {
-    double lpush_us = redis != NULL ? per_job(redis, push, 16) : REDIS_LPUSH_US;
-    double stretch = lpush_us / REDIS_LPUSH_US;
+    double lpush_us = redis != NULL ? cpu_us_per_job(redis, push_redis_jobs, 16) : REDIS_LPUSH_US;
+    double scale = lpush_us / REDIS_LPUSH_US;
 
     if (redis != NULL) {
         measurements_row("redis-server: LPUSH, 16 pipelined", lpush_us, "us", 0);
-        measurements_row("  here, of one where Disque was measured", stretch, "times", 0);
-        add_more(redis, push);
+        measurements_row("  relative to the Disque reference machine", scale, "times", 0);
+        add_remaining_jobs(redis, push_redis_jobs);
     }
-    measurements_row("ADDJOB, 16 pipelined", per_job(mockd, add, 16), "us", 2.2 * stretch);
-    add_more(mockd, add);
-    measure_pairs(mockd, redis, stretch);
+    measurements_row("ADDJOB, 16 pipelined", cpu_us_per_job(mockd, add_jobs, 16), "us", 2.2 * scale);
+    add_remaining_jobs(mockd, add_jobs);
+    measure_consumers(mockd, redis, scale);
 }
 
 void measure_tcp(const char *path)
 {
     struct server mockd, redis;
 
-    stay_on_one_cpu();
-    measurements_group("The daemon, on TCP: its CPU time, bodies of 100 bytes");
-    measure_starts(path);
+    pin_to_one_cpu();
+    measurements_group("Daemon over TCP (CPU time, 100-byte bodies)");
+    measure_startup(path);
     mockd = start_mockd(path, "1");
-    if (is_there("redis-server")) {
+    if (is_in_path("redis-server")) {
         redis = start_redis();
         measure_requests(&mockd, &redis);
-        stop(&redis);
+        stop_server(&redis);
     } else {
         measure_requests(&mockd, NULL);
-        puts("no redis-server is installed: the real Disque's figures are those of another machine");
+        puts("redis-server not found, so the Disque timings are not scaled to this machine");
     }
-    stop(&mockd);
+    stop_server(&mockd);
 }
