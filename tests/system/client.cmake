@@ -1,7 +1,7 @@
 add_script_test(references)
 
-# One handle a thread, with the client and all around it compiled for ThreadSanitizer, which does not go together
-# with the other sanitizers. Not every machine has its library, and programs of some do not start on some kernels.
+# The threads test recompiles the libraries because ThreadSanitizer cannot be combined with AddressSanitizer. Check
+# that it works first, since its runtime may be missing or incompatible with the kernel.
 include(CheckCSourceRuns)
 set(CMAKE_REQUIRED_FLAGS -fsanitize=thread)
 check_c_source_runs("int main(void) { return 0; }" HAS_THREAD_SANITIZER)
@@ -10,8 +10,8 @@ if(HAS_THREAD_SANITIZER)
     set(threads_sources)
     foreach(library disq mockd lab)
         get_target_property(sources ${library} SOURCES)
-        get_target_property(folder ${library} SOURCE_DIR)
-        list(TRANSFORM sources PREPEND ${folder}/)
+        get_target_property(dir ${library} SOURCE_DIR)
+        list(TRANSFORM sources PREPEND ${dir}/)
         list(APPEND threads_sources ${sources})
     endforeach()
     add_executable(threads EXCLUDE_FROM_ALL system/threads.c ${threads_sources})

@@ -1,5 +1,5 @@
-# The library of the cluster alone needs memory, strings and numbers of libc, but nothing that opens a descriptor or a file,
-# starts a thread, or reads a clock or the system's chance. It tells the author of a test on stderr what is wrong with it.
+# Checks that the core library uses only libc's memory, string and numeric functions. It must not open files or sockets,
+# start threads, or read the system's clock or random source. It may write to stderr to report mistakes in a test.
 set(pure "abort|calloc|free|malloc|realloc|qsort|str[a-z]+|mem[a-z]+|v?snprintf|to(low|upp)er|reg(comp|error|exec|free)|\
 inet_(ntop|pton)|fnmatch|fprintf|stderr|__[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|__popcountdi2|mockd_[a-z_]+")
 
@@ -14,11 +14,11 @@ endif()
 foreach(symbol ${symbols})
     string(REPLACE " U " "" symbol "${symbol}")
     if(NOT defined MATCHES " ${symbol}\n" AND NOT symbol MATCHES "^(${pure})$")
-        message(SEND_ERROR "the cluster uses ${symbol}")
+        message(SEND_ERROR "the core library references the forbidden symbol ${symbol}")
     endif()
 endforeach()
 
 execute_process(COMMAND ${PROGRAM} OUTPUT_VARIABLE output COMMAND_ERROR_IS_FATAL ANY)
 if(NOT output MATCHES "hello")
-    message(SEND_ERROR "no job came: ${output}")
+    message(SEND_ERROR "the program did not receive its job: ${output}")
 endif()

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The lcov commands in docs/ci.md count a source file that no test links as uncovered.
+# Checks that the lcov commands in docs/ci.md report a source file as uncovered if no test links it.
 set -eu
 command -v lcov >/dev/null || { echo "skipped: lcov is not installed"; exit 77; }
 recipe=$(sed -nE 's/^    - ((lcov|genhtml) .*)/\1/p' docs/ci.md)

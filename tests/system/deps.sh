@@ -1,5 +1,5 @@
 #!/bin/sh
-# scripts/deps lists the missing packages before it runs sudo, and installs nothing with INSTALL_DEPS=no.
+# Checks that scripts/deps lists missing packages before running sudo, and installs nothing if INSTALL_DEPS=no.
 set -eu
 deps=$PWD/scripts/deps
 dir=$(mktemp -d)

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""Runs the commands that the documentation shows, page by page. usage: documentation.py SOURCE DIR BIN PAGE...
+"""Runs the commands shown in the documentation. usage: documentation.py SOURCE DIR BIN PAGE...
 
-BIN has the programs of this build, DIR is for the files of this test. Each page has a shell, a network and processes of
-its own, in a copy of the source tree. The path of that copy has a blank, as users' folders may have. An indented block is one of these:
+BIN contains the built programs, and DIR is a scratch directory. Each page runs in a separate shell, with private network and PID
+namespaces, in a copy of the source tree whose path contains a space to expose quoting bugs. Each indented block must be one of:
 
-- `$ COMMAND` and its output, in which `...` stands for any lines;
-- commands, one a line, which must succeed;
+- `$ COMMAND` followed by its output, where `...` matches any number of lines;
+- commands, one per line, which must succeed;
 - a scenario, which must pass;
-- steps, which the control port of mockd must accept;
-- listed in NOT_RUN.
+- steps, which mockd's control port must accept;
+- a block listed in NOT_RUN.
 """
 import os
 import re
@@ -21,39 +21,39 @@ from pathlib import Path
 SOURCE, DIR, BIN = (Path(argument).resolve() for argument in sys.argv[1:4])
 TREE, OUTPUT = DIR / "a tree", DIR / "output"
 
-# Blocks that begin like this, and why they are not run.
+# Maps the prefix of each skipped block to the reason for skipping it.
 NOT_RUN = {
-    "     0.000 s  A>": "output",
-    "✗ ": "output",
-    "             BRPOP": "output",
-    "pip install": "tests/fixtures installs it",
-    "python3 -m venv": "it needs Celery; tests/system/queues.sh",
+    "     0.000 s  A>": "sample output",
+    "✗ ": "sample output",
+    "             BRPOP": "sample output",
+    "pip install": "covered by tests/fixtures",
+    "python3 -m venv": "requires Celery; covered by tests/system/queues.sh",
     "PYTHONPATH=": "tests/fixtures runs pytest",
     "sudo apt-get": "tests/fixtures runs pytest",
-    "docker run": "tests/release runs what is in the image",
-    "docker build": "make test-dockerfile",
+    "docker run": "tests/release runs the programs in the image",
+    "docker build": "covered by make test-dockerfile",
     "npm install": "tests/fixtures uses the package",
-    "micromamba create": "it takes minutes, and 2 GB",
+    "micromamba create": "takes minutes and uses 2 GB",
     "go mod edit": "tests/fixtures uses the module",
-    "client w nodes=": "it needs a job",
-    "scn sweep --spawn": "it needs BullMQ or Celery; tests/system/real_sweep.sh sweeps a real server",
-    "$ scn sweep --spawn": "likewise",
+    "client w nodes=": "requires an existing job",
+    "scn sweep --spawn": "requires BullMQ or Celery; tests/system/real_sweep.sh sweeps a real server",
+    "$ scn sweep --spawn": "requires BullMQ or Celery",
 }
-# Commands that are run elsewhere.
+# Maps the prefix of each skipped command to the reason, which is usually the test that covers it.
 RUN_ELSEWHERE = {
-    "make demo": "tests/debian.sh; the programs of this build take the place of its own",
-    "make coverage": "likewise",
+    "make demo": "tests/debian.sh; this test uses the programs in BIN instead",
+    "make coverage": "tests/debian.sh",
     "make npm": "make test-npm",
-    "sudo apt-get": "packages of the machine",
+    "sudo apt-get": "would modify the host's packages",
     "sudo ldconfig": "the libraries are installed in DESTDIR",
     "scn sweep --quick --spawn 'redis-server --port {port} --bind 127.0.0.1 --save \"\"' -- node orders.js safe": "tests/system/queues.sh",
     "npm install": "make test-npm",
-    "make test": "this is a part of make test-all",
-    "python3 docs/workers/worker.py": "it runs until SIGTERM; tests/system/workers.sh",
+    "make test": "already part of make test-all",
+    "python3 docs/workers/worker.py": "runs until SIGTERM; covered by tests/system/workers.sh",
 }
 SHORT_SWEEP = "--quick --only GETJOB,closed -- python3 tests/system/shop.py {nodes}"
-# What the reader puts in, and what would take too long.
-REPLACED = {
+# Substitutions that fill in placeholders and shorten slow commands.
+SUBSTITUTIONS = {
     "sudo cmake": "cmake",
     "-- COMMAND": SHORT_SWEEP,
     "-- pytest tests/test_shop.py -k orders": SHORT_SWEEP,
@@ -66,14 +66,14 @@ REPLACED = {
     "1..5000000": "1..20",
     "5000001..10000000": "21..40",
 }
-# What somebody has done before these commands.
-DONE_BEFORE = {
+# Maps a command prefix to a setup command that must run first.
+SETUP_COMMANDS = {
     "disque-server disque.conf": "touch disque.conf",
     "cmake --install build/release --prefix": "unset DESTDIR",
     "cc test_mail.c": "cp tests/system/outside/test_mail.c .",
 }
 
-# A server runs until the next one is started, unless it has `&`. Steps go to port 6710.
+# A foreground server runs until the next one starts, whereas a server started with `&` keeps running. Steps are sent to port 6710.
 PRELUDE = r"""
 ip link set lo up
 export PATH="$BIN:$PATH" DESTDIR="$PWD/../installed"
@@ -94,7 +94,7 @@ redis-cli() { command redis-cli --no-raw "$@"; }
 
 
 def copy_tree():
-    """Copies only what has changed: make then builds only that. Removes what pages have written last time."""
+    """Copies changed source files into TREE, so that make builds incrementally, and removes top-level files left by earlier runs."""
     files = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=SOURCE, check=True,
                            stdout=subprocess.PIPE, text=True).stdout.split("\0")[:-1]
     subprocess.run(["find", TREE, "-mindepth", "1", "-maxdepth", "1", "!", "-name", "build",
@@ -108,16 +108,16 @@ def copy_tree():
 
 
 def find_blocks(text):
-    """Yields the line number of each indented block outside of fences, and its lines."""
+    """Yields (line number, lines) for each indented block that is not inside a code fence."""
     text = re.sub(r"^```.*?^```$", lambda fence: re.sub("^", "|", fence[0], flags=re.M), text, flags=re.M | re.S)
     for block in re.finditer(r"(?<=\n\n)(?:    .*\n|\n(?=    ))+", text):
         yield text.count("\n", 0, block.start()) + 1, [line[4:] for line in block[0].splitlines()]
 
 
 def replace(line):
-    for old, new in REPLACED.items():
+    for old, new in SUBSTITUTIONS.items():
         line = line.replace(old, new)
-    return re.sub(r"^((?:mockd|disque-server) .*) &$", r'start "$BIN"/\1', line)  # the next command needs it to be ready
+    return re.sub(r"^((?:mockd|disque-server) .*) &$", r'start "$BIN"/\1', line)  # wait for a background server to be ready before the next command
 
 
 def is_command(line):
@@ -125,8 +125,8 @@ def is_command(line):
     return word == "export" or "/" in word or (BIN / word).exists() or shutil.which(word) is not None
 
 
-def read_block(lines):
-    """Yields commands and the output that each should have, or None."""
+def parse_block(lines):
+    """Yields (command, expected output) pairs. The expected output is None if the command only has to succeed."""
     if lines[0].startswith("$ "):
         for part in re.split(r"^\$ ", "\n".join(lines), flags=re.M)[1:]:
             command, _, output = part.partition("\n")
@@ -135,7 +135,7 @@ def read_block(lines):
         yield "cat >crash.scn <<'END'\n%s\nEND\nscn run crash.scn" % "\n".join(lines), None
     elif is_command(lines[0]):
         for line in map(replace, lines):
-            yield from ((done, None) for start, done in DONE_BEFORE.items() if line.startswith(start))
+            yield from ((setup, None) for prefix, setup in SETUP_COMMANDS.items() if line.startswith(prefix))
             if not line.startswith(tuple(RUN_ELSEWHERE)):
                 yield line, None
     else:
@@ -152,11 +152,11 @@ def has_expected_output(output, expected):
 
 
 def run_page(page):
-    """Returns how many commands have failed."""
+    """Runs the commands on a page and returns the number of failures."""
     shutil.rmtree(OUTPUT, ignore_errors=True)
     OUTPUT.mkdir()
     commands = [(number, *command) for number, lines in find_blocks((SOURCE / page).read_text())
-                if not lines[0].startswith(tuple(NOT_RUN)) for command in read_block(lines)]
+                if not lines[0].startswith(tuple(NOT_RUN)) for command in parse_block(lines)]
     script = [PRELUDE]
     for index, (_, command, _) in enumerate(commands):
         script.append(f"{{ {command}\n}} >{OUTPUT}/{index} 2>&1; echo $? >{OUTPUT}/{index}.status\n")
@@ -171,7 +171,7 @@ def run_page(page):
         else:
             has_passed = has_expected_output(output, expected)
         if not has_passed:
-            print(f"{page}:{number}: {command}\nended with {status} and printed:\n{output}\n")
+            print(f"{page}:{number}: {command}\nexited with status {status} and printed:\n{output}\n")
             failures += 1
     if commands:
         print(f"{page}: {len(commands)} commands, {failures} failed")

@@ -1,4 +1,4 @@
-# add_subdirectory provides the same targets and include paths as find_package.
+# Checks that add_subdirectory provides the same targets and include paths as find_package.
 include(${SOURCE}/tests/support/run.cmake)
 
 set(dir ${BINARY}/tests/embedded)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The client's example programs against the daemon: real sockets, wall time.
+# Runs the client's example programs against the daemon, using real sockets and the real clock.
 # usage: examples.sh MOCKD EXAMPLES
 set -eu
 . tests/support/daemon.sh
@@ -14,37 +14,37 @@ fail() {
 start_daemon "$1" 3
 first=${addresses%%,*}
 
-"$programs/hello" "$addresses" | grep -qx hello || fail "hello"
+"$programs/hello" "$addresses" | grep -qx hello || fail "hello did not print its job"
 
-# On one node: from others jobs come at Disque's leisure.
-seq 250 | "$programs/producer" "$first" numbers | grep -qx '250 jobs added to numbers' || fail "producer"
+# Use a single node, because the time needed to import jobs from other nodes is unpredictable.
+seq 250 | "$programs/producer" "$first" numbers | grep -qx '250 jobs added to numbers' || fail "producer did not add 250 jobs"
 
-"$programs/worker" "$first" numbers >"$folder/worked" 2>"$folder/log" &
+"$programs/worker" "$first" numbers >"$dir/processed" 2>"$dir/log" &
 worker=$!
 { echo later; echo fail; echo last; } | "$programs/producer" "$first" numbers >/dev/null
 for _ in $(seq 100); do
-    test "$(wc -l <"$folder/worked")" -lt 254 || break # 250, last, later twice, fail
+    test "$(wc -l <"$dir/processed")" -lt 254 || break # 250 numbers, "later" twice, "fail" and "last"
     sleep 0.1
 done
 kill -TERM "$worker"
-wait "$worker" || fail "the worker did not end well: $(cat "$folder/log")"
-test "$(grep -c ': [0-9]*$' "$folder/worked")" -eq 250 || fail "jobs are missing: $(cat "$folder/worked")"
-test "$(grep -c ': later' "$folder/worked")" -eq 2 || fail "later"
-test "$(grep -c ': fail$' "$folder/worked")" -eq 1 || fail "fail"
-test "$(grep -c ': last$' "$folder/worked")" -eq 1 || fail "last"
-grep -qx 'worker: stopped' "$folder/log" || fail "the worker's last words: $(cat "$folder/log")"
+wait "$worker" || fail "worker did not exit cleanly: $(cat "$dir/log")"
+test "$(grep -c ': [0-9]*$' "$dir/processed")" -eq 250 || fail "expected 250 numbered jobs: $(cat "$dir/processed")"
+test "$(grep -c ': later' "$dir/processed")" -eq 2 || fail "expected two deliveries of 'later'"
+test "$(grep -c ': fail$' "$dir/processed")" -eq 1 || fail "expected one delivery of 'fail'"
+test "$(grep -c ': last$' "$dir/processed")" -eq 1 || fail "expected one delivery of 'last'"
+grep -qx 'worker: stopped' "$dir/log" || fail "worker did not log its shutdown: $(cat "$dir/log")"
 
 "$programs/hello" "$addresses" >/dev/null
-"$programs/events" "$addresses" events | grep -qx hello || fail "events"
+"$programs/events" "$addresses" events | grep -qx hello || fail "events did not print its job"
 stop_daemon
 
-# With the cluster gone, the worker reports that it cannot connect.
-"$programs/worker" "$first" numbers 2>"$folder/log" &
+# The daemon has stopped, so the worker must log a connection error.
+"$programs/worker" "$first" numbers 2>"$dir/log" &
 worker=$!
 for _ in $(seq 100); do
-    ! grep -q "cannot connect to $first" "$folder/log" || break
+    ! grep -q "cannot connect to $first" "$dir/log" || break
     sleep 0.1
 done
 kill -TERM "$worker"
 wait "$worker" || true
-grep -q "cannot connect to $first" "$folder/log" || fail "the worker did not log a failed connection"
+grep -q "cannot connect to $first" "$dir/log" || fail "the worker did not log a failed connection"

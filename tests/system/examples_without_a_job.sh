@@ -1,6 +1,6 @@
 #!/bin/bash
-# The example programs end by themselves if GETJOB returns no job, or with the reason if
-# their first argument is no address.
+# Checks that the example programs exit if GETJOB returns no job, and that they report an error if their first
+# argument is not a valid address.
 # usage: examples_without_a_job.sh MOCKD EXAMPLES
 set -e
 export MOCKD=$1
@@ -12,7 +12,7 @@ disque fault any on GETJOB always : reply 'nil[]'
 
 for program in hello events producer worker; do
     status=0
-    said=$("$2/$program" no-port: <<<job 2>&1) || status=$?
-    grep 'got "no-port:"' <<<"$said"
+    output=$("$2/$program" no-port: <<<job 2>&1) || status=$?
+    grep 'got "no-port:"' <<<"$output"
     [[ $status == 1 ]]
 done

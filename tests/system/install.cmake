@@ -1,5 +1,5 @@
-# What is installed has nothing visible but the API, and can be used: by CMake, by pkg-config, and from C++.
-# FLAGS is what the libraries need to be linked with.
+# Checks that the installed libraries export only the public API and can be used from CMake, pkg-config and C++.
+# FLAGS contains the flags required to link against the libraries.
 set(prefix ${BINARY}/tests/prefix)
 set(project ${BINARY}/tests/outside)
 file(REMOVE_RECURSE ${prefix} ${project})
@@ -17,8 +17,8 @@ endif()
 file(GLOB_RECURSE library ${prefix}/libdisq.so)
 cmake_path(GET library PARENT_PATH libraries)
 
-# Everything visible is declared in a header, and all that is declared as a call is visible. The compiler's own, for
-# sanitizers and coverage, starts with an underscore; one of gcov's does not. libmockd-clock replaces functions of libc.
+# Checks that `file` exports exactly the functions declared in `headers`. Sanitizer and coverage symbols (those with a
+# leading underscore, and gcov's mangle_path) are ignored, as are the libc functions that libmockd-clock overrides.
 function(check_symbols file headers)
     set(text "")
     foreach(header ${headers})
@@ -26,19 +26,19 @@ function(check_symbols file headers)
         string(APPEND text "${more}")
     endforeach()
     string(REGEX REPLACE "/\\*([^*]|\\*+[^*/])*\\*+/" "" text "${text}")
-    run("cannot list" ${NM} -g --defined-only ${ARGN} ${libraries}/${file})
+    run("cannot list symbols" ${NM} -g --defined-only ${ARGN} ${libraries}/${file})
     string(REGEX MATCHALL "[TDBR] [a-zA-Z0-9_]+" symbols "${output}")
     foreach(symbol ${symbols})
         string(SUBSTRING ${symbol} 2 -1 symbol)
         if(NOT symbol MATCHES "^_|^mangle_path$|^(clock_gettime|gettimeofday|time|timespec_get|timerfd_settime|poll|getentropy|getrandom)$" AND NOT text MATCHES "[^a-z0-9_]${symbol}\\(")
-            message(SEND_ERROR "${file} shows ${symbol}, which ${headers} do not declare")
+            message(SEND_ERROR "${file} exports ${symbol}, which is not declared in ${headers}")
         endif()
     endforeach()
     string(REGEX MATCHALL "\n[a-z][a-z0-9_ *]*[ *](disq|mockd|lab)_[a-z_]+\\(" calls "${text}")
     foreach(call ${calls})
         string(REGEX REPLACE ".*[ *]([a-z0-9_]+)\\($" "\\1" name "${call}")
         if(NOT call MATCHES "typedef" AND NOT output MATCHES "T ${name}\n")
-            message(SEND_ERROR "${headers} declare ${name}, which ${file} does not show")
+            message(SEND_ERROR "${file} does not export ${name}, which is declared in ${headers}")
         endif()
     endforeach()
 endfunction()
@@ -52,13 +52,13 @@ check_symbols(libmockd-lab.a mockd/lab.h)
 check_symbols(libmockd-clock.so mockd/clock.h -D)
 check_symbols(libmockd-clock.a mockd/clock.h)
 
-run("no SONAME" ${OBJDUMP} -p ${libraries}/libdisq.so)
+run("objdump failed" ${OBJDUMP} -p ${libraries}/libdisq.so)
 if(NOT output MATCHES "SONAME +libdisq\\.so\\.[0-9]+\n")
     message(SEND_ERROR "libdisq.so has no SONAME:\n${output}")
 endif()
 
 if(NOT CXX)
-    message(STATUS "no C++ compiler: the outside project is not built")
+    message(STATUS "skipping the external project because there is no C++ compiler")
     return()
 endif()
 set(ENV{PKG_CONFIG_PATH} ${libraries}/pkgconfig)
@@ -66,16 +66,16 @@ run("cannot configure" ${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/system/outsi
     -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_C_COMPILER=${CC} -DCMAKE_CXX_COMPILER=${CXX}
     "-DCMAKE_C_FLAGS=${FLAGS} -Wall -Wextra -Werror" "-DCMAKE_CXX_FLAGS=${FLAGS} -Wall -Wextra -Wshadow -Werror")
 run("cannot build" ${CMAKE_COMMAND} --build ${project})
-# CMake tells the program where its libraries are, and those find each other.
+# The program and the libraries must find their dependencies through RPATH alone.
 unset(ENV{LD_LIBRARY_PATH})
-run("the program is not at home" ${project}/shared)
+run("cannot run without LD_LIBRARY_PATH" ${project}/shared)
 set(ENV{LD_LIBRARY_PATH} ${libraries})
 foreach(program shared static pkgconfig cplusplus)
-    run("${program} fails" ${project}/${program})
+    run("${program} failed" ${project}/${program})
     if(NOT output STREQUAL "hello\n")
-        message(SEND_ERROR "${program} says ${output}")
+        message(SEND_ERROR "${program}: expected hello, got ${output}")
     endif()
 endforeach()
 foreach(program shop_shared shop_static shop_pkgconfig)
-    run("${program} fails" ${project}/${program})
+    run("${program} failed" ${project}/${program})
 endforeach()

@@ -1,4 +1,4 @@
-# What is started as a process, and spoken to from outside.
+# Tests that start the daemon as a separate process and connect to it over the network.
 foreach(name test_daemon test_daemon_options test_daemon_clients test_daemon_files test_daemon_load test_daemon_control test_daemon_clocks
         test_disque_server test_web test_save test_busy_session
         test_remote_nodes test_unknown_peers test_recorded_peers)
@@ -16,7 +16,7 @@ target_sources(test_recorded_peers PRIVATE support/recording.c)
 target_compile_definitions(test_disque_server PRIVATE
     DISQUE_SERVER="$<TARGET_FILE_DIR:mockd-server>/disque-server")
 
-# A daemon whose system calls fail when they are told to.
+# A build of the daemon that supports injecting system call failures.
 get_target_property(daemon_sources mockd-server SOURCES)
 list(TRANSFORM daemon_sources PREPEND ${PROJECT_SOURCE_DIR}/mockd/)
 add_executable(mockd-failing ${daemon_sources} support/failing_calls.c)
@@ -24,6 +24,6 @@ target_link_libraries(mockd-failing PRIVATE web_page PkgConfig::EVENT_HTTP mockd
 target_link_options(mockd-failing PRIVATE
     LINKER:--wrap=open,--wrap=write,--wrap=fsync,--wrap=ftruncate,--wrap=rename)
 foreach(name test_daemon_control test_disque_server test_save test_busy_session)
-    target_compile_definitions(${name} PRIVATE "SCN=\"'$<TARGET_FILE:scn>'\"") # for a shell
+    target_compile_definitions(${name} PRIVATE "SCN=\"'$<TARGET_FILE:scn>'\"") # quoted for use in shell commands
     add_dependencies(${name} scn)
 endforeach()

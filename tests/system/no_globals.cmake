@@ -1,4 +1,4 @@
-# The libraries keep no state outside of what their users hold: no object file has data that can change.
+# Checks that the libraries have no mutable global state: no object file may contain writable data.
 foreach(library ${MOCKD} ${DISQ})
     execute_process(COMMAND ${SIZE} -A ${library} OUTPUT_VARIABLE sections RESULT_VARIABLE result)
     if(NOT result EQUAL 0 OR NOT sections MATCHES "\n\\.text ")
@@ -9,7 +9,7 @@ foreach(library ${MOCKD} ${DISQ})
         if(section MATCHES "^([^ ]+) +\\(ex ")
             set(object ${CMAKE_MATCH_1})
         elseif(section MATCHES "^\\.(data|data\\.rel|data\\.rel\\.local|bss|tdata|tbss) +[1-9]")
-            message(SEND_ERROR "${library}: ${object} has variables: ${section}")
+            message(SEND_ERROR "${library}: ${object} contains writable data: ${section}")
         endif()
     endforeach()
 endforeach()

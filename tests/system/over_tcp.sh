@@ -1,14 +1,14 @@
 #!/bin/sh
-# Scenarios on the daemon, as on a real cluster, which runs already or is started for each. Those whose answers do
-# not depend on how fast this machine is.
+# Runs scenarios against the daemon over TCP, as if it were a real cluster, using both --target and --spawn. Only
+# scenarios whose replies do not depend on machine speed are included.
 # usage: over_tcp.sh MOCKD SCN
 set -eu
 . tests/support/daemon.sh
 
 for nodes in 1 2 3; do
     start_daemon "$1" "$nodes"
-    # A queue keeps its counters from scenario to scenario.
-    # shellcheck disable=SC2046 # names without blanks
+    # Skip scenarios that use QSTAT, because queue counters carry over between scenarios.
+    # shellcheck disable=SC2046 # the file names contain no spaces
     "$2" run --target "$addresses" $(grep -lx "cluster $nodes" scenarios/conformance/protocol/*.scn \
         scenarios/conformance/addjob/*.scn scenarios/conformance/ack/*.scn | xargs grep -L QSTAT)
     stop_daemon

@@ -1,21 +1,20 @@
-# The programs and the scenario that README.md, docs/c-library.md, docs/workers.md and docs/sweep-redis.md show are copies of files that are
-# tested, and the test in README.md is one that runs.
-function(check_shown page)
+# Checks that the example programs, scenario and Python test in the documentation are exact copies of tested files.
+function(check_examples page)
     file(READ ${SOURCE}/${page} text)
-    foreach(shown ${ARGN})
-        file(READ ${SOURCE}/${shown} copy)
-        string(REPLACE "\"client/adapters/" "\"disq/" copy "${copy}") # as installed
+    foreach(example ${ARGN})
+        file(READ ${SOURCE}/${example} copy)
+        string(REPLACE "\"client/adapters/" "\"disq/" copy "${copy}") # the documentation uses the installed include path
         string(FIND "${text}" "${copy}" at)
         if(at EQUAL -1)
-            message(SEND_ERROR "${page} shows another ${shown} than there is")
+            message(SEND_ERROR "${page} does not contain an exact copy of ${example}")
         endif()
     endforeach()
 endfunction()
-check_shown(README.md tests/system/outside/test_mail.c scenarios/requeue/job-survives-node-crash.scn)
-check_shown(docs/c-library.md tests/system/outside/async.c)
-check_shown(docs/workers.md docs/workers/worker.py)
-check_shown(docs/sweep-redis.md docs/queues/orders.js docs/queues/orders.py)
-check_shown(docs/c-library.md client/examples/test_shop.c)
+check_examples(README.md tests/system/outside/test_mail.c scenarios/requeue/job-survives-node-crash.scn)
+check_examples(docs/c-library.md tests/system/outside/async.c)
+check_examples(docs/workers.md docs/workers/worker.py)
+check_examples(docs/sweep-redis.md docs/queues/orders.js docs/queues/orders.py)
+check_examples(docs/c-library.md client/examples/test_shop.c)
 
 file(READ ${SOURCE}/README.md readme)
 file(READ ${SOURCE}/fixtures/pytest/test_examples.py tests)

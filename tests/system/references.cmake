@@ -1,7 +1,7 @@
-# Every §n.m, S-nn and B-nn in the tree is a section or a surprise of docs/disque.md or docs/bus.md.
+# Checks that every §n.m, S-nn and B-nn reference in the tree names a section or quirk in docs/disque.md or docs/bus.md.
 cmake_minimum_required(VERSION 3.25)
 
-# Sets `names` to the sections and surprises of a page.
+# Sets `names` to the section numbers and quirk IDs that `page` defines.
 function(read_names page names)
     file(STRINGS ${SOURCE}/docs/${page} lines REGEX "^(##+ [0-9]|\\*\\*[SB]-[0-9])" ENCODING UTF-8)
     foreach(line IN LISTS lines)
@@ -14,18 +14,18 @@ function(read_names page names)
     set(${names} ${found} PARENT_SCOPE)
 endfunction()
 
-# §n is a section of docs/disque.md. In docs/bus.md it is one of that page, and D§n one of docs/disque.md.
+# §n normally refers to docs/disque.md. Within docs/bus.md, §n refers to that file and D§n refers to docs/disque.md.
 read_names(disque.md known)
 read_names(bus.md known_in_bus)
-set(surprises ${known_in_bus})
-list(FILTER surprises INCLUDE REGEX "^B-")
-list(TRANSFORM known PREPEND "D" OUTPUT_VARIABLE foreign)
-list(APPEND known ${surprises})
-list(APPEND known_in_bus ${foreign})
+set(quirks ${known_in_bus})
+list(FILTER quirks INCLUDE REGEX "^B-")
+list(TRANSFORM known PREPEND "D" OUTPUT_VARIABLE prefixed)
+list(APPEND known ${quirks})
+list(APPEND known_in_bus ${prefixed})
 
 set(count 0)
-foreach(folder mockd client scenarios tests docs)
-    file(GLOB_RECURSE files ${SOURCE}/${folder}/*.[ch] ${SOURCE}/${folder}/*.scn ${SOURCE}/${folder}/*.md)
+foreach(dir mockd client scenarios tests docs)
+    file(GLOB_RECURSE files ${SOURCE}/${dir}/*.[ch] ${SOURCE}/${dir}/*.scn ${SOURCE}/${dir}/*.md)
     foreach(file IN LISTS files)
         set(names ${known})
         if(file STREQUAL "${SOURCE}/docs/bus.md")
@@ -36,7 +36,7 @@ foreach(folder mockd client scenarios tests docs)
         foreach(reference IN LISTS references)
             math(EXPR count "${count} + 1")
             if(NOT reference IN_LIST names)
-                message(SEND_ERROR "${file}: no ${reference} in docs/disque.md or docs/bus.md")
+                message(SEND_ERROR "${file}: ${reference} is not defined in docs/disque.md or docs/bus.md")
             endif()
         endforeach()
     endforeach()

@@ -1,5 +1,5 @@
-# `scn bench`. With QUICK, checks the errors that do not require valgrind. Otherwise measures, which requires an scn
-# without instrumentation: if INSTRUMENTED is set, the test builds one.
+# Tests `scn bench`. With QUICK, checks only the errors that do not require valgrind. The full test takes measurements,
+# so it first builds an uninstrumented scn if INSTRUMENTED is set.
 set(dir ${BINARY}/scn_bench${QUICK})
 file(REMOVE_RECURSE ${dir})
 file(MAKE_DIRECTORY "${dir}/a much longer path")
@@ -35,10 +35,10 @@ if(QUICK)
     expect(1 "invalid\\.scn:2:1: " invalid.scn)
     expect(1 "failing\\.scn:3: .*cannot measure failing\\.scn" failing.scn)
     expect(2 "raw\\.scn: .*`client` step" raw.scn)
-    expect(2 "--compare .*'colour=red'" --compare colour=red jobs.scn)
-    expect(2 "--compare .*'count_origins'" --compare=count_origins jobs.scn)
-    expect(2 "--transport .*'tcp'" --transport tcp jobs.scn)
-    expect(2 "--profile .*'raw\\.scn'" --profile raw.scn jobs.scn)
+    expect(2 "--compare: .*\"colour=red\"" --compare colour=red jobs.scn)
+    expect(2 "--compare: .*\"count_origins\"" --compare=count_origins jobs.scn)
+    expect(2 "--transport: .*\"tcp\"" --transport tcp jobs.scn)
+    expect(2 "--profile: .*\"raw\\.scn\"" --profile raw.scn jobs.scn)
 
     # This scenario passes only on socket pairs, which report a reset as a close.
     file(WRITE ${dir}/reset.scn "cluster 1\nclient w nodes=A\nfault A on PING : reset\nA> PING\n  closed\n")
@@ -65,7 +65,7 @@ if(INSTRUMENTED)
     set(SCN ${build}/bin/scn)
 endif()
 
-# Counts do not depend on the path or the environment. The raw command on line 4 costs the library nothing.
+# Instruction counts must not depend on the path or the environment. Line 4 has no count because it bypasses the library.
 file(COPY ${dir}/jobs.scn DESTINATION "${dir}/a much longer path")
 string(REPEAT x 1001 padding)
 set(table "\n +4 +20 +B> ADDJOB[^\n]*\n +5 +20 +[1-9][0-9]+ [^\n]* w: getjob q\n.*\\(20 jobs\\)")
@@ -86,7 +86,7 @@ if(NOT profile MATCHES "disq_process")
     message(SEND_ERROR "profile.out does not contain the client library")
 endif()
 
-# Counting origins costs instructions when the client is created, and saves cluster time once it has moved.
+# count_origins adds instructions to client creation, but saves cluster time after the client moves to the producer's node.
 expect(0 "\\+[1-9][0-9.]* +client w.* 0\\.040 s of cluster time off, 0\\.010 s on" --compare count_origins=yes jobs.scn)
 
 file(WRITE ${dir}/stays.scn "cluster 1\nclient w nodes=A\nA> ADDJOB q hello 0\nw: getjob q\nw? origins\n  []\n")

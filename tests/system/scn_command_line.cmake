@@ -1,39 +1,39 @@
-# The exit codes and messages of scn, for valid and invalid files and arguments.
-set(folder ${BINARY}/scn_command_line)
-file(REMOVE_RECURSE ${folder})
-file(MAKE_DIRECTORY ${folder}/empty)
+# Checks scn's exit status and messages for valid and invalid files and arguments.
+set(dir ${BINARY}/scn_command_line)
+file(REMOVE_RECURSE ${dir})
+file(MAKE_DIRECTORY ${dir}/empty)
 
-file(WRITE ${folder}/good.scn "# It answers.\ncluster 1\nA> PING\n  +PONG\n")
-file(WRITE ${folder}/bad_step.scn "# No such step.\ncluster 1\nA> PING\n  +PONG\nexplode A\n")
-file(WRITE ${folder}/bad_value.scn "# No such value.\ncluster 1\nA> PING\n  [1, 2\n")
-file(WRITE ${folder}/no_unit.scn "# No unit.\ncluster 1\nclient w nodes=A\nw: work q takes=9223372036854775807\n")
-file(WRITE ${folder}/bad_node.scn "# No such node.\ncluster 2\npartition A | B C\n")
-file(WRITE ${folder}/no_group.scn "# No second group.\ncluster 2\npartition A\n")
-file(WRITE ${folder}/missed.scn "# Nothing to drop.\ncluster 2\ndrop A->B SETACK x2\n")
-file(WRITE ${folder}/bad_turn.scn "# No such node at last.\ncluster 2\nrepeat 3 as i\nhold A->\${i}\nend\n")
-file(WRITE ${folder}/failing.scn "# It expects a wrong reply.\ncluster 1 seed=7\nwait 90s\nA> PING\n  +PING\n")
+file(WRITE ${dir}/good.scn "# It answers.\ncluster 1\nA> PING\n  +PONG\n")
+file(WRITE ${dir}/bad_step.scn "# No such step.\ncluster 1\nA> PING\n  +PONG\nexplode A\n")
+file(WRITE ${dir}/bad_value.scn "# No such value.\ncluster 1\nA> PING\n  [1, 2\n")
+file(WRITE ${dir}/no_unit.scn "# No unit.\ncluster 1\nclient w nodes=A\nw: work q takes=9223372036854775807\n")
+file(WRITE ${dir}/bad_node.scn "# No such node.\ncluster 2\npartition A | B C\n")
+file(WRITE ${dir}/no_group.scn "# No second group.\ncluster 2\npartition A\n")
+file(WRITE ${dir}/missed.scn "# Nothing to drop.\ncluster 2\ndrop A->B SETACK x2\n")
+file(WRITE ${dir}/bad_turn.scn "# No such node at last.\ncluster 2\nrepeat 3 as i\nhold A->\${i}\nend\n")
+file(WRITE ${dir}/failing.scn "# It expects a wrong reply.\ncluster 1 seed=7\nwait 90s\nA> PING\n  +PING\n")
 
-# Runs scn with these arguments. Its exit code must be `code`, and its output must match `pattern`.
+# Runs scn with the remaining arguments, checks its exit status against `code` and its output against `pattern`, and sets `output`.
 function(expect code pattern)
-    execute_process(COMMAND ${SCN} ${ARGN} WORKING_DIRECTORY ${folder}
-                    OUTPUT_VARIABLE said ERROR_VARIABLE said RESULT_VARIABLE result)
-    if(NOT result EQUAL code OR NOT said MATCHES "${pattern}")
-        message(SEND_ERROR "scn ${ARGN}\nended with ${result}, expected ${code} and ${pattern}:\n${said}")
+    execute_process(COMMAND ${SCN} ${ARGN} WORKING_DIRECTORY ${dir}
+                    OUTPUT_VARIABLE output ERROR_VARIABLE output RESULT_VARIABLE result)
+    if(NOT result EQUAL code OR NOT output MATCHES "${pattern}")
+        message(SEND_ERROR "scn ${ARGN}\nexpected status ${code} and ${pattern}, got ${result}:\n${output}")
     endif()
-    set(said "${said}" PARENT_SCOPE)
+    set(output "${output}" PARENT_SCOPE)
 endfunction()
 
 expect(0 "✓ good\\.scn  It answers\\..*1 passed, 0 failed" run good.scn)
 
-# What a file says is no command for a terminal.
+# Terminal escape sequences in a scenario file must never be printed verbatim.
 string(ASCII 27 escape)
-file(WRITE ${folder}/evil.scn "# Title ${escape}[2J # TODO\ncluster 1\nA> PING ${escape}[2J\n  +PONG\n")
-file(WRITE ${folder}/evil_step.scn "# ${escape}[2J\ncluster 1\nexplode${escape}[2J\n")
+file(WRITE ${dir}/evil.scn "# Title ${escape}[2J # TODO\ncluster 1\nA> PING ${escape}[2J\n  +PONG\n")
+file(WRITE ${dir}/evil_step.scn "# ${escape}[2J\ncluster 1\nexplode${escape}[2J\n")
 foreach(arguments "run;evil.scn" "run;--steps;evil.scn" "run;--format;junit;evil.scn" "run;evil_step.scn")
     expect(1 "x1b.2J" ${arguments})
-    string(FIND "${said}" "${escape}" at)
+    string(FIND "${output}" "${escape}" at)
     if(NOT at EQUAL -1)
-        message(SEND_ERROR "scn ${arguments} prints an escape character")
+        message(SEND_ERROR "scn ${arguments} printed a raw escape character")
     endif()
 endforeach()
 expect(0 "--seed" --help)
@@ -47,51 +47,51 @@ expect(0 "^usage" survive --jobs 1024 --help)
 expect(2 "--jobs: expected .*1025" survive --jobs 1025 --help)
 expect(2 "--budget: expected .*0s" survive --budget 0s --help)
 expect(0 "^usage" survive --budget 5m --help)
-# What follows the command of a sweep is for that command.
+# scn sweep passes any options after the test command to that command.
 expect(2 "exit status 3" sweep sh -c "exit 3")
 
-file(WRITE ${folder}/steps.scn "# It prints its steps.\ncluster 1\n\n# It waits\n# for long.\nwait 90s\nA> PING\n  $x\nA> GETJOB FROM q\n  blocked\nA close\n")
+file(WRITE ${dir}/steps.scn "# It prints its steps.\ncluster 1\n\n# It waits\n# for long.\nwait 90s\nA> PING\n  $x\nA> GETJOB FROM q\n  blocked\nA close\n")
 expect(0 "^# It waits\n# for long\\.\n +0\\.000 s  wait 90s\n +90\\.000 s  A> PING\n +\\+PONG\n +90\\.000 s  A> GETJOB FROM q\n +blocked\n"
        run --steps steps.scn)
-execute_process(COMMAND ${SCN} run --steps steps.scn WORKING_DIRECTORY ${folder} OUTPUT_QUIET ERROR_VARIABLE said)
-if(said)
-    message(SEND_ERROR "--steps prints on standard error: ${said}")
+execute_process(COMMAND ${SCN} run --steps steps.scn WORKING_DIRECTORY ${dir} OUTPUT_QUIET ERROR_VARIABLE output)
+if(output)
+    message(SEND_ERROR "--steps wrote to stderr: ${output}")
 endif()
 expect(1 "^✗ failing\\.scn .*\n2 scenarios: .*\n1 passed, 1 failed\n$" run --quiet good.scn failing.scn)
-# A report for a program has all results.
+# Machine-readable reports include every result, even with --quiet.
 expect(1 "testsuites tests=.2. failures=.1." run --quiet --format junit good.scn failing.scn)
 
 expect(1 "failing\\.scn:4.*PING.*PONG.*seed 7" run failing.scn)
 expect(1 "seed 5" run --seed 5 failing.scn)
 
-# A failure says what became of jobs that did not go the usual way.
-file(WRITE ${folder}/jobs.scn "# It fails.\ncluster 2\nA> ADDJOB one x 0 REPLICATE 1 RETRY 1\n  \$twice\n\
+# A failure report includes a diagnosis for each duplicated, leftover or lost job.
+file(WRITE ${dir}/jobs.scn "# It fails.\ncluster 2\nA> ADDJOB one x 0 REPLICATE 1 RETRY 1\n  \$twice\n\
 A> ADDJOB two x 0 REPLICATE 1\n  \$left\nB> ADDJOB three x 0 REPLICATE 1\n  \$lost\n\
 A> GETJOB FROM one\nwait 2s\nA> GETJOB FROM one\ncrash B\nA> PING\n  +PING\n")
-expect(1 "why: +\\$twice was delivered twice: A.*\n +\\$left is left over: A.*\n +\\$lost was lost: its" run jobs.scn)
+expect(1 "why: +\\$twice was delivered twice: A.*\n +\\$left is left over: [^\n]*queued on A.*\n +\\$lost was lost: [^\n]*B" run jobs.scn)
 
-# A scenario that cannot run is a failed test in every format, and the others run.
+# In every output format, an invalid scenario counts as a failure and the remaining scenarios still run.
 expect(1 "✗ bad_step\\.scn  No such step\\.\n +bad_step\\.scn:5:1: .*✓ good\\.scn.*1 passed, 1 failed" run bad_step.scn good.scn)
 expect(1 "<testcase name=\"No such step\\.\"[^\n]*<failure message=\"bad_step\\.scn:5:1: [^\n]*\n</failure>.*It answers.*</testsuites>"
        run --format junit bad_step.scn good.scn)
 expect(1 "1 passed, 1 failed" run --html report.html bad_step.scn good.scn)
-file(READ ${folder}/report.html report)
+file(READ ${dir}/report.html report)
 if(NOT report MATCHES "bad_step\\.scn:5:1: .*It answers.*\"cluster_us\": 0,")
-    message(SEND_ERROR "the HTML report does not have both results and the time")
+    message(SEND_ERROR "the HTML report is missing a result or the cluster time")
 endif()
 expect(1 "missing\\.scn: No such file.*✓ good\\.scn" run missing.scn good.scn)
 expect(1 "empty: [^\n]*\\.scn files.*✓ good\\.scn" run empty good.scn)
 expect(1 "bad_node\\.scn:3:17: .*node 'C'" run bad_node.scn)
 expect(1 "no_group\\.scn:3:12: expected groups" run no_group.scn)
 expect(1 "missed\\.scn:3: .*drop A->B SETACK x2" run missed.scn)
-file(WRITE ${folder}/unhit.scn "# Nobody meets it.\ncluster 1\nfault A on QLEN : close\nA> PING\n  +PONG\n")
+file(WRITE ${dir}/unhit.scn "# The fault never triggers.\ncluster 1\nfault A on QLEN : close\nA> PING\n  +PONG\n")
 expect(1 "unhit\\.scn:3: .*it was never hit" run unhit.scn)
-# A scenario that takes too long fails, and the next one runs. With a shorter timeout, a busy machine is too late for both.
-file(WRITE ${folder}/endless.scn "# It never ends.\ncluster 1\nrepeat 1000000000\nA> PING\nend\n")
-file(WRITE ${folder}/long.scn "# It works for long.\ncluster 1\nproduce A queue=q count=1000000000 every=1ms\nwait 36500d\n")
+# A scenario that times out fails, and the next one still runs. A timeout below 1s could fail both on a busy machine.
+file(WRITE ${dir}/endless.scn "# It never ends.\ncluster 1\nrepeat 1000000000\nA> PING\nend\n")
+file(WRITE ${dir}/long.scn "# It works for long.\ncluster 1\nproduce A queue=q count=1000000000 every=1ms\nwait 36500d\n")
 expect(1 "endless\\.scn:4: A> PING.*✓ good\\.scn" run --timeout 1s endless.scn good.scn)
 expect(1 "long\\.scn:4: wait 36500d.* 1\\.000 s of real time.*✓ good\\.scn" run --timeout 1s long.scn good.scn)
-file(WRITE ${folder}/patient.scn "# It waits for nothing.\ncluster 1 reply_timeout=3650d\nclient w nodes=A\nproduce A queue=q count=1000000000 every=1ms\n"
+file(WRITE ${dir}/patient.scn "# It waits for nothing.\ncluster 1 reply_timeout=3650d\nclient w nodes=A\nproduce A queue=q count=1000000000 every=1ms\n"
      "w: getjob other\n  blocked\nw<\n  nothing\nA> PING\n")
 expect(1 "patient\\.scn:7: w<.* 1\\.000 s of real time" run --timeout 1s patient.scn)
 expect(0 "1 passed" run --timeout 0s good.scn)
@@ -102,13 +102,13 @@ expect(1 "bad_value\\.scn:4:[0-9]+: " run bad_value.scn good.scn)
 expect(1 "no_unit\\.scn:4: .*expected a duration such as 500ms" run no_unit.scn)
 expect(2 "cannot write empty" run --log empty good.scn)
 
-# An output replaces an older output of its kind, and no other file.
-file(READ ${folder}/good.scn good)
+# An output file may overwrite an earlier output of the same kind, but never an unrelated file.
+file(READ ${dir}/good.scn good)
 foreach(option --html --log)
     expect(2 "--html: expected .*good.scn|cannot write good\\.scn: .*file exists" run ${option} good.scn bad_step.scn)
-    file(READ ${folder}/good.scn now)
+    file(READ ${dir}/good.scn now)
     if(NOT now STREQUAL good)
-        message(SEND_ERROR "${option} has changed a scenario")
+        message(SEND_ERROR "${option} overwrote a scenario")
     endif()
     expect(1 "1 failed" run ${option} output${option} bad_step.scn)
     expect(0 "1 passed" run ${option} output${option} good.scn)
@@ -119,10 +119,10 @@ expect(2 "--html: expected" survive --html good.scn good.scn)
 expect(2 "--html: expected" run --html no/such.html good.scn)
 expect(2 "--summary: expected .*good.scn" sweep --summary good.scn -- true)
 foreach(arguments "run;good.scn" --help)
-    execute_process(COMMAND ${SCN} ${arguments} WORKING_DIRECTORY ${folder}
-                    OUTPUT_FILE /dev/full ERROR_VARIABLE said RESULT_VARIABLE result)
-    if(NOT result EQUAL 2 OR NOT said MATCHES "cannot write the results")
-        message(SEND_ERROR "scn ${arguments} >/dev/full ended with ${result}: ${said}")
+    execute_process(COMMAND ${SCN} ${arguments} WORKING_DIRECTORY ${dir}
+                    OUTPUT_FILE /dev/full ERROR_VARIABLE output RESULT_VARIABLE result)
+    if(NOT result EQUAL 2 OR NOT output MATCHES "cannot write the results")
+        message(SEND_ERROR "scn ${arguments} >/dev/full exited with status ${result}: ${output}")
     endif()
 endforeach()
 
@@ -131,21 +131,21 @@ expect(2 "expected run, survive, sweep, bench or proxy, got walk" walk good.scn)
 expect(2 "unknown option: --fast" run --fast good.scn)
 expect(2 "--seed.* positive integer" run good.scn --seed)
 expect(1 "127\\.0\\.0\\.1:1 [a-z ]+ Disque node: the connection was refused" run --target 127.0.0.1:1 good.scn)
-# Seven nodes: another test may start a single one at the port that was free.
-file(WRITE ${folder}/seven.scn "# It needs seven nodes.\ncluster 7\n\nA> PING\n  +PONG\n")
+# Use seven nodes, so that a single-node daemon that another test starts on the same port cannot be mistaken for this cluster.
+file(WRITE ${dir}/seven.scn "# It needs seven nodes.\ncluster 7\n\nA> PING\n  +PONG\n")
 expect(1 "--spawn command exited" run --spawn false seven.scn)
 
-# Scenarios that a real cluster cannot run are skipped. If none is left, nobody connects to it, and the test has failed.
+# Scenarios that cannot run on a real cluster are skipped. If all are skipped, scn fails without connecting.
 function(expect_text code text)
     expect(${code} "" ${ARGN})
-    string(REGEX REPLACE "in [0-9.]+ s of real" "in 0 s of real" said "${said}")
-    if(NOT said STREQUAL text)
-        message(SEND_ERROR "scn ${ARGN}\nexpected:\n${text}\ngot:\n${said}")
+    string(REGEX REPLACE "in [0-9.]+ s of real" "in 0 s of real" output "${output}")
+    if(NOT output STREQUAL text)
+        message(SEND_ERROR "scn ${ARGN}\nexpected:\n${text}\ngot:\n${output}")
     endif()
 endfunction()
-function(skip name steps why)
-    file(WRITE ${folder}/skipped/${name}.scn "# T\ncluster ${steps}\n")
-    set(skipped "${skipped}- skipped/${name}.scn  T  (skipped: ${why})\n" PARENT_SCOPE)
+function(skip name steps reason)
+    file(WRITE ${dir}/skipped/${name}.scn "# T\ncluster ${steps}\n")
+    set(skipped "${skipped}- skipped/${name}.scn  T  (skipped: ${reason})\n" PARENT_SCOPE)
 endfunction()
 skip(1 1 "requires 1 node, but --target lists 2")
 skip(2 3 "requires 3 nodes, but --target lists 2")
@@ -164,25 +164,25 @@ expect_text(1 "${none}9 scenarios: 0.000 s of cluster time in 0 s of real time\n
 expect(1 "^✗ bad_step\\.scn  No such step\\.\n    bad_step\\.scn:5:1: [^\n]*\n1 scenario: " run --target 127.0.0.1:1 bad_step.scn)
 expect(1 "^✗ 127\\.0\\.0\\.1:1\n    127\\.0\\.0\\.1:1 [a-z ]+ Disque node: [^\n]*\n1 scenario: "
        run --target 127.0.0.1:1 good.scn bad_step.scn)
-# Each has a cluster of its own then, and as much time as --timeout says. Another test may start a single node at the port that was free.
-file(REMOVE ${folder}/skipped/1.scn)
+# With --spawn, each scenario gets a dedicated cluster. Remove the single-node scenario, which could connect to another test's daemon.
+file(REMOVE ${dir}/skipped/1.scn)
 set(spawn --spawn "echo {n} >>nodes")
 expect(1 "^✗ skipped/2[^✗]*✗ skipped/8[^✗]*✗ skipped/9[^✗]*\n0 passed, 3 failed, 5 skipped\n$"
        run --quiet ${spawn} --timeout 12s skipped)
-file(READ ${folder}/nodes nodes)
+file(READ ${dir}/nodes nodes)
 if(NOT nodes STREQUAL "3\n2\n2\n")
-    message(SEND_ERROR "clusters of ${nodes} nodes were started")
+    message(SEND_ERROR "spawned clusters have unexpected node counts: ${nodes}")
 endif()
 expect(1 "command exited" run --quiet ${spawn} --timeout 0s skipped/9.scn)
 
-# Sockets cannot be reset, only closed.
-file(WRITE ${folder}/reset.scn "cluster 1\nfault A on PING : reset\nA> PING\n  closed\n")
+# The libevent transport uses socket pairs, which report a reset as a close.
+file(WRITE ${dir}/reset.scn "cluster 1\nfault A on PING : reset\nA> PING\n  closed\n")
 expect(1 "expected: closed\n +got: +the connection was reset\n" run reset.scn)
 expect(1 "the connection was reset" run --transport memory reset.scn)
 expect(0 "1 passed" run --transport libevent reset.scn)
 expect(1 "scn run --seed 7 --transport libevent --html" run --transport=libevent failing.scn)
 
-# A terminal gets colours, unless people do not want them.
+# Output to a terminal is colored unless NO_COLOR is set, TERM is dumb or the format is JUnit.
 find_program(TERMINAL script)
 if(TERMINAL)
     execute_process(COMMAND ${TERMINAL} -qec true /dev/null RESULT_VARIABLE has_no_terminal OUTPUT_QUIET ERROR_QUIET)
@@ -190,13 +190,13 @@ endif()
 if(TERMINAL AND NOT has_no_terminal)
     foreach(row "TERM=xterm NO_COLOR=|1" "TERM=xterm NO_COLOR=1|0" "TERM=dumb NO_COLOR=|0" "TERM=xterm NO_COLOR= --format=junit|0")
         string(REGEX MATCH "^([^ ]+) ([^ |]+) ?([^|]*).(.)$" row "${row}")
-        set(has ${CMAKE_MATCH_4})
+        set(expect_color ${CMAKE_MATCH_4})
         execute_process(COMMAND ${CMAKE_COMMAND} -E env ${CMAKE_MATCH_1} ${CMAKE_MATCH_2}
                                 ${TERMINAL} -qec "${SCN} run failing.scn ${CMAKE_MATCH_3}" /dev/null
-                        WORKING_DIRECTORY ${folder} OUTPUT_VARIABLE said)
-        string(FIND "${said}" "${escape}" at)
-        if((has AND at EQUAL -1) OR (NOT has AND NOT at EQUAL -1) OR NOT said MATCHES "failing\\.scn")
-            message(SEND_ERROR "colours on a terminal with ${row}: ${said}")
+                        WORKING_DIRECTORY ${dir} OUTPUT_VARIABLE output)
+        string(FIND "${output}" "${escape}" at)
+        if((expect_color AND at EQUAL -1) OR (NOT expect_color AND NOT at EQUAL -1) OR NOT output MATCHES "failing\\.scn")
+            message(SEND_ERROR "incorrect use of color with ${row}: ${output}")
         endif()
     endforeach()
 endif()

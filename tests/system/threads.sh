@@ -1,5 +1,5 @@
 #!/bin/sh
-# Handles in several threads, under ThreadSanitizer. usage: threads.sh MOCKD THREADS
+# Uses client handles from multiple threads under ThreadSanitizer. usage: threads.sh MOCKD THREADS
 set -eu
 . tests/support/daemon.sh
 
