@@ -161,10 +161,15 @@ void __wrap_ack_on_gotack(struct node *node, struct peer *sender, const struct m
 
 /* ---- The client library ---- */
 
-struct disq_expected *__real_disq_conn_next_due(const struct disq_conn *conn);
-struct disq_expected *__wrap_disq_conn_next_due(const struct disq_conn *conn);
+int __real_disq_conn_push(struct disq_conn *conn, struct disq_expected *reply, const char *data, size_t size);
+int __wrap_disq_conn_push(struct disq_conn *conn, struct disq_expected *reply, const char *data, size_t size);
 
-struct disq_expected *__wrap_disq_conn_next_due(const struct disq_conn *conn)
+/* Discards the connection's reply deadline, so that a call whose reply is lost never times out. */
+int __wrap_disq_conn_push(struct disq_conn *conn, struct disq_expected *reply, const char *data, size_t size)
 {
-    return is_planted("call-without-deadline") ? NULL : __real_disq_conn_next_due(conn);
+    int rc = __real_disq_conn_push(conn, reply, data, size);
+
+    if (is_planted("call-without-deadline"))
+        conn->due = NULL;
+    return rc;
 }
