@@ -3,9 +3,8 @@
 
 #include <stdlib.h>
 
-enum {
-    TRIES_MAX = 10000
-}; /* after which the result is short enough. Not a time: a slow machine finds the same. */
+/* Limits shrinking by attempts rather than by time, so that the result does not depend on machine speed. */
+enum { MAX_ATTEMPTS = 10000 };
 
 struct choices choices_of_seed(uint64_t seed)
 {
@@ -19,7 +18,7 @@ void choices_fini(struct choices *choices)
     *choices = (struct choices){0};
 }
 
-/* SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014). */
+/* Returns 32 random bits using the SplitMix64 algorithm (Steele, Lea and Flood, 2014). */
 static uint32_t next_random(struct choices *choices)
 {
     uint64_t bits = choices->state += UINT64_C(0x9e3779b97f4a7c15);
@@ -29,32 +28,32 @@ static uint32_t next_random(struct choices *choices)
     return (uint32_t)(bits >> 32);
 }
 
-unsigned choose(struct choices *choices, unsigned below)
+unsigned choose(struct choices *choices, unsigned bound)
 {
     uint32_t number;
 
-    if (choices->at == choices->count) {
+    if (choices->position == choices->count) {
         if (!choices->is_random)
             return 0;
         choices->list = xrealloc(choices->list, (choices->count + 1) * sizeof(*choices->list));
-        choices->list[choices->count++] = (uint32_t)((uint64_t)next_random(choices) * below >> 32);
+        choices->list[choices->count++] = (uint32_t)((uint64_t)next_random(choices) * bound >> 32);
     }
-    number = choices->list[choices->at++];
-    return number < below ? number : below - 1;
+    number = choices->list[choices->position++];
+    return number < bound ? number : bound - 1;
 }
 
-bool choose_rarely(struct choices *choices, unsigned percent)
+bool choose_percent(struct choices *choices, unsigned percent)
 {
     return choose(choices, 100) >= 100 - percent;
 }
 
-bool choose_step(struct choices *choices, unsigned below)
+bool choose_step(struct choices *choices, unsigned bound)
 {
-    size_t begin = choices->at;
+    size_t begin = choices->position;
 
     if (choices->is_in_span)
         choices->spans[choices->span_count - 1].end = begin;
-    choices->is_in_span = choose(choices, below) > 0;
+    choices->is_in_span = choose(choices, bound) > 0;
     if (choices->is_in_span) {
         choices->spans = xrealloc(choices->spans, (choices->span_count + 1) * sizeof(*choices->spans));
         choices->spans[choices->span_count++].begin = begin;
@@ -62,7 +61,7 @@ bool choose_step(struct choices *choices, unsigned below)
     return choices->is_in_span;
 }
 
-/* ---- Making scenarios shorter ---- */
+/* ---- Shrinking ---- */
 
 size_t count_lines(const struct buffer *text)
 {
@@ -73,83 +72,84 @@ size_t count_lines(const struct buffer *text)
     return count;
 }
 
-struct shrinking {
-    struct choices *choices; /* the simplest so far */
-    int tries;
-    shrink_try_fn *try;
+struct shrinker {
+    struct choices *choices; /* simplest failing sequence found so far */
+    int attempts;
+    shrink_predicate_fn *predicate;
     void *ctx;
 };
 
-/* A copy that begins again at its first number, without the `cut` numbers from `from` on. */
-static struct choices copy(const struct choices *choices, size_t from, size_t cut)
+/* Returns a rewound copy of the sequence, omitting `remove_count` values starting at index `from`. */
+static struct choices copy_without_range(const struct choices *choices, size_t from, size_t remove_count)
 {
-    struct choices copy = {.count = choices->count - cut};
+    struct choices copy = {.count = choices->count - remove_count};
 
     copy.list = xcalloc(copy.count, sizeof(*copy.list));
     for (size_t i = 0; i < copy.count; i++)
-        copy.list[i] = choices->list[i < from ? i : i + cut];
+        copy.list[i] = choices->list[i < from ? i : i + remove_count];
     return copy;
 }
 
-/* Keeps the candidate, and returns true, if it does what `try` wants. */
-static bool try_choices(struct shrinking *shrinking, struct choices candidate)
+/* Adopts the candidate and returns true if the predicate accepts it. Otherwise frees the candidate. */
+static bool try_candidate(struct shrinker *shrinker, struct choices candidate)
 {
-    if (++shrinking->tries > TRIES_MAX || !shrinking->try(shrinking->ctx, &candidate)) {
+    if (++shrinker->attempts > MAX_ATTEMPTS || !shrinker->predicate(shrinker->ctx, &candidate)) {
         choices_fini(&candidate);
         return false;
     }
-    choices_fini(shrinking->choices);
-    *shrinking->choices = candidate;
+    choices_fini(shrinker->choices);
+    *shrinker->choices = candidate;
     return true;
 }
 
-/* Omits `size` steps at a time, the last ones first. */
-static bool omit_steps(struct shrinking *shrinking, size_t size)
+/* Tries to remove each run of `size` consecutive steps, last run first. Returns true if any was removed. */
+static bool remove_steps(struct shrinker *shrinker, size_t size)
 {
-    const struct choices *choices = shrinking->choices;
-    bool has_changed = false;
+    const struct choices *choices = shrinker->choices;
+    bool changed = false;
 
     for (size_t end = choices->span_count; end >= size; end--) {
         if (end <= choices->span_count) {
             size_t from = choices->spans[end - size].begin;
 
-            has_changed |= try_choices(shrinking, copy(choices, from, choices->spans[end - 1].end - from));
+            changed |= try_candidate(shrinker,
+                                     copy_without_range(choices, from, choices->spans[end - 1].end - from));
         }
     }
-    return has_changed;
+    return changed;
 }
 
-static bool lower_numbers(struct shrinking *shrinking)
+static bool reduce_values(struct shrinker *shrinker)
 {
-    bool has_changed = false;
+    bool changed = false;
 
-    for (size_t i = 0; i < shrinking->choices->count; i++) {
-        uint32_t number = shrinking->choices->list[i], smaller[] = {0, number / 2, number - 1};
-        bool is_lower = false;
+    for (size_t i = 0; i < shrinker->choices->count; i++) {
+        uint32_t number = shrinker->choices->list[i], smaller[] = {0, number / 2, number - 1};
+        bool reduced = false;
 
-        for (size_t j = 0; j < ARRAY_LEN(smaller) && number > 0 && !is_lower; j++) {
+        for (size_t j = 0; j < ARRAY_LEN(smaller) && number > 0 && !reduced; j++) {
             struct choices candidate;
 
             if (j > 0 && smaller[j] == smaller[j - 1])
                 continue;
-            candidate = copy(shrinking->choices, 0, 0);
+            candidate = copy_without_range(shrinker->choices, 0, 0);
             candidate.list[i] = smaller[j];
-            is_lower = try_choices(shrinking, candidate);
+            reduced = try_candidate(shrinker, candidate);
         }
-        has_changed |= is_lower;
+        changed |= reduced;
     }
-    return has_changed;
+    return changed;
 }
 
-void shrink(struct choices *choices, shrink_try_fn *try, void *ctx)
+void shrink(struct choices *choices, shrink_predicate_fn *predicate, void *ctx)
 {
-    struct shrinking shrinking = {.choices = choices, .try = try, .ctx = ctx};
-    bool has_changed;
+    struct shrinker shrinker = {.choices = choices, .predicate = predicate, .ctx = ctx};
+    bool changed;
 
     do {
-        has_changed = false;
+        changed = false;
         for (size_t size = choices->span_count; size > 0; size /= 2)
-            has_changed |= omit_steps(&shrinking, size);
-        has_changed |= lower_numbers(&shrinking);
-    } while (has_changed && shrinking.tries < TRIES_MAX);
+            changed |= remove_steps(&shrinker, size);
+        changed |= reduce_values(&shrinker);
+    } while (changed && shrinker.attempts < MAX_ATTEMPTS);
 }

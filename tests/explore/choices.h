@@ -2,14 +2,14 @@
 #ifndef TESTS_EXPLORE_CHOICES_H
 #define TESTS_EXPLORE_CHOICES_H
 
-/* The random numbers from which a scenario is made.
+/* The sequence of random choices from which a scenario is generated.
  *
- * Every list of numbers gives a valid scenario; fewer and smaller numbers give a simpler one. So a scenario
- * is made shorter by changing its numbers and making it again, and what it expects stays right. */
+ * Every sequence produces a valid scenario, and fewer or smaller values produce a simpler one. Shrinking
+ * edits the sequence and regenerates the scenario, which keeps the expected replies correct. */
 
 #include "scenarios/scn/runner/text.h"
 
-/* The numbers that one step of the scenario has used. */
+/* The range of choices consumed by one scenario step. */
 struct span {
     size_t begin;
     size_t end;
@@ -18,32 +18,32 @@ struct span {
 struct choices {
     uint32_t *list;
     size_t count;
-    size_t at;      /* the number that is used next */
-    bool is_random; /* new numbers are added at the end; otherwise they are 0 */
-    uint64_t state; /* of the random numbers */
+    size_t position; /* index of the next value to consume */
+    bool is_random;  /* true to extend the list with random values, false to return 0 past its end */
+    uint64_t state;  /* state of the random number generator */
     struct span *spans;
     size_t span_count;
-    bool is_in_span; /* the last one has not ended */
+    bool is_in_span; /* true while the last span is still open */
 };
 
-/* The choices of a seed. */
+/* Returns a random choice sequence initialized from `seed`. */
 struct choices choices_of_seed(uint64_t seed);
 
 void choices_fini(struct choices *choices);
 
-/* Returns a number from 0 to below - 1. The simplest choice must be 0. */
-unsigned choose(struct choices *choices, unsigned below);
+/* Returns a value in [0, bound). Shrinking assumes that 0 selects the simplest option. */
+unsigned choose(struct choices *choices, unsigned bound);
 
-/* True in `percent` of 100 cases. */
-bool choose_rarely(struct choices *choices, unsigned percent);
+/* Returns true with a probability of `percent` percent. */
+bool choose_percent(struct choices *choices, unsigned percent);
 
-/* Begins another step, unless the choice, of `below` numbers, is 0. The numbers up to the next call belong to
- * the step. */
-bool choose_step(struct choices *choices, unsigned below);
+/* Decides whether to generate another step, returning false with probability 1/bound. On true, all choices
+ * made before the next call are recorded as that step's span. */
+bool choose_step(struct choices *choices, unsigned bound);
 
-/* Makes a scenario shorter: replaces its choices by fewer and smaller ones, for which `try` returns true. */
-typedef bool shrink_try_fn(void *ctx, struct choices *candidate);
-void shrink(struct choices *choices, shrink_try_fn *try, void *ctx);
+/* Minimizes `choices` by removing and reducing values for as long as the predicate accepts the result. */
+typedef bool shrink_predicate_fn(void *ctx, struct choices *candidate);
+void shrink(struct choices *choices, shrink_predicate_fn *predicate, void *ctx);
 
 size_t count_lines(const struct buffer *text);
 

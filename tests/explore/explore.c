@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Worker processes take seed after seed. This process shortens the scenarios that fail. */
+/* Runs random scenarios in worker processes. The parent process minimizes the scenarios that fail. */
 #include "mockd/base/words.h"
 #include "mockd/mockd.h"
 #include "mockd/server/output_file.h"
@@ -15,43 +15,43 @@
 
 #define DEFAULT_DURATION_US 60000000
 
-enum { FOUND_MAX = 100 };
+enum { MAX_FAILURE_GROUPS = 100 };
 
 struct explore_options {
-    struct seeds {
+    struct seed_range {
         uint64_t from, to;
     } seeds;
-    int64_t duration_us; /* of real time; 0: until all seeds were tried */
+    int64_t duration_us; /* real-time budget, or 0 to run all seeds */
     uint64_t jobs;
     const char *dir;
-    bool ends_early;  /* at the first failure */
-    bool is_as_drawn; /* do not shorten scenarios */
-    bool shows_help;
+    bool stop_on_failure; /* stop at the first failure */
+    bool no_shrink;       /* save failing scenarios without minimizing them */
+    bool show_help;
 };
 
-struct found {
-    struct verdict verdict;
-    uint64_t count; /* of seeds */
+struct failure_group {
+    struct verdict result;
+    uint64_t count; /* number of seeds that failed with this title */
 };
 
 struct exploration {
     struct explore_options options;
     int64_t start_us;
-    struct found found[FOUND_MAX];
-    size_t found_count;
+    struct failure_group groups[MAX_FAILURE_GROUPS];
+    size_t group_count;
 };
 
-/* ---- The command line ---- */
+/* ---- Command line ---- */
 
-static bool read_seeds(const char *value, void *field)
+static bool parse_seeds(const char *value, void *field)
 {
-    struct seeds *seeds = field;
+    struct seed_range *seeds = field;
     struct cursor cursor = {.at = value, .end = value + strlen(value)};
     int64_t from, to;
 
     if (!cursor_take_integer(&cursor, &from) || !cursor_take(&cursor, ".."))
         return false;
-    *seeds = (struct seeds){(uint64_t)from, UINT64_MAX};
+    *seeds = (struct seed_range){(uint64_t)from, UINT64_MAX};
     if (cursor_is_at_end(&cursor))
         return from > 0;
     if (!cursor_take_integer(&cursor, &to) || !cursor_is_at_end(&cursor))
@@ -61,82 +61,82 @@ static bool read_seeds(const char *value, void *field)
 }
 
 /* clang-format off */
-static const struct cli_option table[] = {
-    {"--seeds",    "FROM..TO", "a range such as 1..5000 or 1..", "try these seeds; without TO all from FROM on (1..)", read_seeds, offsetof(struct explore_options, seeds)},
-    {"--budget",      "DURATION", "a duration such as 10m",         "stop after this time (1m, unless there is a last seed)", option_read_duration, offsetof(struct explore_options, duration_us)},
-    {"--jobs",     "N",        "a number from 1 to 1024",        "run so many processes (one for each processor)", option_read_jobs, offsetof(struct explore_options, jobs)},
-    {"--output-dir",     "DIR",   "a folder to write to",           "write the scenarios that fail to this folder (.)", option_read_dir, offsetof(struct explore_options, dir)},
-    {"--first",    NULL,       NULL,                             "end at the first failure", NULL, offsetof(struct explore_options, ends_early)},
-    {"--as-drawn", NULL,       NULL,                             "do not make scenarios shorter", NULL, offsetof(struct explore_options, is_as_drawn)},
-    {"--help",     NULL,       NULL,                             "print this help", NULL, offsetof(struct explore_options, shows_help)},
+static const struct cli_option option_table[] = {
+    {"--seeds",      "FROM..TO", "a range such as 1..5000 or 1..", "range of seeds to run; TO is optional (default 1..)", parse_seeds, offsetof(struct explore_options, seeds)},
+    {"--budget",     "DURATION", "a duration such as 10m",         "stop after DURATION (default 1m, or no limit if TO is given)", option_read_duration, offsetof(struct explore_options, duration_us)},
+    {"--jobs",       "N",        "a number from 1 to 1024",        "number of worker processes (default 1 per CPU)", option_read_jobs, offsetof(struct explore_options, jobs)},
+    {"--output-dir", "DIR",      "a writable directory",           "write failing scenarios to DIR (default .)", option_read_dir, offsetof(struct explore_options, dir)},
+    {"--first",      NULL,       NULL,                             "stop at the first failure", NULL, offsetof(struct explore_options, stop_on_failure)},
+    {"--no-shrink",  NULL,       NULL,                             "do not minimize failing scenarios", NULL, offsetof(struct explore_options, no_shrink)},
+    {"--help",       NULL,       NULL,                             "print this help", NULL, offsetof(struct explore_options, show_help)},
     {0},
 };
 /* clang-format on */
 
-static const struct cli cli = {"explore", table, CLI_NO_OPERANDS};
+static const struct cli cli = {"explore", option_table, CLI_NO_OPERANDS};
 
 static int print_help(void)
 {
     puts("usage: explore [OPTION ...]\n"
          "\n"
-         "Draws scenarios at random and runs them. Makes each that fails as short as it\n"
-         "can, and writes it to a file for `scn run`. Exit status: 0 if nothing failed, 1\n"
-         "if something did.\n"
+         "Generates and runs random scenarios. Each failing scenario is minimized and\n"
+         "saved to a file that `scn run` can replay. Exits with status 0 if all scenarios\n"
+         "pass and 1 if any fail.\n"
          "\n"
          "Options:\n");
     cli_print_options(&cli, stdout);
     return 0;
 }
 
-/* Returns false if the scenario of this seed fails. */
-static bool try_seed(void *ctx, uint64_t seed)
+/* Generates and runs the scenario for `seed`. Returns true if the scenario passes. */
+static bool run_seed(void *ctx, uint64_t seed)
 {
     struct choices choices = choices_of_seed(seed);
     struct buffer scenario = {0};
-    struct verdict verdict;
+    struct verdict result;
 
     generator_scenario(&choices, &scenario);
-    trial_run(&scenario, TRIAL_US, &verdict);
+    trial_run(&scenario, TRIAL_TIMEOUT_US, &result);
     buffer_fini(&scenario);
     choices_fini(&choices);
-    return verdict.name[0] == '\0';
+    return result.name[0] == '\0';
 }
 
-/* ---- Findings ---- */
+/* ---- Failure reporting ---- */
 
-/* A scenario that fails. */
+/* A failing scenario and its result. */
 struct finding {
     struct buffer scenario;
-    struct verdict verdict;
+    struct verdict result;
 };
 
-static void write_file(const char *path, const struct finding *finding)
+static void save_finding(const char *path, const struct finding *finding)
 {
     static const struct output_kind kind = {"^# [^\n]*\n# Found by explore[.]\n",
-                                            "the file exists, and was not found by explore"};
+                                            "file exists and was not written by explore"};
     struct output output;
-    const char *problem = output_open(&output, path, &kind);
+    const char *error = output_open(&output, path, &kind);
 
-    if (problem == NULL) {
-        fprintf(output.file, "# %s\n# Found by explore.\n%s", finding->verdict.title, finding->scenario.data);
-        problem = output_close(&output);
+    if (error == NULL) {
+        fprintf(output.file, "# %s\n# Found by explore.\n%s", finding->result.title, finding->scenario.data);
+        error = output_close(&output);
     }
-    if (problem != NULL)
-        fprintf(stderr, "explore: cannot write %s: %s\n", path, problem);
+    if (error != NULL)
+        fprintf(stderr, "explore: cannot write %s: %s\n", path, error);
 }
 
-/* Takes the candidate's scenario, and returns true, if it is not longer and fails in the same way. */
-static bool fails_alike(void *ctx, struct choices *candidate)
+/* Stores the candidate's scenario in `ctx` and returns true if it fails the same way without being longer. */
+static bool reproduces_failure(void *ctx, struct choices *candidate)
 {
-    struct finding *shortest = ctx, finding = {.verdict = shortest->verdict};
+    struct finding *shortest = ctx, finding = {.result = shortest->result};
     bool is_same;
 
     generator_scenario(candidate, &finding.scenario);
-    candidate->count = candidate->at < candidate->count ? candidate->at : candidate->count;
+    candidate->count = candidate->position < candidate->count ? candidate->position : candidate->count;
     is_same = bytes_equal(buffer_bytes(&finding.scenario), buffer_bytes(&shortest->scenario));
     if (!is_same && count_lines(&finding.scenario) <= count_lines(&shortest->scenario)) {
-        trial_run_apart(&finding.scenario, &finding.verdict);
-        is_same = strcmp(finding.verdict.title, shortest->verdict.title) == 0;
+        trial_run_isolated(&finding.scenario, &finding.result);
+        is_same = strcmp(finding.result.title, shortest->result.title) == 0;
     }
     if (!is_same) {
         buffer_fini(&finding.scenario);
@@ -147,63 +147,61 @@ static bool fails_alike(void *ctx, struct choices *candidate)
     return true;
 }
 
-/* Writes the scenario as it was made, in case this process is ended early. Then replaces it by a short one
- * that fails in the same way. */
-static void write_short(const struct exploration *exploration, struct choices *choices, uint64_t seed,
-                        struct finding *finding)
+/* Minimizes a failing scenario and saves it. The original is saved first in case shrinking is interrupted. */
+static void shrink_and_save(const struct exploration *exploration, struct choices *choices, uint64_t seed,
+                            struct finding *finding)
 {
     struct buffer path = {0};
 
-    buffer_printf(&path, "%s/%s-%" PRIu64 ".scn", exploration->options.dir, finding->verdict.name, seed);
-    write_file(path.data, finding);
-    if (!exploration->options.is_as_drawn) {
+    buffer_printf(&path, "%s/%s-%" PRIu64 ".scn", exploration->options.dir, finding->result.name, seed);
+    save_finding(path.data, finding);
+    if (!exploration->options.no_shrink) {
         choices->is_random = false;
-        shrink(choices, fails_alike, finding);
-        write_file(path.data, finding);
+        shrink(choices, reproduces_failure, finding);
+        save_finding(path.data, finding);
     }
-    printf("\r%s  %s\n", path.data, finding->verdict.title);
+    printf("\r%s  %s\n", path.data, finding->result.title);
     fflush(stdout);
     buffer_fini(&path);
 }
 
-/* Repeats the seed at which a worker has ended. */
+/* Reruns a failed seed. Saves its scenario unless the same failure has already been reported. */
 static void report_seed(void *ctx, uint64_t seed)
 {
     struct exploration *exploration = ctx;
     struct choices choices = choices_of_seed(seed);
     struct finding finding = {0};
-    size_t same = 0;
+    size_t group = 0;
 
     generator_scenario(&choices, &finding.scenario);
-    trial_run_apart(&finding.scenario, &finding.verdict);
-    if (finding.verdict.name[0] == '\0')
-        finding.verdict =
-            (struct verdict){"fails-sometimes", "This scenario has failed, but not when it was repeated."};
-    while (same < exploration->found_count &&
-           strcmp(exploration->found[same].verdict.title, finding.verdict.title) != 0)
-        same++;
-    if (same < exploration->found_count) {
-        exploration->found[same].count++;
+    trial_run_isolated(&finding.scenario, &finding.result);
+    if (finding.result.name[0] == '\0')
+        finding.result = (struct verdict){"flaky", "The scenario failed once but passed when rerun."};
+    while (group < exploration->group_count &&
+           strcmp(exploration->groups[group].result.title, finding.result.title) != 0)
+        group++;
+    if (group < exploration->group_count) {
+        exploration->groups[group].count++;
     } else {
-        write_short(exploration, &choices, seed, &finding);
-        if (exploration->found_count < FOUND_MAX)
-            exploration->found[exploration->found_count++] = (struct found){finding.verdict, 1};
+        shrink_and_save(exploration, &choices, seed, &finding);
+        if (exploration->group_count < MAX_FAILURE_GROUPS)
+            exploration->groups[exploration->group_count++] = (struct failure_group){finding.result, 1};
     }
     buffer_fini(&finding.scenario);
     choices_fini(&choices);
 }
 
-/* ---- The command ---- */
+/* ---- Main ---- */
 
-static void show_progress(void *ctx, uint64_t tried)
+static void show_progress(void *ctx, uint64_t seeds_run)
 {
     const struct exploration *exploration = ctx;
-    int64_t real_us = real_now_us() - exploration->start_us;
+    int64_t elapsed_us = real_now_us() - exploration->start_us;
 
     if (!isatty(STDOUT_FILENO))
         return;
-    printf("\r%" PRIu64 " seeds, %" PRIu64 " a second", tried,
-           tried * 1000000 / (uint64_t)(real_us > 0 ? real_us : 1));
+    printf("\r%" PRIu64 " seeds, %" PRIu64 " per second", seeds_run,
+           seeds_run * 1000000 / (uint64_t)(elapsed_us > 0 ? elapsed_us : 1));
     fflush(stdout);
 }
 
@@ -215,27 +213,27 @@ int main(int argc, char **argv)
     };
     struct explore_options *options = &exploration.options;
     struct process_pool processes = {
-        .ctx = &exploration, .try = try_seed, .on_failure = report_seed, .on_progress = show_progress};
-    struct buffer time = {0};
-    int64_t tried;
+        .ctx = &exploration, .try = run_seed, .on_failure = report_seed, .on_progress = show_progress};
+    struct buffer elapsed = {0};
+    int64_t seeds_run;
 
     if (cli_parse(&cli, options, argv + 1, stderr) < 0)
         return EXIT_INVALID;
-    if (options->shows_help)
+    if (options->show_help)
         return print_help();
     if (options->duration_us == 0 && options->seeds.to == UINT64_MAX)
         options->duration_us = DEFAULT_DURATION_US;
     processes.count = options->jobs;
-    processes.ends_early = options->ends_early;
+    processes.ends_early = options->stop_on_failure;
     processes.over_at_us = options->duration_us > 0 ? exploration.start_us + options->duration_us : 0;
-    tried = process_pool_run(&processes, options->seeds.from, options->seeds.to);
-    if (tried < 0)
+    seeds_run = process_pool_run(&processes, options->seeds.from, options->seeds.to);
+    if (seeds_run < 0)
         return EXIT_INVALID;
-    text_add_duration(&time, real_now_us() - exploration.start_us);
-    printf("\r%" PRId64 " seeds in %s: %s\n", tried, time.data,
-           exploration.found_count == 0 ? "nothing found" : "");
-    for (size_t i = 0; i < exploration.found_count; i++)
-        printf("  %6" PRIu64 "  %s\n", exploration.found[i].count, exploration.found[i].verdict.title);
-    buffer_fini(&time);
-    return exploration.found_count > 0;
+    text_add_duration(&elapsed, real_now_us() - exploration.start_us);
+    printf("\r%" PRId64 " seeds in %s: %s\n", seeds_run, elapsed.data,
+           exploration.group_count == 0 ? "no failures" : "");
+    for (size_t i = 0; i < exploration.group_count; i++)
+        printf("  %6" PRIu64 "  %s\n", exploration.groups[i].count, exploration.groups[i].result.title);
+    buffer_fini(&elapsed);
+    return exploration.group_count > 0;
 }

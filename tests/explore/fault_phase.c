@@ -1,37 +1,37 @@
 /* SPDX-License-Identifier: MIT */
-/* Faults, and commands that run during them. Any reply is accepted, but there must be one. Afterwards the
- * cluster must come to rest, and no job may be lost. */
+/* Generates a random mix of faults and commands. Every command must get a reply, but any reply is accepted.
+ * Once the faults are cleared, the cluster must settle without losing any jobs. */
 #include "tests/explore/generator.h"
 
 #include <stdio.h>
 
-/* In these lines %A is any node, %a another one, %W and %w are nodes that serve clients, %j is a job, %t a
- * duration and %n a small number. All other jobs are in the queue `storm`. */
+/* Step templates. %A is any node and %a a different node; %W and %w are nodes that can serve clients. %j is
+ * an existing job's number, %t a duration and %n a small integer. New jobs go to the queue `stress`. */
 static const char *const commands[] = {
-    "%W> ADDJOB storm body 500 RETRY %n",
-    "%W> ADDJOB storm body 500 RETRY %n REPLICATE 1",
-    "%W> ADDJOB storm body 500 RETRY 0 REPLICATE 1",
-    "%W> ADDJOB storm body 500 RETRY 0 REPLICATE 1\n  _\n%w> GETJOB TIMEOUT 100 FROM storm",
-    "%W> ADDJOB storm body 500 RETRY %n DELAY %n",
-    "%W> ADDJOB storm body 500 RETRY %n TTL 1%n",
-    "%W> GETJOB NOHANG FROM storm",
-    "%W> GETJOB TIMEOUT 100 COUNT %n FROM storm",
+    "%W> ADDJOB stress body 500 RETRY %n",
+    "%W> ADDJOB stress body 500 RETRY %n REPLICATE 1",
+    "%W> ADDJOB stress body 500 RETRY 0 REPLICATE 1",
+    "%W> ADDJOB stress body 500 RETRY 0 REPLICATE 1\n  _\n%w> GETJOB TIMEOUT 100 FROM stress",
+    "%W> ADDJOB stress body 500 RETRY %n DELAY %n",
+    "%W> ADDJOB stress body 500 RETRY %n TTL 1%n",
+    "%W> GETJOB NOHANG FROM stress",
+    "%W> GETJOB TIMEOUT 100 COUNT %n FROM stress",
     "%W> ACKJOB $job%j",
     "%W> FASTACK $job%j",
     "%W> NACK $job%j",
     "%W> ENQUEUE $job%j",
     "%W> DEQUEUE $job%j",
     "%W> WORKING $job%j",
-    "w: addjob storm body timeout=500ms retry=%ns",
-    "w: getjob storm timeout=100ms",
-    "w: getjob storm nohang=yes count=%n",
+    "w: addjob stress body timeout=500ms retry=%ns",
+    "w: getjob stress timeout=100ms",
+    "w: getjob stress nohang=yes count=%n",
     "w: ackjob $job%j",
     "w: nack $job%j",
     "w: working $job%j",
     "w: ping",
-    "%W> QPEEK storm %n",
-    "%W> QSTAT storm",
-    "%W> JSCAN QUEUE storm REPLY all",
+    "%W> QPEEK stress %n",
+    "%W> QSTAT stress",
+    "%W> JSCAN QUEUE stress REPLY all",
     "%W> CLUSTER NODES",
     "%W> DEBUG SLEEP 0.%n",
 };
@@ -57,62 +57,62 @@ static const char *const faults[] = {
     "fault w optional : error \"-LEAVING no\"",
 };
 
-static const char *const loads[] = {
-    "produce %A queue=storm count=%n0 every=%t retry=%n",
-    "produce %A queue=storm count=%n0 every=%t retry=0 replicate=1",
-    "consume %A queue=storm work=%t",
-    "consume %A queue=storm",
+static const char *const workloads[] = {
+    "produce %A queue=stress count=%n0 every=%t retry=%n",
+    "produce %A queue=stress count=%n0 every=%t retry=0 replicate=1",
+    "consume %A queue=stress work=%t",
+    "consume %A queue=stress",
 };
 
-/* What a node can suffer, and how it ends. */
-static const char *const troubles[][2] = {
+/* Each row contains a step that takes a node out of service and the step that restores the node. */
+static const char *const outages[][2] = {
     {"crash", "restart"},
     {"stop", "restart"},
     {"freeze", "thaw"},
     {"refuse", "accept"},
 };
 
-struct storm {
-    struct generator *draft;
-    const char *cures[GENERATOR_NODES_MAX]; /* the step that ends a node's trouble, or NULL */
+struct fault_phase {
+    struct generator *gen;
+    const char *recovery[GENERATOR_NODES_MAX]; /* step that restores each node, or NULL if healthy */
     bool is_leaving[GENERATOR_NODES_MAX];
     bool has_client;
-    bool has_jobs; /* in the queue `storm` */
+    bool has_jobs; /* true if the queue `stress` may contain jobs */
 };
 
-static int generator_well_node(struct storm *storm)
+static int choose_healthy_node(struct fault_phase *phase)
 {
-    int nodes = storm->draft->nodes;
-    int first = (int)choose(storm->draft->choices, (unsigned)nodes);
+    int nodes = phase->gen->nodes;
+    int first = (int)choose(phase->gen->choices, (unsigned)nodes);
 
     for (int i = 0; i < nodes; i++)
-        if (storm->cures[(first + i) % nodes] == NULL)
+        if (phase->recovery[(first + i) % nodes] == NULL)
             return (first + i) % nodes;
     return -1;
 }
 
-/* A node that is leaving forgets an ACKJOB for a job of another node (§5.3). */
-static bool may_lose_acks(const struct storm *storm, const char *format)
+/* Returns true if the step is an ACKJOB and any node is leaving, because the ACK may be dropped (§5.3). */
+static bool may_lose_acks(const struct fault_phase *phase, const char *format)
 {
     bool is_any_leaving = false;
 
-    for (int i = 0; i < storm->draft->nodes; i++)
-        is_any_leaving |= storm->is_leaving[i];
+    for (int i = 0; i < phase->gen->nodes; i++)
+        is_any_leaving |= phase->is_leaving[i];
     return is_any_leaving && (strstr(format, "ACKJOB") != NULL || strstr(format, "ackjob") != NULL);
 }
 
-/* Writes one of the lines above. Writes nothing if it needs a node or a job that there is not. */
-static void generator_from(struct storm *storm, const char *format, bool has_reply)
+/* Expands a step template and emits it. Emits nothing if a required node or job is unavailable. */
+static void emit_template(struct fault_phase *phase, const char *format, bool has_reply)
 {
-    struct generator *gen = storm->draft;
+    struct generator *gen = phase->gen;
     struct choices *choices = gen->choices;
     struct buffer line = {0};
     int node = (int)choose(choices, (unsigned)gen->nodes);
-    int well = generator_well_node(storm), other_well = generator_well_node(storm);
-    const int nodes[] = {node, (node + 1) % gen->nodes, well, other_well};
-    bool is_possible = !may_lose_acks(storm, format) && (gen->nodes > 1 || strstr(format, "%a") == NULL) &&
-                       (well >= 0 || strstr(format, "%W") == NULL) &&
-                       (gen->job_count > 0 || strstr(format, "%j") == NULL);
+    int healthy = choose_healthy_node(phase), other_healthy = choose_healthy_node(phase);
+    const int nodes[] = {node, (node + 1) % gen->nodes, healthy, other_healthy};
+    bool can_emit = !may_lose_acks(phase, format) && (gen->nodes > 1 || strstr(format, "%a") == NULL) &&
+                    (healthy >= 0 || strstr(format, "%W") == NULL) &&
+                    (gen->job_count > 0 || strstr(format, "%j") == NULL);
 
     for (const char *p = format; *p != '\0'; p++) {
         static const char kinds[] = "AaWw";
@@ -127,90 +127,90 @@ static void generator_from(struct storm *storm, const char *format, bool has_rep
         else
             buffer_printf(&line, "%u", 1 + choose(choices, *p == 'j' ? (unsigned)gen->job_count : 5));
     }
-    if (is_possible && !storm->has_client && strchr("wf", format[0]) != NULL) {
-        generator_line(gen, "client w nodes=A");
-        storm->has_client = true;
+    if (can_emit && !phase->has_client && strchr("wf", format[0]) != NULL) {
+        generator_emit(gen, "client w nodes=A");
+        phase->has_client = true;
     }
-    if (is_possible)
-        generator_line(gen, "%s%s", line.data, has_reply ? "\n  _" : "");
-    storm->has_jobs |= strstr(format, "ADDJOB") != NULL || strstr(format, "addjob") != NULL ||
+    if (can_emit)
+        generator_emit(gen, "%s%s", line.data, has_reply ? "\n  _" : "");
+    phase->has_jobs |= strstr(format, "ADDJOB") != NULL || strstr(format, "addjob") != NULL ||
                        strstr(format, "produce") != NULL;
     buffer_fini(&line);
 }
 
-static void generator_storm_step(struct storm *storm)
+static void emit_random_step(struct fault_phase *phase)
 {
-    struct generator *gen = storm->draft;
+    struct generator *gen = phase->gen;
     struct choices *choices = gen->choices;
-    unsigned what = choose(choices, 20), kind;
+    unsigned action = choose(choices, 20), kind;
     int node;
 
-    if (what < 8) {
-        generator_from(storm, commands[choose(choices, ARRAY_LEN(commands))], true);
-    } else if (what < 11) {
+    if (action < 8) {
+        emit_template(phase, commands[choose(choices, ARRAY_LEN(commands))], true);
+    } else if (action < 11) {
         generator_wait(gen, INT64_C(1) << choose(choices, 14));
-    } else if (what < 14) { /* a node's trouble begins or ends */
-        kind = choose(choices, ARRAY_LEN(troubles));
+    } else if (action < 14) { /* take a node out of service, or restore it */
+        kind = choose(choices, ARRAY_LEN(outages));
         node = (int)choose(choices, (unsigned)gen->nodes);
-        generator_line(gen, "%s %c", storm->cures[node] != NULL ? storm->cures[node] : troubles[kind][0],
+        generator_emit(gen, "%s %c", phase->recovery[node] != NULL ? phase->recovery[node] : outages[kind][0],
                        GENERATOR_NODE(node));
-        storm->cures[node] = storm->cures[node] != NULL ? NULL : troubles[kind][1];
-    } else if (what < 17) {
-        generator_from(storm, faults[choose(choices, ARRAY_LEN(faults))], false);
-    } else if (what < 19) {
-        generator_from(storm, loads[choose(choices, ARRAY_LEN(loads))], false);
-    } else if ((node = generator_well_node(storm)) >= 0) {
-        storm->is_leaving[node] = !storm->is_leaving[node];
-        generator_line(gen, "%c> CLUSTER LEAVING %s", GENERATOR_NODE(node),
-                       storm->is_leaving[node] ? "yes" : "no");
+        phase->recovery[node] = phase->recovery[node] != NULL ? NULL : outages[kind][1];
+    } else if (action < 17) {
+        emit_template(phase, faults[choose(choices, ARRAY_LEN(faults))], false);
+    } else if (action < 19) {
+        emit_template(phase, workloads[choose(choices, ARRAY_LEN(workloads))], false);
+    } else if ((node = choose_healthy_node(phase)) >= 0) {
+        phase->is_leaving[node] = !phase->is_leaving[node];
+        generator_emit(gen, "%c> CLUSTER LEAVING %s", GENERATOR_NODE(node),
+                       phase->is_leaving[node] ? "yes" : "no");
     }
 }
 
-/* A job that another node has fetched is not forgotten by its own node when it is acknowledged there (S-05).
- * So each node needs a consumer. */
-static void consume(struct generator *gen, const char *queue)
+/* Starts a consumer on every node. A single consumer is not enough, because the original node may miss the
+ * acknowledgment of a job that another node imported (S-05). */
+static void emit_consumers(struct generator *gen, const char *queue)
 {
     for (int i = 0; i < gen->nodes; i++)
-        generator_line(gen, "consume %c queue=%s", GENERATOR_NODE(i), queue);
+        generator_emit(gen, "consume %c queue=%s", GENERATOR_NODE(i), queue);
 }
 
-/* Ends what `settle` does not end, and has all jobs consumed. */
-static void end_storm(struct storm *storm)
+/* Clears the faults that `settle` does not clear, consumes all remaining jobs and checks delivery. */
+static void emit_recovery(struct fault_phase *phase)
 {
-    struct generator *gen = storm->draft;
+    struct generator *gen = phase->gen;
 
     for (int i = 0; i < gen->nodes; i++) {
-        if (storm->cures[i] != NULL)
-            generator_line(gen, "%s %c", storm->cures[i], GENERATOR_NODE(i));
-        if (storm->is_leaving[i])
-            generator_line(gen, "%c> CLUSTER LEAVING no", GENERATOR_NODE(i));
+        if (phase->recovery[i] != NULL)
+            generator_emit(gen, "%s %c", phase->recovery[i], GENERATOR_NODE(i));
+        if (phase->is_leaving[i])
+            generator_emit(gen, "%c> CLUSTER LEAVING no", GENERATOR_NODE(i));
     }
-    if (storm->has_jobs)
-        consume(gen, "storm");
+    if (phase->has_jobs)
+        emit_consumers(gen, "stress");
     for (int i = 0; i < gen->job_count; i++) {
         struct generator_job *job = &gen->jobs[i];
         char queue[16];
 
         snprintf(queue, sizeof(queue), "q%d", job->number);
-        if (job->place != LOCATION_DELETED)
-            consume(gen, queue);
-        job->place = LOCATION_UNTRACKED;
+        if (job->location != LOCATION_DELETED)
+            emit_consumers(gen, queue);
+        job->location = LOCATION_UNTRACKED;
     }
-    generator_line(gen, "settle within 10m");
-    generator_line(gen, "check delivery");
+    generator_emit(gen, "settle within 10m");
+    generator_emit(gen, "check delivery");
 }
 
-void generator_fault_phase(struct generator *gen)
+void generator_emit_fault_phase(struct generator *gen)
 {
-    struct storm storm = {.draft = gen};
+    struct fault_phase phase = {.gen = gen};
 
     for (int i = 0; i < gen->job_count; i++)
-        if (gen->jobs[i].told_ms > gen->now_ms) /* a fault may keep nodes from learning of its end */
-            gen->jobs[i].place = LOCATION_UNTRACKED;
+        if (gen->jobs[i].synced_at_ms > gen->now_ms) /* a fault could block the in-flight update */
+            gen->jobs[i].location = LOCATION_UNTRACKED;
     while (choose_step(gen->choices, 12))
-        generator_storm_step(&storm);
-    if (choose_rarely(gen->choices, 30)) /* a clock that changes brings timers forward */
-        generator_from(&storm, "skew %W +%ns", false);
-    end_storm(&storm);
+        emit_random_step(&phase);
+    if (choose_percent(gen->choices, 30)) /* a forward clock jump makes timers fire early */
+        emit_template(&phase, "skew %W +%ns", false);
+    emit_recovery(&phase);
     gen->had_fault_phase = true;
 }

@@ -2,7 +2,7 @@
 #ifndef TESTS_EXPLORE_GENERATOR_H
 #define TESTS_EXPLORE_GENERATOR_H
 
-/* A scenario while it is written at random. What it expects must hold on every correct cluster. */
+/* The random scenario generator. Every expectation that it emits must hold on any correct cluster. */
 
 #include "tests/explore/choices.h"
 
@@ -10,63 +10,63 @@ enum { GENERATOR_JOBS_MAX = 12, GENERATOR_NODES_MAX = 5 };
 
 #define GENERATOR_NODE(index) ((char)('A' + (index)))
 
-/* Where a job is. */
-enum generator_place {
-    LOCATION_KNOWN,     /* generator_job says where */
-    LOCATION_UNKNOWN,   /* some node has it, and will deliver it */
-    LOCATION_DELETED,   /* it was acknowledged, deleted, or has expired */
-    LOCATION_UNTRACKED, /* nothing is certain any more */
+/* What the model knows about a job's location. */
+enum job_location {
+    LOCATION_KNOWN,     /* the job's exact state is recorded in struct generator_job */
+    LOCATION_UNKNOWN,   /* an unknown node holds the job and will deliver it */
+    LOCATION_DELETED,   /* the job was acknowledged, deleted or expired */
+    LOCATION_UNTRACKED, /* the model can no longer predict the job's state */
 };
 
-/* A job of the queue qN, where N is its number. Times are in ms. */
+/* The model of one job. Each job has its own queue, named qN after the job's number. */
 struct generator_job {
     int number;
-    enum generator_place place;
-    int home;           /* the node that created it */
-    bool is_everywhere; /* all nodes have a copy; otherwise only `home` */
-    bool is_delayed;    /* it was not queued yet */
-    int queued_at;      /* the node in whose queue it is, or -1 */
+    enum job_location location;
+    int home;           /* node that created the job */
+    bool is_replicated; /* true if every node holds a replica, false if only `home` does */
+    bool is_delayed;    /* true until the job's DELAY has elapsed */
+    int queued_node;    /* node on which the job is queued, or -1 */
     int64_t retry_ms;
     int64_t delay_ms;
     int64_t created_ms;
-    int64_t ttl_ms;      /* 0: the default, which is longer than any scenario */
-    int64_t due_from_ms; /* the next time at which it is queued, if it is not queued now, is in this range */
+    int64_t ttl_ms;      /* TTL, or 0 for the default, which outlasts any scenario */
+    int64_t due_from_ms; /* start of the window in which the job will next be queued */
     int64_t due_to_ms;
-    int64_t told_ms; /* when all nodes know what has changed last */
-    int changed_at;  /* the node that knew it first, or -1 */
+    int64_t synced_at_ms; /* time by which the latest change has reached all nodes */
+    int changed_by;       /* node that made the latest change, or -1 */
     int nacks;
-    int deliveries; /* additional ones */
+    int deliveries; /* expected additional-deliveries counter */
 };
 
 struct generator {
     struct choices *choices;
     struct buffer *out;
     int nodes;
-    int64_t link_ms;   /* how long a message takes from node to node */
-    int64_t jitter_ms; /* how much earlier or later than planned a job may be queued again */
+    int64_t link_ms;   /* one-way message latency between nodes */
+    int64_t jitter_ms; /* maximum deviation from a job's scheduled requeue time */
     int64_t now_ms;
-    int64_t waiting_ms;                   /* the `wait` that is to be written before the next step */
-    bool has_file;                        /* nodes have an append-only file */
-    bool has_client[GENERATOR_NODES_MAX]; /* of the library, which uses only this node */
-    bool had_fault_phase;                 /* clients of the library may use any node now */
-    int batch_count;                      /* of queues with several jobs */
+    int64_t pending_wait_ms;              /* duration of the `wait` to emit before the next step */
+    bool has_aof;                         /* true if the append-only file is enabled */
+    bool has_client[GENERATOR_NODES_MAX]; /* true for each node that has a dedicated disq client */
+    bool had_fault_phase; /* true after the fault phase, when disq clients may have switched nodes */
+    int batch_count;      /* number of multi-job queues created so far */
     int job_count;
     struct generator_job jobs[GENERATOR_JOBS_MAX];
 };
 
-/* Writes a line, after the `wait` that is due. */
-void generator_line(struct generator *gen, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Appends a line to the scenario, preceded by a `wait` step if one is pending. */
+void generator_emit(struct generator *gen, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Lets time pass before the next line. */
+/* Advances the model's clock. The corresponding `wait` step is emitted before the next line. */
 void generator_wait(struct generator *gen, int64_t ms);
 
-/* Writes a step about a job, in a cluster without faults: a command with the reply that Disque promises. */
-void generator_job_step(struct generator *gen);
+/* Emits a random job command and its expected reply. Assumes that no faults are active. */
+void generator_emit_job_step(struct generator *gen);
 
-/* Writes faults, commands that run during them, and checks that the cluster recovers. */
-void generator_fault_phase(struct generator *gen);
+/* Emits a random mix of faults and commands, followed by checks that the cluster recovers. */
+void generator_emit_fault_phase(struct generator *gen);
 
-/* Writes a whole scenario. */
+/* Generates a complete scenario from `choices` and appends it to `out`. */
 void generator_scenario(struct choices *choices, struct buffer *out);
 
 #endif

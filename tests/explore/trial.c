@@ -13,45 +13,45 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static void set_verdict(struct verdict *verdict, const char *name, const char *format, ...)
+static void set_failure(struct verdict *result, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static void set_verdict(struct verdict *verdict, const char *name, const char *format, ...)
+static void set_failure(struct verdict *result, const char *name, const char *format, ...)
 {
     va_list args;
 
-    snprintf(verdict->name, sizeof(verdict->name), "%s", name);
+    snprintf(result->name, sizeof(result->name), "%s", name);
     va_start(args, format);
-    vsnprintf(verdict->title, sizeof(verdict->title), format, args);
+    vsnprintf(result->title, sizeof(result->title), format, args);
     va_end(args);
 }
 
-/* ---- Naming a failure ---- */
+/* ---- Failure classification ---- */
 
-/* Failures that are known by a word of what the step expected, or of its error. The first that matches
- * counts. */
+/* Failure signatures, identified by the step's prefix and a keyword in its error or expectation. The first
+ * matching row applies. */
 static const struct {
     const char *step;
-    const char *word;
+    const char *keyword;
     const char *name;
     const char *title;
-} known[] = {
-    {"check", "imported-ack-lost=", "ack-lost", "A node has forgotten the ACK of an imported job."},
-    {"check", "lost=", "job-lost", "A job is lost."},
-    {"check", "unexpected=", "job-unexpected", "A job is delivered that nobody has added."},
-    {"check", "at-most-once=", "delivered-twice", "A job with RETRY 0 is delivered twice."},
-    {"check", "resurrected=", "job-resurrected", "A job is delivered again after its ACKJOB."},
-    {"check", "duplicates=", "job-duplicated", "A job is delivered twice in a cluster without faults."},
-    {"settle", "no job left", "job-left", "After its faults a job is never delivered."},
-    {"settle", "know every other", "nodes-apart", "After its faults the nodes do not find each other."},
-    {"settle", "", "not-settled", "After its faults the cluster does not come to rest."},
-    {"", "the call timed out", "call-endless", "A call of the client library does not end."},
-    {"", "livelock", "cluster-stuck", "The nodes never stop working at one instant of time."},
-    {"", "of real time", "too-slow", "A scenario of a few steps takes very long."},
+} signatures[] = {
+    {"check", "imported-ack-lost=", "ack-lost", "The acknowledgment of an imported job was lost."},
+    {"check", "lost=", "job-lost", "A job was lost."},
+    {"check", "unexpected=", "job-unexpected", "A job was delivered but never added."},
+    {"check", "at-most-once=", "delivered-twice", "A job with RETRY 0 was delivered twice."},
+    {"check", "resurrected=", "job-resurrected", "A job was redelivered after ACKJOB."},
+    {"check", "duplicates=", "job-duplicated", "A job was delivered twice in a fault-free cluster."},
+    {"settle", "no job left", "job-leftover", "A job remained undelivered after the faults were cleared."},
+    {"settle", "know every other", "not-converged", "The nodes did not rejoin after the fault phase."},
+    {"settle", "", "not-settled", "The cluster did not settle after the faults were cleared."},
+    {"", "the call timed out", "call-hung", "A client library call never completed."},
+    {"", "livelock", "livelock", "The cluster livelocked, so virtual time could not advance."},
+    {"", "of real time", "too-slow", "The scenario exceeded its real-time limit."},
 };
 
-/* "A> GETJOB FROM q" is about GETJOB, and so is a later "A<". */
-static struct bytes command_of(const struct run *run, const struct step *step)
+/* Returns the step's command name. For a deferred reply such as "A<", returns the client's last command. */
+static struct bytes step_command(const struct run *run, const struct step *step)
 {
     const struct step *at = step;
     struct bytes command = {"", 0};
@@ -67,11 +67,11 @@ static struct bytes command_of(const struct run *run, const struct step *step)
     return command;
 }
 
-/* What is wrong with a reply: the code of an error, the key whose value is another one, or the type. */
-static struct bytes wrong_part(const struct failure *failure)
+/* Describes a reply mismatch by returning the differing key, the error code or the actual reply type. */
+static struct bytes describe_mismatch(const struct failure *failure)
 {
     static const struct {
-        const char *begins;
+        const char *prefix;
         const char *type;
     } types[] = {{"[", "array"}, {"\"", "string"}, {"nil", "nil"}, {"+", "status"}};
     struct bytes got = bytes_of(failure->got);
@@ -82,38 +82,38 @@ static struct bytes wrong_part(const struct failure *failure)
     if (got.size > 1 && (got.data[0] == '-' || got.data[0] == '!') && !is_digit(got.data[1]))
         return (struct bytes){got.data + 1, strcspn(got.data + 1, " ")};
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
-        if (bytes_has_prefix(got, types[i].begins))
+        if (bytes_has_prefix(got, types[i].prefix))
             return bytes_of(types[i].type);
     return bytes_of(got.size > 0 && (is_digit(got.data[0]) || got.data[0] == '-') ? "integer" : "none");
 }
 
-static void name_failure(const struct run *run, struct verdict *verdict)
+static void classify_failure(const struct run *run, struct verdict *result)
 {
     const struct failure *failure = &run->failure;
-    struct bytes source = failure->step->source, command, part;
-    const char *why = failure->error[0] != '\0' ? failure->error : failure->expected;
-    char name[sizeof(verdict->name)];
+    struct bytes source = failure->step->source, command, mismatch;
+    const char *message = failure->error[0] != '\0' ? failure->error : failure->expected;
+    char name[sizeof(result->name)];
 
-    for (size_t i = 0; i < ARRAY_LEN(known); i++) {
-        if (!bytes_has_prefix(source, known[i].step) || strstr(why, known[i].word) == NULL)
+    for (size_t i = 0; i < ARRAY_LEN(signatures); i++) {
+        if (!bytes_has_prefix(source, signatures[i].step) || strstr(message, signatures[i].keyword) == NULL)
             continue;
-        set_verdict(verdict, known[i].name, "%s", known[i].title);
+        set_failure(result, signatures[i].name, "%s", signatures[i].title);
         return;
     }
     if (failure->step->kind->subject == STEP_BARE) {
-        set_verdict(verdict, "step-failed", "`%.*s` fails.", (int)strcspn(source.data, " \n"), source.data);
+        set_failure(result, "step-failed", "`%.*s` failed.", (int)strcspn(source.data, " \n"), source.data);
         return;
     }
-    command = command_of(run, failure->step);
-    part = wrong_part(failure);
-    snprintf(name, sizeof(name), "wrong-reply-%.*s-%.*s", BYTES_ARG(command), BYTES_ARG(part));
-    set_verdict(verdict, name, "Wrong reply to %.*s: %.*s.", BYTES_ARG(command), BYTES_ARG(part));
+    command = step_command(run, failure->step);
+    mismatch = describe_mismatch(failure);
+    snprintf(name, sizeof(name), "wrong-reply-%.*s-%.*s", BYTES_ARG(command), BYTES_ARG(mismatch));
+    set_failure(result, name, "Unexpected reply to %.*s: %.*s.", BYTES_ARG(command), BYTES_ARG(mismatch));
 }
 
-/* ---- Running ---- */
+/* ---- In-process execution ---- */
 
-/* FNV-1a (Fowler, Noll, Vo). */
-static void add_to_hash(void *hash, const char *line)
+/* Adds an event log line to an FNV-1a hash. */
+static void hash_event(void *hash, const char *line)
 {
     uint64_t *sum = hash;
 
@@ -122,7 +122,7 @@ static void add_to_hash(void *hash, const char *line)
 }
 
 /* Runs the scenario once. Returns a hash of its event log. */
-static uint64_t run_once(const struct scenario *scenario, int64_t timeout_us, struct verdict *verdict)
+static uint64_t run_once(const struct scenario *scenario, int64_t timeout_us, struct verdict *result)
 {
     struct mockd_options options = scenario->cluster;
     struct run run = {.timeout_us = timeout_us};
@@ -130,13 +130,13 @@ static uint64_t run_once(const struct scenario *scenario, int64_t timeout_us, st
     struct target *target;
     uint64_t hash = 0;
 
-    options.on_event = add_to_hash;
+    options.on_event = hash_event;
     options.event_ctx = &hash;
     target = target_mock_new(&options, false, &error);
     if (target == NULL)
-        set_verdict(verdict, "no-cluster", "The cluster cannot start: %s", error.data);
+        set_failure(result, "no-cluster", "The cluster failed to start: %s", error.data);
     else if (!run_scenario(&run, scenario, target))
-        name_failure(&run, verdict);
+        classify_failure(&run, result);
     if (target != NULL)
         run_fini(&run);
     target_free(target);
@@ -144,74 +144,74 @@ static uint64_t run_once(const struct scenario *scenario, int64_t timeout_us, st
     return hash;
 }
 
-void trial_run(const struct buffer *text, int64_t timeout_us, struct verdict *verdict)
+void trial_run(const struct buffer *text, int64_t timeout_us, struct verdict *result)
 {
     struct scenario *scenario = parse_scenario("random.scn", text->data, text->size);
     uint64_t hash;
 
-    *verdict = (struct verdict){0};
+    *result = (struct verdict){0};
     if (scenario->error.size > 0) {
-        set_verdict(verdict, "invalid", "The scenario is invalid: %.*s",
+        set_failure(result, "invalid", "The scenario is invalid: %.*s",
                     (int)strcspn(scenario->error.data, "\n"), scenario->error.data);
     } else {
-        hash = run_once(scenario, timeout_us, verdict);
-        if (verdict->name[0] == '\0' && run_once(scenario, timeout_us, verdict) != hash)
-            set_verdict(verdict, "not-repeatable", "A second run with the same seed is another one.");
+        hash = run_once(scenario, timeout_us, result);
+        if (result->name[0] == '\0' && run_once(scenario, timeout_us, result) != hash)
+            set_failure(result, "nondeterministic", "A rerun produced a different event log.");
     }
     scenario_free(scenario);
 }
 
-/* ---- In a process of its own ---- */
+/* ---- Execution in a child process ---- */
 
-/* Names a crash by what the process has written before: an assertion, or a report of a sanitizer. */
-static void name_crash(FILE *said, int status, struct verdict *verdict)
+/* Classifies a crash using the child's exit status and any assertion or sanitizer message on its stderr. */
+static void classify_crash(FILE *stderr_file, int status, struct verdict *result)
 {
-    static const char *const marks[] = {"Assertion ", "ERROR: ", "runtime error: "};
+    static const char *const markers[] = {"Assertion ", "ERROR: ", "runtime error: "};
     char line[1000], *at = NULL;
 
     if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM) {
-        set_verdict(verdict, "endless", "The simulation never returns.");
+        set_failure(result, "hang", "The simulation hung.");
         return;
     }
-    rewind(said);
-    while (at == NULL && fgets(line, sizeof(line), said) != NULL)
-        for (size_t i = 0; i < ARRAY_LEN(marks) && at == NULL; i++)
-            at = strstr(line, marks[i]);
+    rewind(stderr_file);
+    while (at == NULL && fgets(line, sizeof(line), stderr_file) != NULL)
+        for (size_t i = 0; i < ARRAY_LEN(markers) && at == NULL; i++)
+            at = strstr(line, markers[i]);
     if (at == NULL) {
-        set_verdict(verdict, "crash", "The simulation crashes: %s.",
-                    WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "it ends the process");
+        set_failure(result, "crash", "The simulation crashed: %s.",
+                    WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "nonzero exit status");
         return;
     }
     at[strcspn(at, "\n")] = '\0';
     if (strstr(at, " on address") != NULL)
         *strstr(at, " on address") = '\0';
-    set_verdict(verdict, "crash", "The simulation crashes: %s", at);
+    set_failure(result, "crash", "The simulation crashed: %s", at);
 }
 
-void trial_run_apart(const struct buffer *scenario, struct verdict *verdict)
+void trial_run_isolated(const struct buffer *scenario, struct verdict *result)
 {
     struct verdict *shared = shared_new(sizeof(*shared));
-    FILE *said = tmpfile();
+    FILE *stderr_file = tmpfile();
     pid_t child = -1;
     int status;
 
-    *verdict = (struct verdict){0};
-    if (said != NULL)
+    *result = (struct verdict){0};
+    if (stderr_file != NULL)
         child = fork();
     if (child == 0) {
         process_pool_watch();
-        dup2(fileno(said), STDERR_FILENO);
-        trial_run(scenario, TRIAL_US, shared);
+        dup2(fileno(stderr_file), STDERR_FILENO);
+        trial_run(scenario, TRIAL_TIMEOUT_US, shared);
         exit(0);
     }
     if (child > 0) {
         while (waitpid(child, &status, 0) < 0 && errno == EINTR)
             ;
-        *verdict = *shared;
+        *result = *shared;
         if (status != 0)
-            name_crash(said, status, verdict);
+            classify_crash(stderr_file, status, result);
     }
-    if (said != NULL)
-        fclose(said);
+    if (stderr_file != NULL)
+        fclose(stderr_file);
     munmap(shared, sizeof(*shared));
 }

@@ -2,31 +2,30 @@
 #ifndef TESTS_EXPLORE_TRIAL_H
 #define TESTS_EXPLORE_TRIAL_H
 
-/* Runs a scenario that was made at random, and names what goes wrong. This must hold:
+/* Runs a generated scenario and classifies any failure. The following properties are checked:
  *
- * - While there are no faults, every reply is exactly what docs/disque.md says.
- * - After faults, `settle` and `check delivery` succeed, and every call of the library has ended by its
- * deadline.
- * - A second run has the same event log. */
+ * - In the absence of faults, every reply matches docs/disque.md exactly.
+ * - After faults, `settle` and `check delivery` succeed, and every disq call completes by its deadline.
+ * - A second run produces the same event log. */
 
 #include "tests/explore/choices.h"
 
-/* What went wrong. Both are empty if nothing did. */
+/* The result of running a scenario. Both strings are empty if the scenario passed. */
 struct verdict {
-    char name[48]; /* for a file: "job-lost" */
+    char name[48]; /* short identifier used in file names, such as "job-lost" */
 
-    /* "A job was lost." Two scenarios with the same title fail for the same reason, as far as that can be
-     * seen: the same assertion, or the same command whose reply is wrong in the same way. */
+    /* One-line description, such as "A job was lost." Failures with the same title are assumed to have the
+     * same cause, for example the same failed assertion. */
     char title[240];
 };
 
-#define TRIAL_US 20000000 /* of real time, for a run that takes milliseconds */
+#define TRIAL_TIMEOUT_US 20000000 /* real-time limit for one run, which normally takes milliseconds */
 
-/* Runs the scenario twice in this process: both runs must have the same event log. Each may take so much real
- * time; 0: any. */
-void trial_run(const struct buffer *scenario, int64_t timeout_us, struct verdict *verdict);
+/* Runs the scenario twice in this process and checks that the event logs match. `timeout_us` is the real-time
+ * limit for each run, or 0 for no limit. */
+void trial_run(const struct buffer *scenario, int64_t timeout_us, struct verdict *result);
 
-/* The same in a process of its own, which may crash or never end: those are verdicts too. */
-void trial_run_apart(const struct buffer *scenario, struct verdict *verdict);
+/* Like trial_run, but uses a child process so that crashes and hangs are also reported as failures. */
+void trial_run_isolated(const struct buffer *scenario, struct verdict *result);
 
 #endif

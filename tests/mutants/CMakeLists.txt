@@ -1,18 +1,18 @@
-# `explore` and scn with mutants in them, one of which the variable MUTANT chooses. See mutants.c.
+# Builds explore and scn with the mutants in mutants.c. The MUTANT environment variable selects one at run time.
 file(STRINGS mutants.c wrapped REGEX "^[a-z].*__real_.*;$")
 list(TRANSFORM wrapped REPLACE ".*__real_([a-z_]+)\\(.*" "-Wl,--wrap=\\1")
 
 add_executable(explore-mutants EXCLUDE_FROM_ALL mutants.c ${PROJECT_SOURCE_DIR}/tests/explore/explore.c)
-target_link_libraries(explore-mutants PRIVATE drafts)
+target_link_libraries(explore-mutants PRIVATE explore_lib)
 add_executable(scn-mutants EXCLUDE_FROM_ALL mutants.c ${PROJECT_SOURCE_DIR}/scenarios/scn/runner/main.c)
 target_compile_definitions(scn-mutants PRIVATE SCN_VERSION="mutants")
 target_link_libraries(scn-mutants PRIVATE scn_survive scn_sweep)
 foreach(program explore-mutants scn-mutants)
     target_link_libraries(${program} PRIVATE project_options mockd)
-    target_link_options(${program} PRIVATE -fno-lto ${wrapped}) # whole-program optimization would inline them
+    target_link_options(${program} PRIVATE -fno-lto ${wrapped}) # LTO would inline the wrapped functions
 endforeach()
 
-# All of them, but the scenario of only one is made short; the others take longer: `make test-mutants`.
+# These tests detect every mutant but minimize only one scenario. `make test-mutants` minimizes all of them.
 add_test(NAME system/mutants COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh $<TARGET_FILE:explore-mutants> --quick)
 label_test(system/mutants system)
 add_test(NAME system/shrink COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh $<TARGET_FILE:explore-mutants> queued-not-sent)

@@ -1,37 +1,37 @@
 #!/bin/bash
-# Plants one mutant after the other, and has `explore` find it: prints by which seed, how many lines the shortened
-# scenario has, and what it says. Fails if a mutant is not found, or its scenario is long.
-# usage: mutants.sh EXPLORE-MUTANTS [MUTANT ...]; with --quick scenarios are not shortened
+# Runs explore against each mutant and prints the first failing seed, the scenario's length and the failure.
+# Fails if a mutant goes undetected or a minimized scenario exceeds 20 lines. --quick skips minimization.
+# usage: mutants.sh EXPLORE-MUTANTS [--quick] [MUTANT ...]
 set -u
 
 explore=$1
 shift
-shorten=yes
+shrink=yes
 if [ "${1:-}" = --quick ]; then
-    shorten=no
+    shrink=no
     shift
 fi
-[ $# -gt 0 ] || set -- $(sed -n 's/.*is_planted("\([a-z0-9-]*\)").*/\1/p' "$(dirname "$0")/mutants.c" | sort)
-folder=$(mktemp -d)
-trap 'rm -rf "$folder"' EXIT
+[ $# -gt 0 ] || set -- $(sed -n 's/.*mutant_enabled("\([a-z0-9-]*\)").*/\1/p' "$(dirname "$0")/mutants.c" | sort)
+dir=$(mktemp -d)
+trap 'rm -rf "$dir"' EXIT
 failed=0
 
-printf '%-24s %5s %6s  %s\n' mutant seeds lines found
+printf '%-24s %5s %6s  %s\n' mutant seed lines failure
 for mutant; do
-    mkdir "$folder/$mutant"
-    MUTANT=$mutant "$explore" --seeds 1..3000 --jobs 1 --first --output-dir "$folder/$mutant" \
-        $([ $shorten = yes ] || echo --as-drawn) >"$folder/said"
-    file=$(echo "$folder/$mutant"/*.scn)
+    mkdir "$dir/$mutant"
+    MUTANT=$mutant "$explore" --seeds 1..3000 --jobs 1 --first --output-dir "$dir/$mutant" \
+        $([ $shrink = yes ] || echo --no-shrink) >"$dir/output"
+    file=$(echo "$dir/$mutant"/*.scn)
     if [ ! -f "$file" ]; then
-        echo "$mutant was not found:"
-        cat "$folder/said"
+        echo "mutant $mutant was not detected; explore printed:"
+        cat "$dir/output"
         failed=1
         continue
     fi
     seed=${file##*-}
     lines=$(grep -vc '^#' "$file")
     printf '%-24s %5s %6s  %s\n' "$mutant" "${seed%.scn}" "$lines" "$(sed -n '1s/^# //p' "$file")"
-    if [ $shorten = yes ] && [ "$lines" -gt 20 ]; then
+    if [ $shrink = yes ] && [ "$lines" -gt 20 ]; then
         cat "$file"
         failed=1
     fi

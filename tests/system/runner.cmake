@@ -1,7 +1,7 @@
 add_shell_test(scn_real_cluster $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_shell_test(save_redis_cli $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_system_test(test_steps scn_runner)
-add_system_test(test_record_replay drafts)
+add_system_test(test_record_replay explore_lib)
 mark_slow(system/test_record_replay)
 add_system_test(test_sweep_faults scn_sweep)
 add_system_test(test_step_interfaces scn_runner clock mockd PkgConfig::EVENT)

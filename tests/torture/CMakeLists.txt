@@ -1,5 +1,5 @@
-# The client and hiredis with their allocations renamed, so that those of others are not counted, nor fail. Without a
-# static hiredis there is no torture.
+# The torture test links copies of disq and hiredis with renamed allocator symbols, so that only their allocations are
+# counted and made to fail. This requires a static hiredis.
 if(NOT HIREDIS_STATIC)
     return()
 endif()
@@ -17,26 +17,26 @@ foreach(name disq hiredis)
         DEPENDS disq
         VERBATIM)
 endforeach()
-add_custom_target(renamed DEPENDS ${disq_renamed} ${hiredis_renamed})
+add_custom_target(torture-libs DEPENDS ${disq_renamed} ${hiredis_renamed})
 
 add_executable(torture client_programs.c allocations.c main.c torture_case.c)
 set_target_properties(torture PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
-add_dependencies(torture renamed scn_runner lab mockd)
+add_dependencies(torture torture-libs scn_runner lab mockd)
 target_link_libraries(torture PRIVATE project_options $<TARGET_FILE:scn_runner> $<TARGET_FILE:lab> ${disq_renamed}
                                       ${hiredis_renamed} $<TARGET_FILE:mockd> PkgConfig::EVENT)
 target_link_options(torture PRIVATE LINKER:--wrap=disq_new)
 
-# The benchmarks are excluded: they repeat the same calls thousands of times, and each call would be tortured.
-file(GLOB tortured CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/scenarios/*)
-list(FILTER tortured EXCLUDE REGEX "/(bench|scn|README.md)$")
+# Benchmarks are excluded because they repeat the same calls thousands of times, and every call is an injection point.
+file(GLOB torture_scenarios CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/scenarios/*)
+list(FILTER torture_scenarios EXCLUDE REGEX "/(bench|scn|README.md)$")
 
-# A part of it in `make test`, a larger one in `make test-all`; the whole is `make torture`.
-add_test(NAME system/torture COMMAND torture --every 40 ${tortured} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-add_test(NAME system/torture_all COMMAND torture --every 5 ${tortured} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+# `make test` runs a small sample of the injections, `make test-all` a larger sample, and `make torture` all of them.
+add_test(NAME system/torture COMMAND torture --every 40 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_test(NAME system/torture_all COMMAND torture --every 5 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 label_test(system/torture system)
 label_test(system/torture_all system)
 mark_slow(system/torture_all)
 
-add_custom_target(torture-all COMMAND ${CMAKE_COMMAND} -E time $<TARGET_FILE:torture> ${tortured} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
+add_custom_target(torture-all COMMAND ${CMAKE_COMMAND} -E time $<TARGET_FILE:torture> ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
                   USES_TERMINAL VERBATIM)
 add_dependencies(torture-all torture)

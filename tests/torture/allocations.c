@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: MIT */
-/* The counts are globals, as malloc has no argument for them. */
+/* The counters are global because malloc takes no context argument. */
 #include "tests/torture/allocations.h"
 
 #include <stdlib.h>
 
-static int64_t count, live, fails_at;
-static bool goes_on;
+static int64_t count, live, fail_at;
+static bool keep_failing;
 
 void *torture_malloc(size_t size);
 void *torture_calloc(size_t items, size_t size);
 void *torture_realloc(void *old, size_t size);
 void torture_free(void *block);
 
-static bool fails(void)
+static bool next_allocation_fails(void)
 {
     count++;
-    return fails_at > 0 && (goes_on ? count >= fails_at : count == fails_at);
+    return fail_at > 0 && (keep_failing ? count >= fail_at : count == fail_at);
 }
 
-static void *counted(void *block)
+static void *track_block(void *block)
 {
     live += block != NULL;
     return block;
@@ -26,19 +26,19 @@ static void *counted(void *block)
 
 void *torture_malloc(size_t size)
 {
-    return fails() ? NULL : counted(malloc(size));
+    return next_allocation_fails() ? NULL : track_block(malloc(size));
 }
 
 void *torture_calloc(size_t items, size_t size)
 {
-    return fails() ? NULL : counted(calloc(items, size));
+    return next_allocation_fails() ? NULL : track_block(calloc(items, size));
 }
 
 void *torture_realloc(void *old, size_t size)
 {
-    if (fails())
+    if (next_allocation_fails())
         return NULL;
-    return old == NULL ? counted(malloc(size)) : realloc(old, size);
+    return old == NULL ? track_block(malloc(size)) : realloc(old, size);
 }
 
 void torture_free(void *block)
@@ -47,11 +47,11 @@ void torture_free(void *block)
     free(block);
 }
 
-void allocations_start(int64_t at, bool and_on)
+void allocations_start(int64_t at, bool persistent)
 {
     count = 0;
-    fails_at = at;
-    goes_on = and_on;
+    fail_at = at;
+    keep_failing = persistent;
 }
 
 int64_t allocations_count(void)
@@ -59,9 +59,9 @@ int64_t allocations_count(void)
     return count;
 }
 
-void allocations_heal(void)
+void allocations_stop_failing(void)
 {
-    fails_at = 0;
+    fail_at = 0;
 }
 
 int64_t allocations_live(void)

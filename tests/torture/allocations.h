@@ -2,23 +2,23 @@
 #ifndef TESTS_TORTURE_ALLOCATIONS_H
 #define TESTS_TORTURE_ALLOCATIONS_H
 
-/* Counts the allocations of the library and of its hiredis, and lets them fail: CMakeLists.txt renames
- * malloc, calloc, realloc and free in both to the functions in allocations.c. */
+/* Counts allocations made by disq and hiredis and injects allocation failures. CMakeLists.txt redirects
+ * malloc, calloc, realloc and free in both libraries to the functions in allocations.c. */
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Counts from 1 again. The allocation with the number fails_at fails, with and_on all later ones too; 0:
- * none. */
-void allocations_start(int64_t fails_at, bool and_on);
+/* Resets the allocation count and makes allocation number `fail_at` (1-based) fail, or none if it is 0. If
+ * `persistent` is true, all later allocations fail too. */
+void allocations_start(int64_t fail_at, bool persistent);
 
-/* Returns how many there were since then. */
+/* Returns the number of allocations attempted since allocations_start. */
 int64_t allocations_count(void);
 
-/* Lets no more allocation fail. */
-void allocations_heal(void);
+/* Stops injecting allocation failures. */
+void allocations_stop_failing(void);
 
-/* Returns how many blocks are in use. */
+/* Returns the number of blocks that have been allocated but not freed. */
 int64_t allocations_live(void);
 
 #endif

@@ -7,8 +7,8 @@
 
 enum { PIPELINED = 5, JOBS = 6 };
 
-/* The number is the body. */
-static int add(struct disq *client, int number)
+/* Starts an ADDJOB call with `number` as the job body. */
+static int start_addjob(struct disq *client, int number)
 {
     char body[16];
     int size = snprintf(body, sizeof(body), "%d", number);
@@ -16,7 +16,7 @@ static int add(struct disq *client, int number)
     return disq_addjob_start(client, "mail", body, (size_t)size, NULL);
 }
 
-static bool fixture_calls(struct disq *client, const struct disq_env *env)
+static bool run_basic_calls(struct disq *client, const struct disq_env *env)
 {
     const struct disq_getjob_options get = {.timeout_ms = 500, .count = 2, .withcounters = true};
     char ids[2][DISQ_ID_SIZE + 1] = {"", ""};
@@ -42,25 +42,25 @@ static bool fixture_calls(struct disq *client, const struct disq_env *env)
     disq_pause(client, "mail", 0, DISQ_PAUSE_ASK, false, NULL);
     disq_time(client, NULL);
     disq_info(client, NULL, NULL);
-    disq_auth(client, "nobody asked");
+    disq_auth(client, "any-password");
     disq_command(client, &(struct disq_bytes){"COMMAND", 7}, 1, NULL);
     return true;
 }
 
-static void count_down(void *ctx, struct disq *client)
+static void decrement_pending(void *ctx, struct disq *client)
 {
-    int *left = ctx;
+    int *pending = ctx;
 
-    (*left)--;
+    (*pending)--;
 }
 
-static bool fixture_pipeline(struct disq *client, const struct disq_env *env)
+static bool run_pipeline(struct disq *client, const struct disq_env *env)
 {
     struct disq_job *jobs;
-    int left = 0; /* functions that were not called yet */
+    int pending = 0; /* number of completion callbacks still outstanding */
 
     for (int i = 0; i < PIPELINED; i++)
-        left += disq_on_done(client, add(client, i), count_down, &left) == 0;
+        pending += disq_on_done(client, start_addjob(client, i), decrement_pending, &pending) == 0;
     disq_qlen_start(client, "mail", 0);
     disq_getjob_start(client, "mail", &(struct disq_getjob_options){.count = PIPELINED, .nohang = true});
     disq_command_start(client, &(struct disq_bytes){"TIME", 4}, 1);
@@ -73,10 +73,10 @@ static bool fixture_pipeline(struct disq *client, const struct disq_env *env)
             disq_finish(client);
         disq_jobs_free(client, jobs);
     }
-    return left == 0;
+    return pending == 0;
 }
 
-static bool fixture_scans(struct disq *client, const struct disq_env *env)
+static bool run_scans(struct disq *client, const struct disq_env *env)
 {
     const struct disq_reply *item;
     struct disq_scan *scan;
@@ -94,8 +94,8 @@ static bool fixture_scans(struct disq *client, const struct disq_env *env)
     return true;
 }
 
-/* Reads move to the node that most jobs come from. */
-static bool fixture_move(struct disq *client, const struct disq_env *env)
+/* Exercises the client's migration to the node from which most of its jobs originate. */
+static bool run_migration(struct disq *client, const struct disq_env *env)
 {
     static const struct disq_bytes leave[] = {{"CLUSTER", 7}, {"LEAVING", 7}, {"yes", 3}};
     const struct disq_getjob_options get = {.timeout_ms = 5000};
@@ -103,7 +103,7 @@ static bool fixture_move(struct disq *client, const struct disq_env *env)
 
     for (int i = 0; i < JOBS; i++)
         disq_addjob(client, "mail", "x", 1, &(struct disq_addjob_options){.ttl_s = 1000 + i}, NULL);
-    disq_command(client, leave, 3, NULL); /* so that the home moves too */
+    disq_command(client, leave, 3, NULL); /* force the client to change its home node too */
     for (int i = 0; i < JOBS; i++) {
         if (disq_getjob(client, "mail", &get, &job) == 0 && job != NULL)
             disq_ackjob(client, &job->id, 1, NULL);
@@ -113,22 +113,22 @@ static bool fixture_move(struct disq *client, const struct disq_env *env)
     return true;
 }
 
-/* ---- The worker ---- */
+/* ---- Worker ---- */
 
-static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     static const enum disq_outcome outcomes[] = {DISQ_JOB_DONE, DISQ_JOB_DEAD, DISQ_JOB_UNACKED,
                                                  DISQ_JOB_PENDING};
     int *handled = ctx;
-    enum disq_outcome outcome = outcomes[(*handled)++ % 4];
+    enum disq_outcome result = outcomes[(*handled)++ % 4];
 
     disq_worker_heartbeat(worker);
-    if (outcome == DISQ_JOB_PENDING)
+    if (result == DISQ_JOB_PENDING)
         disq_worker_done(worker, job, DISQ_JOB_DONE);
-    return outcome;
+    return result;
 }
 
-static void wait_for(struct disq *client, struct disq_worker *worker, const struct disq_env *env)
+static void wait_for_events(struct disq *client, struct disq_worker *worker, const struct disq_env *env)
 {
     struct disq_ready ready[8];
     size_t count = disq_poll_handles(client, ready, 8);
@@ -138,30 +138,30 @@ static void wait_for(struct disq *client, struct disq_worker *worker, const stru
     env->wait(env->ctx, ready, count < 8 ? count : 8, deadline_us < limit_us ? deadline_us : limit_us);
 }
 
-/* Returns whether the worker has ended by then. */
-static bool work_until(struct disq *client, struct disq_worker *worker, const struct disq_env *env,
-                       int64_t end_us)
+/* Runs the worker until it stops or `end_us` is reached. Returns true if the worker stopped. */
+static bool step_worker_until(struct disq *client, struct disq_worker *worker, const struct disq_env *env,
+                              int64_t end_us)
 {
     while (disq_now_us(client) < end_us) {
         if (disq_worker_step(worker) != DISQ_AGAIN)
             return true;
-        wait_for(client, worker, env);
+        wait_for_events(client, worker, env);
     }
     return false;
 }
 
-static bool fixture_worker(struct disq *client, const struct disq_env *env)
+static bool run_worker(struct disq *client, const struct disq_env *env)
 {
     int handled = 0;
     const struct disq_worker_options options = {.queue = "mail",
-                                                .handle = handle,
+                                                .handle = handle_job,
                                                 .ctx = &handled,
                                                 .batch = 4,
                                                 .deliveries_max = 3,
                                                 .dead_queue = "dead",
                                                 .add = {.retry_s = 5}};
     struct disq_worker *worker;
-    bool has_ended;
+    bool stopped;
 
     for (int i = 0; i < JOBS; i++)
         disq_addjob(client, "mail", "x", 1, &(struct disq_addjob_options){.retry_s = 2, .ttl_s = 1000 + i},
@@ -169,19 +169,19 @@ static bool fixture_worker(struct disq *client, const struct disq_env *env)
     worker = disq_worker_new(client, &options);
     if (worker == NULL)
         return true;
-    work_until(client, worker, env, disq_now_us(client) + 10 * SECOND_US);
+    step_worker_until(client, worker, env, disq_now_us(client) + 10 * SECOND_US);
     disq_worker_stop(worker);
-    has_ended = work_until(client, worker, env, disq_now_us(client) + 3600 * SECOND_US);
+    stopped = step_worker_until(client, worker, env, disq_now_us(client) + 3600 * SECOND_US);
     disq_worker_free(worker);
-    return has_ended;
+    return stopped;
 }
 
-const struct client_program acts[] = {
-    {"calls", fixture_calls, {.nodes = "A,B,C"}},
-    {"calls with a password", fixture_calls, {.nodes = "disque://:x@A,B/?ack_origin=no"}},
-    {"pipeline", fixture_pipeline, {.nodes = "A"}},
-    {"scans", fixture_scans, {.nodes = "B"}},
-    {"move", fixture_move, {.nodes = "A,B", .count_origins = true, .move_min_jobs = 1}},
-    {"worker", fixture_worker, {.nodes = "A,B,C", .hello_interval_ms = 1000}},
+const struct client_program client_programs[] = {
+    {"calls", run_basic_calls, {.nodes = "A,B,C"}},
+    {"calls with a password", run_basic_calls, {.nodes = "disque://:x@A,B/?ack_origin=no"}},
+    {"pipeline", run_pipeline, {.nodes = "A"}},
+    {"scans", run_scans, {.nodes = "B"}},
+    {"move", run_migration, {.nodes = "A,B", .count_origins = true, .move_min_jobs = 1}},
+    {"worker", run_worker, {.nodes = "A,B,C", .hello_interval_ms = 1000}},
     {NULL, NULL, {0}},
 };

@@ -2,19 +2,19 @@
 #ifndef TESTS_TORTURE_CLIENT_PROGRAMS_H
 #define TESTS_TORTURE_CLIENT_PROGRAMS_H
 
-/* Programs in C for what scenarios cannot do with a client: pipelines, scans, a worker's outcomes. Each makes
- * all its calls, also after one that fails. */
+/* Test programs for client features that scenarios cannot reach, such as pipelines, scans and worker
+ * outcomes. Each program keeps going after a failed call. */
 
 #include "client/disq.h"
 
 struct client_program {
     const char *name;
-    /* Returns false if it does not come to its end. */
-    bool (*play)(struct disq *client, const struct disq_env *env);
-    struct disq_options options; /* of the client */
+    /* Runs the program. Returns false if the program fails to complete. */
+    bool (*run)(struct disq *client, const struct disq_env *env);
+    struct disq_options options; /* options used to create the client */
 };
 
-/* Ends with an act that has no name. */
-extern const struct client_program acts[];
+/* All client programs, terminated by an entry whose name is NULL. */
+extern const struct client_program client_programs[];
 
 #endif

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* torture: plays every scenario that has a client of the library, and the acts, again and again. In each run
- * one thing goes wrong: a fault at one request, or an allocation that fails, alone or with all later ones.
- * The client must come to an end, leak nothing, add no job twice, and work again afterwards.
+/* Fault injection test for the client library. Repeatedly runs each client program and each scenario that
+ * uses disq, injecting one request fault or allocation failure per run. The client must finish, leak
+ * nothing, never add a job twice, and remain usable afterward.
  *
- *     torture [--every N] FILE...     plays each Nth run
- *     torture --run N FILE...         plays only this run of the same files, and shows what sanitizers say */
+ *     torture [--every N] FILE...     execute every Nth run
+ *     torture --run N FILE...         reproduce run N of the same files, with sanitizer output */
 #include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/process_pool.h"
 #include "tests/torture/torture_case.h"
@@ -22,7 +22,7 @@ static const char *const faults[] = {
     "truncate 4",
     "truncate 10",
     "truncate 41",
-    "truncate 100000", /* the whole reply, then the connection closes */
+    "truncate 100000", /* sends the complete reply, then closes the connection */
     "delay 1h",
     "dribble 1 every 1s",
     "execute-then error \"-ERR injected\"",
@@ -34,85 +34,85 @@ static const char *const faults[] = {
 
 enum { FAULT_COUNT = sizeof(faults) / sizeof(faults[0]) };
 
-/* The processes share it. */
-struct shared {
-    struct outcome unharmed; /* of the scene's first run, in which nothing goes wrong */
+/* State shared between the parent and the worker process. */
+struct shared_state {
+    struct torture_result baseline; /* result of the current test case's fault-free run */
     int64_t runs, failures;
 };
 
 struct torture {
-    struct torture_case scene;
-    uint64_t first; /* the number of the scene's first run */
-    uint64_t every, only;
-    struct shared *shared;
+    struct torture_case test_case;
+    uint64_t baseline_run; /* run number of the current test case's baseline */
+    uint64_t stride, selected_run;
+    struct shared_state *shared;
 };
 
-static struct injection harm_of(const struct torture *torture, uint64_t number)
+static struct injection injection_for_run(const struct torture *torture, uint64_t number)
 {
-    int64_t at = (int64_t)(number - torture->first) - 1;
-    int64_t fault_runs = torture->shared->unharmed.requests * FAULT_COUNT;
+    int64_t at = (int64_t)(number - torture->baseline_run) - 1;
+    int64_t fault_runs = torture->shared->baseline.requests * FAULT_COUNT;
 
     if (at < 0)
         return (struct injection){0};
     if (at < fault_runs)
         return (struct injection){.fault = faults[at % FAULT_COUNT], .request = at / FAULT_COUNT};
     at -= fault_runs;
-    return (struct injection){.allocation = at / 2 + 1, .and_all_behind = at % 2 == 1};
+    return (struct injection){.allocation = at / 2 + 1, .persistent = at % 2 == 1};
 }
 
-static const char *find_problem(const struct outcome *outcome, const struct outcome *baseline)
+static const char *find_violation(const struct torture_result *result, const struct torture_result *baseline)
 {
-    if (outcome->is_endless)
-        return "does not come to its end";
-    if (outcome->leaks != 0)
-        return "leaks memory";
-    if (outcome->connections != 0)
-        return "leaves connections open";
-    if (outcome->jobs > outcome->adds)
-        return "adds a job twice";
-    return outcome->broken & baseline->working ? "leaves a client that does not work" : NULL;
+    if (result->hung)
+        return "did not finish";
+    if (result->leaks != 0)
+        return "leaked memory";
+    if (result->connections != 0)
+        return "leaked connections";
+    if (result->jobs > result->adds)
+        return "added a job twice";
+    return result->unusable & baseline->usable ? "left a client unusable" : NULL;
 }
 
-static void report_problem(const struct torture *torture, uint64_t number, const char *problem)
+static void report_violation(const struct torture *torture, uint64_t number, const char *violation)
 {
-    struct injection injection = harm_of(torture, number);
+    struct injection injection = injection_for_run(torture, number);
 
     torture->shared->failures++;
-    printf("%s: run %" PRIu64, torture->scene.name, number);
+    printf("%s: run %" PRIu64, torture->test_case.name, number);
     if (injection.fault != NULL)
         printf(", %s after %" PRId64 " requests", injection.fault, injection.request);
     if (injection.allocation > 0)
-        printf(", without allocation %" PRId64 "%s", injection.allocation,
-               injection.and_all_behind ? " and all later ones" : "");
-    printf(": %s\n", problem);
+        printf(", failing allocation %" PRId64 "%s", injection.allocation,
+               injection.persistent ? " and all later allocations" : "");
+    printf(": %s\n", violation);
     fflush(stdout);
 }
 
-static bool try_run(void *ctx, uint64_t number)
+static bool execute_run(void *ctx, uint64_t number)
 {
     struct torture *torture = ctx;
-    struct shared *shared = torture->shared;
-    struct injection injection = harm_of(torture, number);
-    struct outcome outcome;
-    const char *problem;
+    struct shared_state *shared = torture->shared;
+    struct injection injection = injection_for_run(torture, number);
+    struct torture_result result;
+    const char *violation;
 
-    if (number != torture->first &&
-        (torture->only > 0 ? number != torture->only : number % torture->every != 0))
+    if (number != torture->baseline_run &&
+        (torture->selected_run > 0 ? number != torture->selected_run : number % torture->stride != 0))
         return true;
     shared->runs++;
-    outcome = torture_case_run(&torture->scene, &injection);
-    if (number == torture->first)
-        shared->unharmed = outcome;
-    problem = find_problem(&outcome, &shared->unharmed);
-    if (problem != NULL)
-        report_problem(torture, number, problem);
+    result = torture_case_run(&torture->test_case, &injection);
+    if (number == torture->baseline_run)
+        shared->baseline = result;
+    violation = find_violation(&result, &shared->baseline);
+    if (violation != NULL)
+        report_violation(torture, number, violation);
     return true;
 }
 
-/* The process that played this run has ended. */
+/* Reports a run whose worker process terminated abnormally. */
 static void report_crash(void *ctx, uint64_t number)
 {
-    report_problem(ctx, number, "crashes, takes more than a minute, or a sanitizer complains");
+    report_violation(ctx, number, "crashed, timed out after one minute, or triggered a sanitizer error");
 }
 
 static void ignore_progress(void *ctx, uint64_t tried)
@@ -123,28 +123,28 @@ static void run_range(struct torture *torture, uint64_t from, uint64_t to)
 {
     const struct process_pool processes = {.count = 1,
                                            .ctx = torture,
-                                           .try = try_run,
+                                           .try = execute_run,
                                            .on_failure = report_crash,
                                            .on_progress = ignore_progress};
 
-    if (torture->only == 0)
+    if (torture->selected_run == 0)
         process_pool_run(&processes, from, to);
-    else /* in this process, whose stderr is seen */
+    else /* run in this process so that stderr is visible */
         for (uint64_t number = from; number <= to; number++)
-            try_run(torture, number);
+            execute_run(torture, number);
 }
 
-static void torture_scene(struct torture *torture, struct torture_case scene)
+static void run_all_injections(struct torture *torture, struct torture_case test_case)
 {
-    const struct outcome *baseline = &torture->shared->unharmed;
+    const struct torture_result *baseline = &torture->shared->baseline;
     uint64_t last;
 
-    torture->scene = scene;
-    torture->shared->unharmed = (struct outcome){0};
-    run_range(torture, torture->first, torture->first);
-    last = torture->first + (uint64_t)(baseline->requests * FAULT_COUNT + 2 * baseline->allocations);
-    run_range(torture, torture->first + 1, last);
-    torture->first = last + 1;
+    torture->test_case = test_case;
+    torture->shared->baseline = (struct torture_result){0};
+    run_range(torture, torture->baseline_run, torture->baseline_run);
+    last = torture->baseline_run + (uint64_t)(baseline->requests * FAULT_COUNT + 2 * baseline->allocations);
+    run_range(torture, torture->baseline_run + 1, last);
+    torture->baseline_run = last + 1;
 }
 
 static bool has_library_client(const struct scenario *scenario)
@@ -157,19 +157,19 @@ static bool has_library_client(const struct scenario *scenario)
 
 int main(int argc, char **argv)
 {
-    struct torture torture = {.first = 1, .every = 1, .shared = shared_new(sizeof(*torture.shared))};
+    struct torture torture = {.baseline_run = 1, .stride = 1, .shared = shared_new(sizeof(*torture.shared))};
     struct files files = {0};
     int rc = 0;
 
     for (int i = 1; i < argc && rc == 0; i++) {
         if (strcmp(argv[i], "--every") == 0 && i + 1 < argc)
-            torture.every = strtoull(argv[++i], NULL, 10);
+            torture.stride = strtoull(argv[++i], NULL, 10);
         else if (strcmp(argv[i], "--run") == 0 && i + 1 < argc)
-            torture.only = strtoull(argv[++i], NULL, 10);
+            torture.selected_run = strtoull(argv[++i], NULL, 10);
         else
             rc = files_add(&files, argv[i]);
     }
-    if (rc != 0 || torture.every < 1) {
+    if (rc != 0 || torture.stride < 1) {
         fprintf(stderr, "usage: torture [--every N | --run N] FILE...\n");
         return 2;
     }
@@ -177,11 +177,11 @@ int main(int argc, char **argv)
         struct scenario *scenario = load_scenario(files.paths[i]);
 
         if (has_library_client(scenario))
-            torture_scene(&torture, (struct torture_case){.name = files.paths[i], .scenario = scenario});
+            run_all_injections(&torture, (struct torture_case){.name = files.paths[i], .scenario = scenario});
         scenario_free(scenario);
     }
-    for (const struct client_program *act = acts; act->name != NULL; act++)
-        torture_scene(&torture, (struct torture_case){.name = act->name, .act = act});
+    for (const struct client_program *program = client_programs; program->name != NULL; program++)
+        run_all_injections(&torture, (struct torture_case){.name = program->name, .program = program});
     printf("%" PRId64 " runs, %" PRId64 " failed\n", torture.shared->runs, torture.shared->failures);
     files_fini(&files);
     return torture.shared->failures > 0;

@@ -10,11 +10,11 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SEED = 7, ACT_NODES = 3 };
+enum { SEED = 7, PROGRAM_NODES = 3 };
 
-/* ---- What is counted ---- */
+/* ---- Counters ---- */
 
-static int64_t adds; /* a global, as disq_new has no argument for it */
+static int64_t adds; /* ADDJOB call count, global because disq_new takes no context argument */
 
 static void count_adds(void *ctx, const struct disq_event *event)
 {
@@ -24,7 +24,7 @@ static void count_adds(void *ctx, const struct disq_event *event)
 struct disq *__real_disq_new(const struct disq_options *options);
 struct disq *__wrap_disq_new(const struct disq_options *options);
 
-/* The linker puts this in place of disq_new. */
+/* Replaces disq_new at link time so that every client counts its ADDJOB calls. */
 struct disq *__wrap_disq_new(const struct disq_options *options)
 {
     struct disq_options counting = *options;
@@ -34,69 +34,70 @@ struct disq *__wrap_disq_new(const struct disq_options *options)
     return __real_disq_new(&counting);
 }
 
-/* Reads the cluster's event log:
+/* Counts requests and added jobs by parsing event log lines such as these:
  *
  *     1700000000.000000 A.w > "PING"
  *     1700000000.000000 A job ID queued in "mail" by A.w ADDJOB
  *
- * Clients of other steps add jobs too: those of `A> ADDJOB ...` have a number, that of `produce` is called
- * producer. */
+ * Only jobs added through disq are counted. This excludes the clients of `A> ADDJOB` steps, which have
+ * numeric names, and the client of `produce`, which is named "producer". */
 static void on_event(void *ctx, const char *line)
 {
-    struct outcome *outcome = ctx;
+    struct torture_result *result = ctx;
     const char *by = strstr(line, "\" by ");
-    char what[8], client[16];
+    char keyword[8], client[16];
 
-    if (sscanf(line, "%*s %*s %7s", what) != 1)
+    if (sscanf(line, "%*s %*s %7s", keyword) != 1)
         return;
-    outcome->requests += strcmp(what, ">") == 0;
-    if (strcmp(what, "job") == 0 && by != NULL && strcmp(strrchr(line, ' '), " ADDJOB") == 0 &&
+    result->requests += strcmp(keyword, ">") == 0;
+    if (strcmp(keyword, "job") == 0 && by != NULL && strcmp(strrchr(line, ' '), " ADDJOB") == 0 &&
         sscanf(by, "\" by %*[^.].%15s", client) == 1)
-        outcome->jobs += !isdigit((unsigned char)client[0]) && strcmp(client, "producer") != 0;
+        result->jobs += !isdigit((unsigned char)client[0]) && strcmp(client, "producer") != 0;
 }
 
-/* New connections get the lowest free handles. */
-static int count_open(const struct disq_env *env)
+/* Returns the number of open connections, relying on new connections getting the lowest free handles. */
+static int count_open_connections(const struct disq_env *env)
 {
-    enum { MANY = 64 };
-    int handles[MANY];
+    enum { PROBE_COUNT = 64 };
+    int handles[PROBE_COUNT];
 
-    for (int i = 0; i < MANY; i++)
+    for (int i = 0; i < PROBE_COUNT; i++)
         handles[i] = env->connect(env->ctx, "A");
-    for (int i = 0; i < MANY; i++)
+    for (int i = 0; i < PROBE_COUNT; i++)
         if (handles[i] >= 0)
             env->close(env->ctx, handles[i]);
-    return handles[MANY - 1] < 0 ? 0 : handles[MANY - 1] + 1 - MANY;
+    return handles[PROBE_COUNT - 1] < 0 ? 0 : handles[PROBE_COUNT - 1] + 1 - PROBE_COUNT;
 }
 
-/* ---- Harm ---- */
+/* ---- Fault injection ---- */
 
-static void begin_harm(const struct injection *injection, struct mockd *cluster)
+static void inject_fault(const struct injection *injection, struct mockd *cluster)
 {
     char step[200];
     int rc;
 
-    allocations_start(injection->allocation, injection->and_all_behind);
+    allocations_start(injection->allocation, injection->persistent);
     if (injection->fault == NULL)
         return;
-    snprintf(step, sizeof(step), "fault harm = any after %" PRId64 " optional : %s", injection->request,
+    snprintf(step, sizeof(step), "fault torture = any after %" PRId64 " optional : %s", injection->request,
              injection->fault);
     rc = mockd_step(cluster, step);
     assert(rc == 0);
 }
 
-static void end_harm(const struct injection *injection, struct outcome *outcome, struct mockd *cluster)
+static void clear_fault(const struct injection *injection, struct torture_result *result,
+                        struct mockd *cluster)
 {
-    int rc = injection->fault != NULL ? mockd_step(cluster, "cancel harm") : 0;
+    int rc = injection->fault != NULL ? mockd_step(cluster, "cancel torture") : 0;
 
     assert(rc == 0);
-    outcome->allocations = allocations_count();
-    allocations_heal();
+    result->allocations = allocations_count();
+    allocations_stop_failing();
 }
 
-/* After an error, a client may pause before it tries again. If the scenario has not come to where it sets the
- * password, DISQ_NOAUTH is the right answer. */
-static bool works(struct disq *client, const struct disq_env *env)
+/* Returns true if the client can still reach a node. Retries because the client may be backing off after an
+ * error. DISQ_NOAUTH counts as success, because the scenario may not have set the password yet. */
+static bool probe_client(struct disq *client, const struct disq_env *env)
 {
     const int64_t pause_us = 30000000;
 
@@ -113,16 +114,17 @@ static bool works(struct disq *client, const struct disq_env *env)
     return false;
 }
 
-static void try_client(struct outcome *outcome, size_t index, struct disq *client, const struct disq_env *env)
+static void check_client(struct torture_result *result, size_t index, struct disq *client,
+                         const struct disq_env *env)
 {
     if (client != NULL)
-        *(works(client, env) ? &outcome->working : &outcome->broken) |= UINT64_C(1) << index;
+        *(probe_client(client, env) ? &result->usable : &result->unusable) |= UINT64_C(1) << index;
 }
 
-/* ---- Playing ---- */
+/* ---- Execution ---- */
 
-/* Runs all steps, also after one that fails. The names that it did not bind are empty then. */
-static bool run_all(struct run *run)
+/* Runs every step, rolling back the variables of any that fail. Returns false if the cluster livelocks. */
+static bool run_all_steps(struct run *run)
 {
     const struct scenario *scenario = run->scenario;
 
@@ -141,56 +143,57 @@ static bool run_all(struct run *run)
     return true;
 }
 
-static void fixture_scenario(const struct scenario *scenario, const struct injection *injection,
-                             struct target *target, struct outcome *outcome)
+static void execute_scenario(const struct scenario *scenario, const struct injection *injection,
+                             struct target *target, struct torture_result *result)
 {
     struct run run = {0};
 
     run_begin(&run, scenario, target);
-    outcome->is_endless = !run_all(&run);
-    end_harm(injection, outcome, target->mock);
+    result->hung = !run_all_steps(&run);
+    clear_fault(injection, result, target->mock);
     for (size_t i = 0; i < scenario->client_count; i++)
-        try_client(outcome, i, run.clients[i].handle, &target->env);
+        check_client(result, i, run.clients[i].handle, &target->env);
     run_fini(&run);
 }
 
-static void fixture_act(const struct client_program *act, const struct injection *injection,
-                        struct target *target, struct outcome *outcome)
+static void execute_program(const struct client_program *program, const struct injection *injection,
+                            struct target *target, struct torture_result *result)
 {
-    struct disq_options options = act->options;
+    struct disq_options options = program->options;
     struct disq *client;
 
-    options.env = target_env_of(target, "act");
+    options.env = target_env_of(target, "program");
     client = disq_new(&options);
     if (client != NULL)
-        outcome->is_endless = !act->play(client, options.env);
-    end_harm(injection, outcome, target->mock);
-    try_client(outcome, 0, client, options.env);
+        result->hung = !program->run(client, options.env);
+    clear_fault(injection, result, target->mock);
+    check_client(result, 0, client, options.env);
     disq_free(client);
 }
 
-struct outcome torture_case_run(const struct torture_case *scene, const struct injection *injection)
+struct torture_result torture_case_run(const struct torture_case *test_case,
+                                       const struct injection *injection)
 {
-    struct mockd_options options = {.nodes = ACT_NODES};
-    struct outcome outcome = {.leaks = -allocations_live()};
+    struct mockd_options options = {.nodes = PROGRAM_NODES};
+    struct torture_result result = {.leaks = -allocations_live()};
     struct buffer error = {0};
     struct target *target;
 
-    if (scene->scenario != NULL)
-        options = scene->scenario->cluster;
+    if (test_case->scenario != NULL)
+        options = test_case->scenario->cluster;
     options.seed = options.seed == 0 ? SEED : options.seed;
     options.on_event = on_event;
-    options.event_ctx = &outcome;
+    options.event_ctx = &result;
     target = target_mock_new(&options, false, &error);
     adds = 0;
-    begin_harm(injection, target->mock);
-    if (scene->scenario != NULL)
-        fixture_scenario(scene->scenario, injection, target, &outcome);
+    inject_fault(injection, target->mock);
+    if (test_case->scenario != NULL)
+        execute_scenario(test_case->scenario, injection, target, &result);
     else
-        fixture_act(scene->act, injection, target, &outcome);
-    outcome.adds = adds;
-    outcome.connections = count_open(&target->env);
+        execute_program(test_case->program, injection, target, &result);
+    result.adds = adds;
+    result.connections = count_open_connections(&target->env);
     target_free(target);
-    outcome.leaks += allocations_live();
-    return outcome;
+    result.leaks += allocations_live();
+    return result;
 }

@@ -2,36 +2,37 @@
 #ifndef TESTS_TORTURE_TORTURE_CASE_H
 #define TESTS_TORTURE_TORTURE_CASE_H
 
-/* A scenario or an act. It is played from its beginning, with one thing going wrong. */
+/* A torture test case, which is either a scenario or a client program, run with one injected failure. */
 
 #include "scenarios/scn/runner/scenario.h"
 #include "tests/torture/client_programs.h"
 
 struct torture_case {
     const char *name;
-    const struct scenario *scenario; /* or */
-    const struct client_program *act;
+    const struct scenario *scenario; /* scenario to run, or NULL to run `program` */
+    const struct client_program *program;
 };
 
-/* All zero: nothing goes wrong. */
+/* The failure to inject into a run. A zero-initialized struct injects nothing. */
 struct injection {
-    const char *fault;   /* an action of the step `fault`, such as "truncate 10" */
-    int64_t request;     /* the fault strikes after that many requests of all clients */
-    int64_t allocation;  /* this allocation of the library fails; the first is 1 */
-    bool and_all_behind; /* all later allocations fail too */
+    const char *fault;  /* action for the `fault` step, such as "truncate 10", or NULL */
+    int64_t request;    /* number of requests, across all clients, to allow before the fault */
+    int64_t allocation; /* 1-based number of the allocation to fail, or 0 for none */
+    bool persistent;    /* true if all later allocations also fail */
 };
 
-struct outcome {
-    int64_t requests;         /* of all clients */
-    int64_t allocations;      /* by the library */
-    int64_t jobs, adds;       /* that the library's clients have added, and their calls of ADDJOB */
-    int64_t leaks;            /* blocks of memory that the library has not freed */
-    int connections;          /* that were left open */
-    uint64_t working, broken; /* the clients that work in the end, and those that do not: a bit for each */
-    bool is_endless;          /* the scene does not come to its end in virtual time */
+struct torture_result {
+    int64_t requests;          /* total requests sent by all clients */
+    int64_t allocations;       /* allocations attempted by disq and hiredis */
+    int64_t jobs, adds;        /* jobs added by disq clients, and ADDJOB calls they completed */
+    int64_t leaks;             /* memory blocks that were never freed */
+    int connections;           /* connections that were never closed */
+    uint64_t usable, unusable; /* bitmasks of the clients that were usable and unusable after the run */
+    bool hung;                 /* true if the test case did not finish in virtual time */
 };
 
-/* Plays the scene. Then it ends what goes wrong, and tries whether each client works. */
-struct outcome torture_case_run(const struct torture_case *scene, const struct injection *injection);
+/* Runs the test case with the given fault, then clears the fault and checks that each client is usable. */
+struct torture_result torture_case_run(const struct torture_case *test_case,
+                                       const struct injection *injection);
 
 #endif

@@ -15,7 +15,7 @@ target_compile_definitions(test_target_real PRIVATE MOCKD="$<TARGET_FILE:mockd-s
 add_dependencies(test_target_real mockd-server)
 add_unit_test(test_lab lab)
 add_unit_test(test_serve lab PkgConfig::EVENT)
-add_unit_test(test_trial drafts)
+add_unit_test(test_trial explore_lib)
 add_unit_test(test_survive scn_survive)
 add_unit_test(test_subprocess scn_sweep)
 add_unit_test(test_client_process scn_sweep)
