@@ -6,7 +6,7 @@ add_executable(explore-mutants EXCLUDE_FROM_ALL mutants.c ${PROJECT_SOURCE_DIR}/
 target_link_libraries(explore-mutants PRIVATE explore_lib)
 add_executable(scn-mutants EXCLUDE_FROM_ALL mutants.c ${PROJECT_SOURCE_DIR}/scenarios/scn/runner/main.c)
 target_compile_definitions(scn-mutants PRIVATE SCN_VERSION="mutants")
-target_link_libraries(scn-mutants PRIVATE scn_survive scn_sweep)
+target_link_libraries(scn-mutants PRIVATE scn_survive scn_sweep scn_bench)
 foreach(program explore-mutants scn-mutants)
     target_link_libraries(${program} PRIVATE project_options mockd)
     target_link_options(${program} PRIVATE -fno-lto ${wrapped}) # LTO would inline the wrapped functions
