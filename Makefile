@@ -73,7 +73,7 @@ npm: wasm
 
 diagrams: deps-build ## regenerate the diagrams and screenshots in docs/images
 	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
-	@python3 tests/browser/pictures.py build/dev/bin/scn $(REPORT)
+	@python3 tests/browser/diagrams.py build/dev/bin/scn $(REPORT)
 
 test-packages: test-fixtures test-page test-playground test-npm ## run end-to-end tests of the language fixtures, web pages and npm package
 

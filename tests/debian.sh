@@ -1,28 +1,28 @@
 #!/bin/sh
-# Runs make targets on another release of Debian, with gcc and with clang.
-# usage: debian.sh [RELEASE [TARGET ...]]
-# test-npm builds the npm package and the playground, and static builds the musl binaries.
-# The release lives in build/debian/RELEASE/root. The first run downloads it from where this machine's apt gets its
-# packages; later runs need no network.
+# Runs make targets with both gcc and clang in a chroot of another Debian release.
+# Usage: debian.sh [RELEASE [TARGET ...]]
+# The test-npm target builds the npm package and the playground, and the static target builds the musl binaries.
+# The chroot is stored in build/debian/RELEASE/root. The first run downloads it from the host's apt mirror, and later runs
+# work offline.
 set -eu
 cd "$(dirname "$0")/.."
 . tests/support/debian_root.sh
 release=${1:-trixie}
 [ $# -eq 0 ] || shift
 targets=${*:-demo test coverage test-npm static}
-folder=$PWD/build/debian/$release
-root=$folder/root
+release_dir=$PWD/build/debian/$release
+root=$release_dir/root
 
 fail() {
     echo "debian.sh: $1" >&2
     exit 1
 }
 
-# Runs `make TARGET` with a compiler: on this tree, but with a build folder for that release and compiler. The mounts
-# end with the command.
+# Runs make target $2 with compiler $1 in the chroot. Each combination of release and compiler has its own build
+# directory. The mounts are removed when the command exits.
 run() {
-    mkdir -p "$folder/$1"
-    # shellcheck disable=SC2016 # the inner shell expands it
+    mkdir -p "$release_dir/$1"
+    # shellcheck disable=SC2016 # the inner shell expands the variables
     unshare --mount --pid --fork sh -euc '
         mount --rbind . "$1/tree"
         mount --bind "$2" "$1/tree/build"
@@ -30,10 +30,10 @@ run() {
         mount --rbind /dev "$1/dev"
         exec chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CC="$3" \
             sh -c "cd /tree && scripts/deps clang libclang-rt-dev && make $4"
-    ' sh "$root" "$folder/$1" "$1" "$2"
+    ' sh "$root" "$release_dir/$1" "$1" "$2"
 }
 
-[ "$(id -u)" -eq 0 ] || fail "must be run by root, to change the root folder"
+[ "$(id -u)" -eq 0 ] || fail "must be run as root to use chroot"
 [ -d "$root" ] || install_debian "$release" "$root"
 mkdir -p "$root/tree"
 cp /etc/hosts /etc/resolv.conf "$root/etc"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Drives a headless Chromium over the pipe of its DevTools protocol, with Python's standard library alone."""
+"""Controls headless Chromium through the DevTools protocol over a pipe, using only the Python standard library."""
 import base64
 import json
 import os
@@ -9,17 +9,17 @@ import tempfile
 import time
 import unittest
 
-SECONDS_MAX = 120  # for one answer, on a machine that does much else
+TIMEOUT_S = 120  # generous timeout, because the machine may be heavily loaded
 
 
 class Browser:
-    """One page. `errors` collects what it wrote to the console as an error, and exceptions that nothing caught."""
+    """A Chromium process with a single tab. `errors` collects the page's console errors and uncaught exceptions."""
 
     def __init__(self):
         self.errors = []
-        self.folder = tempfile.mkdtemp(prefix="page-")
+        self.directory = tempfile.mkdtemp(prefix="page-")
         self.last_id = 0
-        self.unread = b""
+        self.buffer = b""
         self.process, self.to_browser, self.from_browser = self._start()
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
@@ -27,28 +27,28 @@ class Browser:
             self.call(f"{domain}.enable")
 
     def _start(self):
-        """Chromium reads commands at descriptor 3 and writes answers to 4."""
+        """Starts Chromium, which reads commands from file descriptor 3 and writes responses to file descriptor 4."""
         command_read, command_write = os.pipe()
-        answer_read, answer_write = os.pipe()
+        response_read, response_write = os.pipe()
         arguments = [shutil.which("chromium") or "chromium", "--headless=new", "--remote-debugging-pipe", "--disable-gpu",
                      "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking",
-                     f"--user-data-dir={self.folder}/profile", "--hide-scrollbars"]
+                     f"--user-data-dir={self.directory}/profile", "--hide-scrollbars"]
         if os.getuid() == 0:
-            arguments.append("--no-sandbox")  # Chromium's sandbox refuses root
+            arguments.append("--no-sandbox")  # Chromium's sandbox does not support running as root
 
-        # Both are moved out of the way first: one of them may be 3 or 4 already.
-        shell = f'exec 8<&{command_read} 9>&{answer_write} && exec 3<&8 4>&9 8<&- 9>&- && exec "$0" "$@"'
-        process = subprocess.Popen(["bash", "-c", shell, *arguments], pass_fds=(command_read, answer_write),
+        # Duplicate the pipes to descriptors 8 and 9 first, because either pipe may already be using descriptor 3 or 4.
+        shell = f'exec 8<&{command_read} 9>&{response_write} && exec 3<&8 4>&9 8<&- 9>&- && exec "$0" "$@"'
+        process = subprocess.Popen(["bash", "-c", shell, *arguments], pass_fds=(command_read, response_write),
                                    stderr=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
         os.close(command_read)
-        os.close(answer_write)
-        return process, command_write, answer_read
+        os.close(response_write)
+        return process, command_write, response_read
 
     def close(self):
-        os.close(self.to_browser)  # Chromium ends with its pipe
-        self.process.wait(SECONDS_MAX)
+        os.close(self.to_browser)  # Chromium exits when its command pipe is closed
+        self.process.wait(TIMEOUT_S)
         os.close(self.from_browser)
-        shutil.rmtree(self.folder, ignore_errors=True)
+        shutil.rmtree(self.directory, ignore_errors=True)
 
     def __enter__(self):
         return self
@@ -65,24 +65,24 @@ class Browser:
         while text:
             text = text[os.write(self.to_browser, text):]
         while True:
-            answer = self._read()
-            if answer.get("id") == self.last_id:
-                if "error" in answer:
-                    raise RuntimeError(f"{method}: {answer['error']['message']}")
-                return answer["result"]
+            response = self._read()
+            if response.get("id") == self.last_id:
+                if "error" in response:
+                    raise RuntimeError(f"{method}: {response['error']['message']}")
+                return response["result"]
 
     def _read(self):
-        while b"\0" not in self.unread:
-            part = os.read(self.from_browser, 1 << 20)
-            if not part:
-                raise RuntimeError("Chromium has ended")
-            self.unread += part
-        text, self.unread = self.unread.split(b"\0", 1)
+        while b"\0" not in self.buffer:
+            chunk = os.read(self.from_browser, 1 << 20)
+            if not chunk:
+                raise RuntimeError("Chromium exited unexpectedly")
+            self.buffer += chunk
+        text, self.buffer = self.buffer.split(b"\0", 1)
         message = json.loads(text)
-        self._note_error(message.get("method"), message.get("params"))
+        self._record_error(message.get("method"), message.get("params"))
         return message
 
-    def _note_error(self, method, params):
+    def _record_error(self, method, params):
         if method == "Runtime.exceptionThrown":
             details = params["exceptionDetails"]
             self.errors.append(details.get("exception", {}).get("description", details["text"]))
@@ -92,29 +92,29 @@ class Browser:
             self.errors.append(str(params["args"]))
 
     def open(self, path):
-        self.open_address(f"file://{os.path.abspath(path)}")
+        self.open_url(f"file://{os.path.abspath(path)}")
 
-    def open_address(self, address):
+    def open_url(self, url):
         self.run("window.isOld = true")
-        self.call("Page.navigate", url=address)
+        self.call("Page.navigate", url=url)
         self.wait("window.isOld === undefined && document.readyState === 'complete'")
 
     def run(self, script):
-        """The value of an expression; a promise is waited for."""
-        answer = self.call("Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True)
-        if "exceptionDetails" in answer:
-            raise RuntimeError(answer["exceptionDetails"].get("exception", {}).get("description", script))
-        return answer["result"].get("value")
+        """Evaluates a JavaScript expression and returns its value, awaiting it if it is a promise."""
+        response = self.call("Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True)
+        if "exceptionDetails" in response:
+            raise RuntimeError(response["exceptionDetails"].get("exception", {}).get("description", script))
+        return response["result"].get("value")
 
     def wait(self, condition):
-        """Until the expression is true."""
+        """Polls until the JavaScript expression `condition` is true."""
         self.wait_for(lambda: self.run(condition), condition)
 
-    def wait_for(self, is_true, what):
-        deadline = time.monotonic() + SECONDS_MAX
-        while not is_true():
+    def wait_for(self, predicate, description):
+        deadline = time.monotonic() + TIMEOUT_S
+        while not predicate():
             if time.monotonic() > deadline:
-                raise RuntimeError(f"never came to be: {what}")
+                raise RuntimeError(f"timed out waiting for {description}")
             time.sleep(0.02)
 
     def press(self, *keys):
@@ -123,17 +123,17 @@ class Browser:
                 self.call("Input.dispatchKeyEvent", type=kind, key=key, code=key)
 
     def click(self, selector):
-        """At the middle of the element, as with a mouse: what covers it gets the click."""
+        """Sends a mouse click to the center of the element. If another element covers that point, it receives the click instead."""
         x, y = self.run(f"""(() => {{
-            const each = document.querySelector({json.dumps(selector)});
-            each.scrollIntoView({{block: 'center'}});
-            const {{x, y, width, height}} = each.getBoundingClientRect();
+            const element = document.querySelector({json.dumps(selector)});
+            element.scrollIntoView({{block: 'center'}});
+            const {{x, y, width, height}} = element.getBoundingClientRect();
             return [x + width / 2, y + height / 2]; }})()""")
         for kind in ("mousePressed", "mouseReleased"):
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
-    def look(self, width, height, is_dark=False):
-        """From now on, the page has this size, in pixels."""
+    def set_viewport(self, width, height, is_dark=False):
+        """Sets the viewport size, in pixels, and the preferred color scheme."""
         self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 600)
         self.call("Emulation.setEmulatedMedia",
                   features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}])
@@ -145,12 +145,12 @@ class Browser:
 
 
 class BrowserTest(unittest.TestCase):
-    """All tests of a class share a browser. A test fails if its page has written an error to the console."""
+    """Base class for tests that share one browser. A test fails if its page logs a console error."""
 
     @classmethod
     def setUpClass(cls):
         cls.browser = Browser()
-        cls.browser.look(1400, 900)
+        cls.browser.set_viewport(1400, 900)
 
     @classmethod
     def tearDownClass(cls):

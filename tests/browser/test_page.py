@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What people do with a report, in a real browser. usage: test_page.py SCN, in the source tree"""
+"""Tests the HTML report in a real browser. Usage: test_page.py SCN, from the source root."""
 import json
 import os
 import pathlib
@@ -10,32 +10,32 @@ import tempfile
 import unittest
 import xml.dom.minidom
 
-import pictures
+import diagrams
 from browser import BrowserTest
 
 SCN = os.path.abspath(sys.argv.pop(1))
-COPY = "scenarios/requeue/replica-requeues-after-origin-crash.scn"
+REQUEUE = "scenarios/requeue/replica-requeues-after-origin-crash.scn"
 PARTITION = "scenarios/acks/ack-propagates-after-partition.scn"
 JOB, OTHER_JOB = (f"D-dcb833cf-{body}-05a1" for body in ("8YL1NT17e9+wsA/09NqxscQI", "ofpdXUoi4mO+PumkpN1VFZdI"))
-HOSTILE = "<img src=x onerror=document.title='owned'></script><script>document.title='owned'</script><!--"
+XSS_PAYLOAD = "<img src=x onerror=document.title='owned'></script><script>document.title='owned'</script><!--"
 
 
 class PageTest(BrowserTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.folder = tempfile.TemporaryDirectory(prefix="page-")
+        cls.directory = tempfile.TemporaryDirectory(prefix="page-")
 
     @classmethod
     def tearDownClass(cls):
         super().tearDownClass()
-        cls.folder.cleanup()
+        cls.directory.cleanup()
 
     def path(self, name):
-        return os.path.join(self.folder.name, name)
+        return os.path.join(self.directory.name, name)
 
     def open_report(self, *scenarios):
-        """Runs the scenarios, and opens their report."""
+        """Runs the scenarios and opens the resulting report."""
         report = self.path("report.html")
         result = subprocess.run([SCN, "run", "--quiet", "--html", report, *scenarios], stdout=subprocess.DEVNULL)
         self.assertIn(result.returncode, (0, 1))
@@ -46,21 +46,21 @@ class PageTest(BrowserTest):
             file.write(text)
         self.open_report(self.path("test.scn"))
 
-    def choose(self, selector, value):
+    def set_value(self, selector, value):
         self.browser.run(f"(() => {{ const each = document.querySelector({json.dumps(selector)});"
                          f"each.value = {json.dumps(value)}; each.onchange ? each.onchange() : each.oninput(); }})()")
 
-    def select(self, ending):
-        """Chooses the event whose line ends so."""
+    def select(self, suffix):
+        """Selects the first event whose log line ends with `suffix`."""
         self.browser.run(f"page.view.chart.select(page.view.chart.panes[0],"
-                         f"page.view.log.events.find((event) => event.text.endsWith({json.dumps(ending)})))")
+                         f"page.view.log.events.find((event) => event.text.endsWith({json.dumps(suffix)})))")
 
-    def test_connections_that_follow_each_other_share_a_column(self):
+    def test_consecutive_connections_share_column(self):
         self.open_scenario("cluster 1\n" + "".join(f"A.{name}> PING\n  _\n" for name in ("1", "2", "3", "worker", "1")))
         names = self.browser.run("[...document.querySelectorAll('.client-name')].map((head) => head.textContent)")
         self.assertEqual(names, ["A.1", "A.2–3", "A.worker"])
 
-    def test_sides_of_a_partition_differ_in_color_and_are_separated(self):
+    def test_partition_sides_are_colored_and_separated(self):
         for step, sides, lines in (("partition A B | C D", "0011", 1), ("partition cut = A C | B | D for 1s", "0102", 3)):
             self.open_scenario(f"cluster 4\n{step}\nwait 2s\n")
             colors = self.browser.run("[...document.querySelectorAll('.chart .incident')]"
@@ -69,19 +69,19 @@ class PageTest(BrowserTest):
             self.assertEqual([colors.index(color) for color in colors], [sides.index(side) for side in sides])
             self.assertEqual(self.browser.run("document.querySelectorAll('.chart line.partition').length"), lines)
 
-    def test_notes_are_red_only_if_the_scenario_failed(self):
+    def test_notes_are_red_only_on_failure(self):
         for result in ("passed", "skipped", "failed"):
-            self.open_report(COPY)
+            self.open_report(REQUEUE)
             self.browser.run(f"page.showRun({{...page.view.run, result: '{result}', notes: 'a note'}})")
             color = self.browser.run("getComputedStyle(document.querySelector('.failure dl')).backgroundColor")
             red, green, _ = map(int, re.findall(r"\d+", color))
 
             self.assertEqual(red > green, result == "failed", result)
 
-    def test_a_suite_lists_failures_first(self):
+    def test_suite_lists_failures_first(self):
         with open(self.path("fails.scn"), "w", encoding="utf-8") as file:
             file.write("# It fails.\ncluster 1\nA> PING\n  +PANG\n")
-        self.open_report(COPY, self.path("fails.scn"))
+        self.open_report(REQUEUE, self.path("fails.scn"))
 
         self.assertIn("2 scenarios, 1 failed, 1 passed", self.text("#summary"))
         self.assertIn("It fails.", self.text(".list tbody tr"))
@@ -93,9 +93,9 @@ class PageTest(BrowserTest):
         self.assertIn("A> PING", self.text(".scenario .failed"))
         self.assertIn("Line 3 failed here", self.text(".mark"))
 
-    def test_a_job_that_survive_has_lost_is_no_success(self):
+    def test_survive_report_flags_lost_job(self):
         report = self.path("report.html")
-        subprocess.run([SCN, "survive", "--only", "crash-stop", "--output-dir", self.folder.name, "--html", report,
+        subprocess.run([SCN, "survive", "--only", "crash-stop", "--output-dir", self.directory.name, "--html", report,
                         "scenarios/guarantees/retry-0.scn"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.browser.open(report)
 
@@ -104,40 +104,40 @@ class PageTest(BrowserTest):
         self.assertIn("A job was lost: the only replica was on A, which crashed.", self.text(".list tbody"))
         self.assertIn("found", self.text(".list .result"))
         self.assertNotIn("passed", self.text("body"))
-        self.browser.look(390, 844)
+        self.browser.set_viewport(390, 844)
         self.assertLessEqual(self.browser.run("document.documentElement.scrollWidth"), 390)
         self.browser.click(".cell.failed")
         self.browser.wait("document.querySelector('.run h2')?.innerText.includes('a node crashes and stays down')")
-        self.browser.look(1400, 900)
+        self.browser.set_viewport(1400, 900)
 
-    def test_polls_without_a_job_are_one_row(self):
+    def test_empty_polls_collapse_into_one_row(self):
         self.open_scenario("cluster 1\nrepeat 9\nA.w> GETJOB NOHANG FROM mail\n  nil[]\nend\nA.w> ADDJOB mail hello 0\n  $job\n"
                            "A.w> GETJOB NOHANG FROM mail\n  _\n")
         rows = self.browser.run("[...document.querySelectorAll('.row .what')].map((row) => row.textContent)")
         self.assertEqual([row for row in rows if "GETJOB" in row], ["9 × A.w sent: GETJOB NOHANG FROM mail",
                                                                     "A.w sent: GETJOB NOHANG FROM mail"])
 
-    def test_the_same_cause_at_other_nodes_is_one_line(self):
+    def test_same_diagnosis_is_grouped_across_nodes(self):
         self.open_scenario("cluster 2 allow_unfinished=yes check_delivery=no\n" + "".join(
             f"{node}> ADDJOB {node} hello 0 RETRY 1 REPLICATE 1\n  _\n{node}.w> GETJOB FROM {node}\n  _\n"
             f"wait 2s\n{node}.w> GETJOB FROM {node}\n  _\n" for node in "AB"))
         self.assertEqual(self.browser.run("document.querySelectorAll('.why li').length"), 1)
         self.assertRegex(self.text(".why"), "^2 jobs were delivered twice, for example job 1: A.w .* job 1 job 2\nWhat to do$")
 
-    def test_the_line_that_failed_can_be_seen(self):
+    def test_failed_line_is_visible(self):
         self.open_scenario("cluster 1\n" + "A> PING\n  +PONG\n" * 100 + "A> PING\n  +PANG\n")
         self.assertTrue(self.browser.run("""(() => {
             const [line, lines] = ['.failed', 'pre'].map((each) => document.querySelector(`.scenario ${each}`).getBoundingClientRect());
             return lines.top <= line.top && line.bottom <= lines.bottom && lines.bottom <= window.innerHeight; })()"""))
 
-    def test_all_columns_can_be_seen(self):
+    def test_all_columns_are_visible(self):
         jobs = "".join(f"repeat 9 as i\n{node}> ADDJOB mail hello 5000 REPLICATE 3\n  _\nend\n{node}.other> PING\n  _\n" for node in "ABCDE")
         for scenario in ("cluster 9\nA> ADDJOB mail hello 0\n  _\nA.w> GETJOB FROM mail\n  _\n", "cluster 5 allow_unfinished=yes\n" + jobs):
             self.open_scenario(scenario)
             self.assertLessEqual(self.browser.run("page.view.chart.panes[0].diagram.width"),
                                  self.browser.run("document.querySelector('.chart').clientWidth - 360"))
 
-    def test_no_label_of_a_client_reaches_into_the_next_node(self):
+    def test_client_labels_do_not_overlap_next_node(self):
         self.open_scenario("cluster 9\n" + "".join(f"{node}.w> PING\n  _\n{node}.w> GETJOB NOHANG FROM mail\n  _\n" for node in "ABCDEFGHI"))
         overlaps = self.browser.run("""[...document.querySelectorAll('.label.client')].filter((label) => {
             const {x, width} = label.getBBox();
@@ -145,40 +145,40 @@ class PageTest(BrowserTest):
         }).map((label) => label.textContent)""")
         self.assertEqual(overlaps, [])
 
-    def test_a_number_of_two_digits_is_read_from_left_to_right(self):
+    def test_two_digit_job_number_is_horizontal(self):
         self.open_scenario("cluster 1\nrepeat 15 as i\nA> ADDJOB mail hello 0\n  $job\nend\nwait 1s\nA> PING\n  +PONG\n")
-        self.choose(".job", self.browser.run("page.view.log.jobs[14].id"))
+        self.set_value(".job", self.browser.run("page.view.log.jobs[14].id"))
         [text, width, height] = self.browser.run("(({textContent, getBBox}, box) => [textContent, box.width, box.height])("
                                                  "document.querySelector('text.number'), document.querySelector('text.number').getBBox())")
         self.assertEqual(text, "15")
         self.assertLess(height, 1.5 * width)
 
-    def test_a_failure_without_an_expected_reply_says_why(self):
+    def test_failure_without_expected_reply_shows_reason(self):
         with open(self.path("leaves.scn"), "w", encoding="utf-8") as file:
             file.write("# It leaves a client behind.\ncluster 1\nA.w> GETJOB FROM q\n  blocked\n")
-        self.open_report(self.path("leaves.scn"), COPY)
+        self.open_report(self.path("leaves.scn"), REQUEUE)
 
         self.assertIn("line 3: ", self.text(".list .reason"))
         self.assertNotIn("undefined", self.text(".list .reason"))
 
-    def test_a_job_is_followed_through_a_requeue(self):
-        self.open_report(COPY)
+    def test_follow_button_tracks_requeued_job(self):
+        self.open_report(REQUEUE)
         self.select("queued by RETRY")
         count = "page.view.chart.panes[0].placement.rows.length"
-        everything = self.browser.run(count)
+        total = self.browser.run(count)
 
         self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 10 s")
         self.browser.run("[...document.querySelectorAll('.details button')].find((each) => each.textContent.startsWith('Follow')).click()")
-        self.assertLess(self.browser.run(count), everything)
+        self.assertLess(self.browser.run(count), total)
         self.assertIn("B dequeued job 1 for B.worker.", self.text(".history"))
 
     def show_log(self, *lines, **run):
-        """Shows a run with these events, a second each."""
+        """Displays a run that consists of the given log lines, one second apart."""
         log = "".join(f"{1700000000 + i}.000000 {line}\n" for i, line in enumerate(lines))
-        self.open_report(COPY)
+        self.open_report(REQUEUE)
         self.browser.run(f"page.showRun({json.dumps({'log': log, **run})})")
 
-    def test_the_cause_of_a_second_delivery_comes_first(self):
+    def test_duplicate_diagnosis_is_listed_first(self):
         self.show_log("cluster 2", f"A job {JOB} queued by A.1 ADDJOB", f"B job {OTHER_JOB} queued by B.1 ADDJOB",
                       f"why duplicate {OTHER_JOB}: B.w had {OTHER_JOB}, but DELJOB was lost", f"why lost {JOB}: its only copy was on A",
                       "why events 1700000000.000000 advice=replicas-lost", result="failed", line=1)
@@ -186,33 +186,33 @@ class PageTest(BrowserTest):
         self.assertEqual(self.text(".why").splitlines(), ["Job 2 was delivered twice: B.w had job 2, but DELJOB was lost.",
                                                           "Job 1 was lost: its only copy was on A.", "What to do"])
         self.assertNotIn("why", self.text(".rows"))
-        self.assertEqual(self.browser.run("page.view.chart.followed.name"), "job 2")  # a failed run opens there
+        self.assertEqual(self.browser.run("page.view.chart.followed.name"), "job 2")  # the report initially follows the job in the first diagnosis
         self.browser.run("document.querySelector('.why li:last-child a').click()")
         self.assertIn("History of job 1", self.text(".details"))
 
     def rows(self):
         return self.text(".rows").splitlines()
 
-    def test_a_click_on_a_cause_leads_to_the_event_that_decided(self):
+    def test_clicking_diagnosis_selects_decisive_event(self):
         self.open_scenario("cluster 9 allow_unfinished=yes check_delivery=no\nA> ADDJOB mail hello 5000 REPLICATE 5 RETRY 5\n  $job\nI.w> GETJOB FROM mail\n  _\n"
                            "partition A B C D | E F G H I\nI.w> FASTACK $job\n  1\nwait 8s\nA.v> GETJOB FROM mail\n  _\n")
         decisive = "DELJOB for job 1 from I to C was held (partition A B C D | E F G H I)."
-        self.assertEqual(self.text(".row.decisive .what"), decisive)  # the page opens there
+        self.assertEqual(self.text(".row.decisive .what"), decisive)  # the report initially highlights the decisive event
         self.assertEqual(self.browser.run("[...document.querySelectorAll('.heads .node-name')].map((head) => head.textContent)"), ["A", "C", "I"])
         self.assertRegex(self.text(".rows"), "C queued job 1 .*RETRY 5 s")
-        few = len(self.rows())
+        folded_count = len(self.rows())
 
         self.browser.click(".row.fold button")
-        self.assertGreater(len(self.rows()), few)
+        self.assertGreater(len(self.rows()), folded_count)
         self.browser.click(".note a:last-child")
         self.assertIn("G received NEEDJOBS from I.", self.rows())
         self.assertFalse(self.browser.run("document.querySelector('.decisive, .fold, .why .shown') !== null"))
         self.browser.click(".why li > a")
-        self.assertEqual(len(self.rows()), few)
+        self.assertEqual(len(self.rows()), folded_count)
         self.assertEqual(self.text(".details h3"), decisive)
         self.assertTrue(self.browser.run("page.view.chart.isVisible(page.view.chart.panes[0], page.view.chart.selected)"))
 
-    def test_a_log_that_was_cut_names_no_other_event(self):
+    def test_event_references_stay_correct_after_truncation(self):
         self.show_log("why events 1700000000.000000+1", f"A job {JOB} queued by A.1 ADDJOB", f"why lost {JOB}: its only copy was on A",
                       result="failed", line=1)
         self.assertIn("Job 1 was lost", self.text(".why"))
@@ -222,15 +222,15 @@ class PageTest(BrowserTest):
         self.assertEqual(self.browser.run("""['', '+1', '+2'].map((nth) =>
             findEvent(page.view.log, `1700000000.000000${nth}`)?.node.name ?? 'gone')"""), ["gone", "B", "C"])
 
-    def test_keys_step_through_the_events_of_a_cause(self):
+    def test_arrow_keys_step_through_diagnosis_events(self):
         self.open_report("scenarios/why/a-fastack-that-is-not-told.scn")
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("ArrowDown")
-        self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 5 s")  # not what is folded before it
+        self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 5 s")  # folded events are skipped
         self.browser.press("Escape")
         self.assertIn("with 2 nodes", self.text(".rows"))
 
-    def test_a_producer_that_adds_a_job_twice_is_shown(self):
+    def test_duplicate_addjob_is_diagnosed(self):
         self.open_scenario("cluster 1 allow_unfinished=yes\nfault A.shop on ADDJOB : execute-then close\nA.shop> ADDJOB mail hello 5000\n  closed\n"
                            "A.shop> ADDJOB mail hello 5000\n  _\n")
         self.browser.click(".why li > a")
@@ -238,8 +238,8 @@ class PageTest(BrowserTest):
         self.assertIn("ADDJOB from A.shop triggered", self.text(".row.decisive"))
         self.assertIn("A.shop received: job 2", self.rows())
 
-    def test_what_a_cause_speaks_of_is_shown(self):
-        """Each node and client that the sentence names outside of brackets."""
+    def test_diagram_shows_all_diagnosis_participants(self):
+        """The diagram must show every node and client that a diagnosis mentions outside parentheses or quotes."""
         self.open_report("scenarios/why")
         missing = self.browser.run(r"""page.runs.flatMap((run) => {
             const log = parseLog(run);
@@ -251,40 +251,40 @@ class PageTest(BrowserTest):
             }); })""")
         self.assertEqual(missing, [])
 
-    def test_notes_about_clients_come_before_the_causes(self):
+    def test_client_notes_precede_job_diagnoses(self):
         self.show_log("cluster 1", f"A job {JOB} queued by A.1 ADDJOB", f"why note A.shop: A's reply with {JOB} did not reach A.shop",
                       f"why lost {JOB}: its only copy was on A", result="failed", line=1)
 
         self.assertEqual(self.text(".why").splitlines()[:2], ["A.shop: A's reply with job 1 did not reach A.shop.", "Job 1 was lost: its only copy was on A."])
 
-    def test_a_failed_run_opens_at_the_job_that_the_test_got(self):
+    def test_failed_run_follows_unexpected_job(self):
         self.show_log("cluster 1", f"why duplicate {JOB}: A.w gave it back by NACK", f"why duplicate {OTHER_JOB}: A.w gave it back by NACK",
                       result="failed", line=1, expected="nil[]", got=f'[["mail", "{OTHER_JOB}", "hello"]]')
 
         self.assertEqual(self.browser.run("page.view.chart.followed.id"), OTHER_JOB)
 
-    def test_jobs_with_the_same_cause_are_told_together(self):
+    def test_jobs_with_same_diagnosis_are_grouped(self):
         self.show_log("cluster 1", f"why lost {JOB}: its only copy was on A", "why events 1700000000.000000 advice=replicas-lost",
                       f"why lost {OTHER_JOB}: its only copy was on A")
 
         self.assertEqual(self.text(".why"), "2 jobs were lost: its only copy was on A. job 1 job 2\nWhat to do")
 
-    def test_each_cause_has_its_advice(self):
-        self.open_report(COPY)
+    def test_every_topic_has_advice(self):
+        self.open_report(REQUEUE)
         topics = re.findall(r"^<!-- advice: (\S+) -->$", pathlib.Path("docs/troubleshooting.md").read_text(encoding="utf-8"), re.M)
 
         self.assertEqual(self.browser.run(f"{json.dumps(topics)}.map((topic) => adviceFor(topic).length)"), [topics.count(topic) for topic in topics])
         self.assertIn("longer RETRY", self.browser.run("adviceFor('slow-worker')")[0])
 
-    def test_a_filter_leaves_no_arrows_of_other_jobs(self):
+    def test_job_filter_hides_unrelated_arrows(self):
         self.open_scenario("cluster 2\n" + "A> ADDJOB q body 5000 REPLICATE 2\n  _\nwait 1s\n" * 3)
-        self.choose(".job", self.browser.run("page.view.log.jobs[1].id"))
+        self.set_value(".job", self.browser.run("page.view.log.jobs[1].id"))
 
         jobs = self.browser.run("[...document.querySelectorAll('path.message')].flatMap((path) =>"
                                 "page.view.log.events[path.dataset.event].jobs.map((job) => job.name))")
         self.assertEqual(set(jobs), {"job 2"})
 
-    def test_a_lost_message_ends_before_the_node_that_it_was_for(self):
+    def test_lost_message_arrow_stops_before_target(self):
         self.open_scenario("cluster 3\nlink A->C loss=100% only=REPLJOB\nA> ADDJOB q body 500 REPLICATE 3\n  _\n")
         [end, middle, target] = self.browser.run(
             "[(({x, width}) => x + width / 2)(document.querySelector('path.cross').getBBox()),"
@@ -293,46 +293,46 @@ class PageTest(BrowserTest):
         self.assertLess(middle + 20, end)
         self.assertLess(end, target)
 
-    def test_messages_that_are_held_back_do_not_cross_the_diagram(self):
+    def test_held_messages_are_drawn_as_stubs(self):
         self.open_scenario("cluster 3\nhold A->C only=REPLJOB for 50ms\nA> ADDJOB q body 9000 REPLICATE 3\n  _\n")
         [nearest, *widths] = self.browser.run(
             "[page.view.chart.panes[0].diagram.columns.get(page.view.log.node('B')).x - page.view.chart.panes[0].diagram.columns.get("
             "page.view.log.node('A')).x, ...[...document.querySelectorAll('path.message.held')].map((path) => path.getBBox().width)]")
 
-        self.assertEqual(len(widths), 2)  # where it is sent, and where it arrives
+        self.assertEqual(len(widths), 2)  # one stub at the sender and one at the receiver
         self.assertLess(max(widths), nearest)
 
-    def test_a_message_that_is_never_released_has_a_line(self):
+    def test_unreleased_message_is_drawn(self):
         self.open_scenario("cluster 2\nhold A->B only=REPLJOB\nA> ADDJOB q body 100 REPLICATE 2\n  _\n")
 
         self.assertGreater(self.browser.run("document.querySelectorAll('path.message.held').length"), 0)
 
-    def test_bars_without_room_are_told(self):
+    def test_job_bar_overflow_is_reported(self):
         self.open_scenario("cluster 1\nrepeat 20 as i\nA> ADDJOB q body 0\n  _\nend\n")
 
         self.assertIn("13 job bars", self.text(".note"))
         self.assertEqual(self.browser.run("document.querySelectorAll('rect.overflow').length"), 1)
         self.assertEqual(self.browser.run("document.querySelector('text.number').textContent"), "1")
 
-    def test_a_body_keeps_its_quotes(self):
+    def test_job_body_preserves_quotes(self):
         self.open_scenario("""cluster 1\nA> ADDJOB q '{"to": "Ada"}' 0\n  _\nA> ADDJOB q '{"to":"Bo"}' 0\n  _\n""")
 
         self.assertIn(r'''A.1 sent: ADDJOB q "{\"to\": \"Ada\"}" 0''', self.text(".rows"))
         self.assertIn(r'''A.1 sent: ADDJOB q "{\"to\":\"Bo\"}" 0''', self.text(".rows"))
 
-    def test_a_message_that_is_lost_again_and_again_is_one_row(self):
+    def test_repeated_losses_collapse_into_one_row(self):
         self.open_scenario("cluster 2\nlink A->B loss=100%\nA> ADDJOB q body 1000 REPLICATE 2\n  _\n")
 
         self.assertIn("11 × A sent REPLJOB to B", self.text(".rows"))
         self.assertRegex(self.text(".rows"), "11 × REPLJOB .* lost .*link A->B loss=100%")
 
-    def test_the_node_filter_takes_columns_away(self):
+    def test_node_filter_hides_other_columns(self):
         self.open_scenario("cluster 3\nA> PING\n  _\nB> PING\n  _\n")
-        self.choose(".node", "B")
+        self.set_value(".node", "B")
 
         self.assertEqual(self.browser.run("[...document.querySelectorAll('.heads span')].map((each) => each.textContent)"), ["B", "B.1"])
 
-    def test_variables_and_ids_are_links_that_follow_their_job(self):
+    def test_variables_and_ids_link_to_jobs(self):
         self.open_scenario("cluster 1\nA> ADDJOB q one 0\n  $one\nA> ADDJOB q two 0\n  $two\nA> GETJOB FROM q\n  [[\"q\", $two, _]]\n")
 
         self.assertIn("$two job 2", self.text(".scenario"))
@@ -340,7 +340,7 @@ class PageTest(BrowserTest):
         self.browser.run("document.querySelector('.scenario a').click()")
         self.assertIn("History of job 1", self.text(".details"))
 
-    def test_a_failed_report_keeps_its_place(self):
+    def test_key_press_preserves_scroll_position(self):
         self.open_scenario("cluster 1\nrepeat 100 as i\nA> PING\n  _\nend\nA> PING\n  +PANG\n")
         before = self.browser.run("page.view.chart.root.scrollTop")
         self.browser.run("document.querySelector('.chart').focus()")
@@ -349,8 +349,8 @@ class PageTest(BrowserTest):
         self.assertGreater(before, 1000)
         self.assertEqual(self.browser.run("page.view.chart.root.scrollTop"), before)
 
-    def test_keys_go_to_losses_crashes_and_deliveries(self):
-        self.open_report(COPY)
+    def test_keys_jump_to_notable_events(self):
+        self.open_report(REQUEUE)
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("n")
         self.assertIn("A went down", self.text(".details h3"))
@@ -358,44 +358,44 @@ class PageTest(BrowserTest):
         self.assertIn("B.worker received: ", self.text(".details h3"))
         self.assertEqual(self.browser.run("document.querySelectorAll('.strip path.down').length"), 1)
 
-    def test_the_address_leads_to_the_event(self):
-        self.open_report(PARTITION, COPY)
+    def test_url_restores_selected_event(self):
+        self.open_report(PARTITION, REQUEUE)
         self.browser.run("location.hash = '#2'")
         self.browser.wait("page.view !== undefined")
         self.select("queued by RETRY")
         address = self.browser.run("location.href")
         self.browser.run("location.hash = '#1'")
         self.browser.wait("page.view.run === page.runs[0]")
-        self.browser.open_address(f"{address.replace('#', '?#')}")
+        self.browser.open_url(f"{address.replace('#', '?#')}")
 
         self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 10 s")
 
-    def test_bars_and_their_numbers_stand_out(self):
-        """By the formula of the W3C: at least 3 : 1 for bars and 4.5 : 1 for text, which has the colour of the paper."""
+    def test_job_bars_have_sufficient_contrast(self):
+        """The W3C requires a contrast ratio of 3:1 for graphics and 4.5:1 for text. Bar labels use the page background color."""
         for is_dark in (False, True):
-            self.browser.look(1400, 900, is_dark)
+            self.browser.set_viewport(1400, 900, is_dark)
             contrasts = self.browser.run("""(() => {
-                const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
-                const light = (name) => [1, 3, 5].map((at) => parseInt(colour(name).slice(at, at + 2), 16) / 255)
+                const color = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim();
+                const luminance = (name) => [1, 3, 5].map((at) => parseInt(color(name).slice(at, at + 2), 16) / 255)
                     .map((each) => each <= 0.04045 ? each / 12.92 : ((each + 0.055) / 1.055) ** 2.4)
                     .reduce((sum, each, i) => sum + each * [0.2126, 0.7152, 0.0722][i], 0.05);
-                return ['--waits', '--held', '--queued', '--acked'].map((name) => light(name) / light('--paper'));
+                return ['--waits', '--held', '--queued', '--acked'].map((name) => luminance(name) / luminance('--paper'));
             })()""")
             self.assertGreaterEqual(min(max(each, 1 / each) for each in contrasts), 4.5)
-        self.browser.look(1400, 900)
+        self.browser.set_viewport(1400, 900)
 
-    def test_sentences_can_be_seen_beside_a_wide_diagram(self):
-        self.browser.look(1280, 800)
+    def test_descriptions_are_visible_beside_wide_diagram(self):
+        self.browser.set_viewport(1280, 800)
         self.open_scenario("cluster 7\n" + "".join(f"{node}.w> PING\n  _\n" for node in "ABCDEFG"))
         [left, right, edge] = self.browser.run("(() => { const what = document.querySelector('.row .what').getBoundingClientRect();"
                                                "return [what.left, what.right, document.querySelector('.chart').getBoundingClientRect().right]; })()")
-        self.browser.look(1400, 900)
+        self.browser.set_viewport(1400, 900)
 
         self.assertLessEqual(right, edge)
         self.assertGreater(right - left, 340)
 
     def test_keys_step_through_events(self):
-        self.open_report(COPY)
+        self.open_report(REQUEUE)
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("Home", "ArrowDown")
         self.assertIn("A.1 sent: ADDJOB q body", self.text(".details h3"))
@@ -405,41 +405,41 @@ class PageTest(BrowserTest):
         self.assertIn("A started replicating", self.text(".details h3"))
         self.assertIn("job 1 replicating", self.text(".state"))
 
-    def test_the_state_panel_tells_of_that_instant(self):
-        self.open_report(COPY)
+    def test_state_panel_reflects_selected_event(self):
+        self.open_report(REQUEUE)
         self.select("A down")
 
         self.assertIn("down", self.text(".state dd"))
         self.assertIn("job 1 active", self.text(".state"))
 
-    def test_filters_and_search_leave_fewer_events(self):
+    def test_filters_and_search_hide_events(self):
         self.open_report(PARTITION)
         count = "page.view.chart.panes[0].placement.rows.length"
-        everything = self.browser.run(count)
-        self.choose(".picture .find", "SETACK")
-        self.assertLess(self.browser.run(count), everything)
-        self.choose(".picture .find", "")
-        self.choose(".node", "B")
-        self.assertLess(self.browser.run(count), everything)
-        self.choose(".node", "")
-        self.assertEqual(self.browser.run(count), everything)
+        total = self.browser.run(count)
+        self.set_value(".picture .find", "SETACK")
+        self.assertLess(self.browser.run(count), total)
+        self.set_value(".picture .find", "")
+        self.set_value(".node", "B")
+        self.assertLess(self.browser.run(count), total)
+        self.set_value(".node", "")
+        self.assertEqual(self.browser.run(count), total)
 
-    def test_two_runs_show_where_they_differ(self):
-        self.open_report(PARTITION, COPY)
+    def test_comparison_marks_divergence(self):
+        self.open_report(PARTITION, REQUEUE)
         self.browser.run("location.hash = '#1'")
         self.browser.wait("document.querySelector('.compare') !== null")
-        self.choose(".compare", "0")
+        self.set_value(".compare", "0")
 
         self.assertEqual(self.browser.run("document.querySelectorAll('.pane').length"), 2)
         self.assertIn("after 13 events", self.text(".note"))
         tops = self.browser.run("[...document.querySelectorAll('.mark')].map((mark) => mark.style.top)")
         self.assertEqual(tops[0], tops[1])
 
-    def test_the_diagram_is_saved_as_svg(self):
-        self.open_report(COPY)
-        self.browser.call("Page.setDownloadBehavior", behavior="allow", downloadPath=self.folder.name)
+    def test_diagram_exports_as_svg(self):
+        self.open_report(REQUEUE)
+        self.browser.call("Page.setDownloadBehavior", behavior="allow", downloadPath=self.directory.name)
         self.browser.run("document.querySelector('.save').click()")
-        saved = self.path(os.path.basename(COPY).replace(".scn", ".svg"))
+        saved = self.path(os.path.basename(REQUEUE).replace(".scn", ".svg"))
         self.browser.wait_for(lambda: os.path.exists(saved), saved)
         with open(saved, encoding="utf-8") as file:
             text = file.read()
@@ -448,32 +448,32 @@ class PageTest(BrowserTest):
         self.assertNotIn("var(--", text)
         self.assertEqual(xml.dom.minidom.parseString(text).documentElement.tagName, "svg")
 
-    def test_a_saved_comparison_has_both_runs(self):
-        self.open_report(COPY, PARTITION)
+    def test_exported_comparison_includes_both_runs(self):
+        self.open_report(REQUEUE, PARTITION)
         self.browser.run("location.hash = '#1'")
         self.browser.wait("document.querySelector('.compare') !== null")
-        self.choose(".compare", "0")
+        self.set_value(".compare", "0")
         text = self.browser.run("page.view.chart.toSvg()")
 
         self.assertEqual(text.count("with 2 nodes"), 2)
         self.assertEqual(text.count("diverge here"), 2)
 
-    def test_the_pictures_in_the_documentation_are_of_today(self):
-        names = pictures.find_names()
-        self.assertEqual(sorted(path.stem for path in pictures.DIR.glob("*.svg")), names)
+    def test_documentation_diagrams_are_up_to_date(self):
+        names = diagrams.find_names()
+        self.assertEqual(sorted(path.stem for path in diagrams.IMAGE_DIR.glob("*.svg")), names)
         for name in names:
-            is_same = (pictures.DIR / f"{name}.svg").read_text(encoding="utf-8") == pictures.draw(self.browser, SCN, name)
-            self.assertTrue(is_same, f"docs/images/{name}.svg is not what the page draws now: run `make diagrams`")
+            is_same = (diagrams.IMAGE_DIR / f"{name}.svg").read_text(encoding="utf-8") == diagrams.render_svg(self.browser, SCN, name)
+            self.assertTrue(is_same, f"docs/images/{name}.svg is out of date; run `make diagrams`")
 
-    def test_a_connection_that_closes_without_an_answer_is_shown(self):
+    def test_disconnect_before_reply_is_shown(self):
         self.open_scenario("cluster 1\nfault A on PING : close\nA> PING\n  closed\nA> PING\nA close\nwait 1s\n")
 
         self.assertRegex(self.text(".rows"), "A.1 was disconnected .*reply")
         self.assertNotIn("A.2 was disconnected", self.text(".rows"))
 
-    def test_nothing_in_a_run_becomes_markup(self):
-        body = HOSTILE.replace("'", "")
-        self.open_scenario(f'# {HOSTILE}\ncluster 1\nA> ADDJOB "{body}" "{body}" 0\nA.{"w"}> CLIENT SETNAME <b>x</b>\nA> PING\n  "{body}"\n')
+    def test_run_data_is_html_escaped(self):
+        body = XSS_PAYLOAD.replace("'", "")
+        self.open_scenario(f'# {XSS_PAYLOAD}\ncluster 1\nA> ADDJOB "{body}" "{body}" 0\nA.{"w"}> CLIENT SETNAME <b>x</b>\nA> PING\n  "{body}"\n')
         for line in ("ADDJOB", "SETNAME", "made"):
             self.browser.run(f"(() => {{ const event = page.view.log.events.find((each) => each.text.includes('{line}'));"
                              "page.view.chart.select(page.view.chart.panes[0], event); })()")
@@ -482,12 +482,12 @@ class PageTest(BrowserTest):
         self.assertEqual(self.browser.run("document.querySelectorAll('main img, main script, main b').length"), 0)
         self.assertIn("<img", self.text("h2"))
 
-    def test_a_log_of_100000_events_is_drawn_in_part(self):
+    def test_large_log_is_rendered_partially(self):
         with open(self.path("long.log"), "w", encoding="utf-8") as file:
             file.write("1700000000.000000 cluster 2\n")
             for i in range(1, 50001):
                 file.write(f'{1700000000 + i}.000000 A->B NEEDJOBS "{i}" #{i}\n{1700000000 + i}.001000 A=>B NEEDJOBS "{i}" #{i}\n')
-        self.open_report(COPY)
+        self.open_report(REQUEUE)
         with open(self.path("long.log"), encoding="utf-8") as file:
             self.browser.run(f"page.openFile(new File([{json.dumps(file.read())}], 'long.log'))")
 
@@ -497,8 +497,8 @@ class PageTest(BrowserTest):
         self.assertLess(self.browser.run("document.querySelectorAll('*').length"), 3000)
         self.assertIn("2000 rows", self.text(".note"))
 
-    def test_lines_may_be_added_while_a_cluster_goes_on(self):
-        self.open_report(COPY)
+    def test_appended_lines_are_displayed(self):
+        self.open_report(REQUEUE)
         self.browser.run("page.showRun({log: ''})")
         self.browser.run(r"page.append('1700000000.000000 cluster 2\n1700000001.0000')")
         self.browser.run(r"page.append('00 A down\n')")
@@ -507,8 +507,8 @@ class PageTest(BrowserTest):
         self.assertEqual(self.browser.run("page.view.log.events.length"), 2)
         self.assertIn("A went down", self.text(".rows"))
 
-    def test_lines_that_come_together_are_laid_out_together(self):
-        self.open_report(COPY)
+    def test_appended_lines_are_batched(self):
+        self.open_report(REQUEUE)
         self.browser.run("page.showRun({log: ''})")
         self.browser.run("""(() => {
             const view = page.view, refresh = view.refresh;
@@ -522,25 +522,25 @@ class PageTest(BrowserTest):
 
         self.assertEqual(self.browser.run("refreshes"), 1)
 
-    def test_nodes_of_other_processes_have_columns_too(self):
-        self.open_report(COPY)
+    def test_remote_nodes_have_columns(self):
+        self.open_report(REQUEUE)
         self.browser.run(r"page.openFile(new File([`1700000000.000000 A->127.0.0.1:7712 GOTACK D-1 #1\n`"
                          r" + `1700000000.001000 A=>127.0.0.1:7712 GOTACK D-1 #1\n`"
                          r" + `1700000000.002000 127.0.0.1:7713->A GOTACK D-1 #2\n`], 'bus.log'))")
         self.assertEqual(self.browser.run("page.view.log.nodes.map((node) => node.name)"), ["A", "127.0.0.1:7712", "127.0.0.1:7713"])
-        places = self.browser.run("[...document.querySelectorAll('.heads span')].map((each) => each.getBoundingClientRect().toJSON())")
-        for place, following in zip(places, places[1:]):
-            self.assertLess(place["right"], following["left"])
+        boxes = self.browser.run("[...document.querySelectorAll('.heads span')].map((each) => each.getBoundingClientRect().toJSON())")
+        for box, following in zip(boxes, boxes[1:]):
+            self.assertLess(box["right"], following["left"])
 
-    def test_bad_logs_are_told_plainly(self):
-        self.open_report(COPY)
+    def test_invalid_logs_are_reported(self):
+        self.open_report(REQUEUE)
         self.browser.run("page.openFile(new File([''], 'empty.log'))")
         self.assertIn("empty.log is empty.", self.text("#summary"))
         self.browser.run(r"page.openFile(new File(['1700000000.000000 A down\n17000'], 'cut.log'))")
         self.assertIn("1 line could not", self.text(".note"))
 
-    def test_a_report_that_is_cut_off_shows_what_it_has(self):
-        self.open_report(COPY, PARTITION)
+    def test_truncated_report_shows_warning(self):
+        self.open_report(REQUEUE, PARTITION)
         with open(self.path("report.html"), "rb") as file:
             content = file.read()
         with open(self.path("cut.html"), "wb") as file:
@@ -549,15 +549,15 @@ class PageTest(BrowserTest):
 
         self.assertIn("truncated", self.text("#summary"))
 
-    def test_nothing_is_wider_than_the_screen(self):
-        self.open_report(COPY, PARTITION)
+    def test_layout_fits_viewport_width(self):
+        self.open_report(REQUEUE, PARTITION)
         for width, is_dark in ((1400, False), (400, True)):
-            self.browser.look(width, 800, is_dark)
+            self.browser.set_viewport(width, 800, is_dark)
             for address in ("", "#1"):
                 self.browser.run(f"location.hash = '{address}'")
                 self.browser.wait(f"document.querySelector('{'.run' if address else '.suite'}') !== null")
                 self.assertLessEqual(self.browser.run("document.documentElement.scrollWidth"), width)
-        self.browser.look(1400, 900)
+        self.browser.set_viewport(1400, 900)
 
 
 if __name__ == "__main__":

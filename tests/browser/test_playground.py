@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What people do in the playground, in a real browser. usage: test_playground.py PAGE, which `make playground` builds"""
+"""Tests the playground in a real browser. Usage: test_playground.py PAGE, where PAGE is the output of `make playground`."""
 import json
 import os
 import re
@@ -11,37 +11,37 @@ from browser import BrowserTest
 
 PAGE = os.path.abspath(sys.argv.pop(1))
 SIZE_MAX = 2 * 1000 * 1000
-ENDLESS = "cluster 1\nproduce q every=1ms\nwait 3000d\n"
+LONG_SCENARIO = "cluster 1\nproduce q every=1ms\nwait 3000d\n"
 
 
 class PlaygroundTest(BrowserTest):
     def setUp(self):
         self.open(PAGE)
 
-    def open(self, path, address=""):
-        self.browser.open("/dev/null")  # a new address alone would not load the page again
-        self.browser.call("Page.navigate", url=f"file://{path}{address}")
+    def open(self, path, fragment=""):
+        self.browser.open("/dev/null")  # changing only the URL fragment would not reload the page
+        self.browser.call("Page.navigate", url=f"file://{path}{fragment}")
         self.browser.wait("typeof playground === 'object' && document.readyState === 'complete' && page.view !== undefined")
 
     def click(self, selector):
         self.browser.run(f"document.querySelector({json.dumps(selector)}).click()")
 
-    def write(self, text):
-        """Types it in place of what the editor has."""
+    def type_scenario(self, text):
+        """Replaces the contents of the editor by typing `text`."""
         self.browser.run("playground.text.focus(); playground.text.select()")
         self.browser.call("Input.insertText", text=text)
 
     def run_scenario(self, text):
-        self.write(text)
+        self.type_scenario(text)
         self.click(".start")
         self.browser.wait("playground.worker === undefined")
 
-    def test_it_opens_with_an_example_that_has_run(self):
+    def test_opens_with_example_results(self):
         self.assertIn("passed", self.text(".story .result"))
         self.assertIn("REPLJOB", self.text(".rows"))
         self.assertLess(os.path.getsize(PAGE), SIZE_MAX)
 
-    def test_every_lesson_does_what_it_says(self):
+    def test_lessons_match_their_descriptions(self):
         checks = [self.check_replication, self.check_requeue, self.check_federation, self.check_partition,
                   self.check_leaving, self.check_lost_ack]
         self.assertEqual(self.browser.run("TOUR.length"), len(checks))
@@ -104,28 +104,28 @@ class PlaygroundTest(BrowserTest):
         self.assertAlmostEqual(second - first, 1000, delta=10)
 
     def test_failed_line_is_scrolled_into_view(self):
-        self.run_scenario("cluster 1\nA> PING\n  +PANG\n" + "A> PING\n  +PONG\n" * 50)  # the cursor is at the end
+        self.run_scenario("cluster 1\nA> PING\n  +PANG\n" + "A> PING\n  +PONG\n" * 50)  # typing leaves the cursor on the last line
 
         line, editor = (self.browser.run(f"document.querySelector('{each}').getBoundingClientRect().toJSON()")
                         for each in (".editor .failed", ".editor"))
         self.assertGreaterEqual(line["top"], editor["top"])
         self.assertLessEqual(line["bottom"], editor["bottom"])
 
-    def test_ctrl_enter_runs_what_was_written(self):
-        self.write("# Mine.\ncluster 1\nA> PING\n  +PONG\n")
+    def test_ctrl_enter_runs_scenario(self):
+        self.type_scenario("# Mine.\ncluster 1\nA> PING\n  +PONG\n")
         self.browser.run("playground.text.dispatchEvent(new KeyboardEvent('keydown', {key: 'Enter', ctrlKey: true}))")
         self.browser.wait("playground.worker === undefined")
 
         self.assertEqual(self.text(".story h2").split(), ["✓", "passed", "Mine."])
 
-    def test_a_line_that_fails_is_marked(self):
+    def test_failed_line_is_highlighted(self):
         self.run_scenario("cluster 1\nA> PING\n  +PANG\n")
 
         self.assertIn("A> PING", self.text(".editor .failed"))
         self.assertIn("PONG", self.text(".failure"))
-        self.assertIn("scenarios/scenario.scn", self.text(".failure"))  # not the example that was there
+        self.assertIn("scenarios/scenario.scn", self.text(".failure"))  # the name of the previously loaded example must not be reused
 
-    def test_an_error_is_marked_at_its_line_and_column(self):
+    def test_syntax_error_shows_line_and_column(self):
         self.run_scenario("cluster 1\nA> PING\n  PANG\n")
 
         self.assertIn("line 3, column 3", self.text(".errors"))
@@ -133,48 +133,48 @@ class PlaygroundTest(BrowserTest):
         self.click(".errors button")
         self.assertEqual(self.browser.run("playground.text.selectionStart"), len("cluster 1\nA> PING\n  "))
 
-    def test_a_scenario_without_an_end_is_stopped(self):
-        self.write(ENDLESS)
+    def test_stop_button_cancels_long_scenario(self):
+        self.type_scenario(LONG_SCENARIO)
         self.click(".start")
         self.assertIn("Running", self.text(".status"))
         self.click(".stop")
 
         self.assertIn("Stopped", self.text(".status"))
 
-    def test_a_link_holds_the_scenario(self):
+    def test_shared_link_restores_scenario(self):
         text = "# Ünïcode <b>.\ncluster 1\nA> PING\n  +PONG\n"
-        self.write(text)
+        self.type_scenario(text)
         self.browser.run("playground.share()")
         self.open(PAGE, self.browser.run("location.hash"))
 
         self.assertEqual(self.browser.run("playground.text.value"), text)
         self.assertIn("Ünïcode <b>.", self.text(".story h2"))
 
-    def test_a_damaged_link_is_told_plainly(self):
+    def test_invalid_link_is_reported(self):
         self.browser.run("location.hash = 'scenario=!'")
         self.browser.wait("playground.find('.status').textContent.includes('Invalid link')")
 
-    def test_a_saved_page_opens_with_its_result(self):
+    def test_saved_page_restores_result(self):
         self.run_scenario("# </script><b>Saved</b>\ncluster 1\nA> PING\n  +PANG\n")
-        with tempfile.TemporaryDirectory() as folder:
-            with open(f"{folder}/saved.html", "w", encoding="utf-8") as file:
+        with tempfile.TemporaryDirectory() as directory:
+            with open(f"{directory}/saved.html", "w", encoding="utf-8") as file:
                 file.write(self.browser.run("playground.buildPage()"))
-            self.open(f"{folder}/saved.html")
+            self.open(f"{directory}/saved.html")
 
             self.assertIn("failed", self.text(".story .result"))
             self.assertIn("</script><b>Saved</b>", self.text(".story h2"))
             self.run_scenario("cluster 1\nA> PING\n  +PONG\n")
             self.assertIn("passed", self.text(".story .result"))
 
-    def test_a_browser_without_webassembly_is_told_so(self):
+    def test_missing_webassembly_is_reported(self):
         self.browser.run("delete window.WebAssembly")
         self.click(".start")
 
         self.assertIn("WebAssembly", self.text(".status"))
 
-    def test_nothing_is_wider_than_the_screen(self):
+    def test_layout_fits_viewport_width(self):
         for width, is_dark in ((400, True), (1400, False)):
-            self.browser.look(width, 900, is_dark)
+            self.browser.set_viewport(width, 900, is_dark)
             self.assertLessEqual(self.browser.run("document.documentElement.scrollWidth"), width)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What people do with the page of `mockd --web`, in a real browser. usage: test_web.py MOCKD"""
+"""Tests the web UI (`mockd --web`) in a real browser. Usage: test_web.py MOCKD"""
 import json
 import socket
 import subprocess
@@ -11,24 +11,24 @@ from browser import BrowserTest
 MOCKD = sys.argv.pop(1)
 IS_AT_END = ("(({scrollTop, clientHeight, scrollHeight}) => scrollTop + clientHeight >= scrollHeight - 1)"
              "(document.querySelector('.chart'))")
-HOSTILE = "<img/src=x/onerror=document.title=1>"
+XSS_PAYLOAD = "<img/src=x/onerror=document.title=1>"
 
 
 class WebTest(BrowserTest):
     def tearDown(self):
-        self.browser.open_address("about:blank")  # the page would complain of the end of mockd
+        self.browser.open_url("about:blank")  # otherwise the page would log errors when mockd exits
         self.mockd.terminate()
         self.mockd.communicate()
         super().tearDown()
 
     def start(self, *options):
-        """Starts a cluster of three nodes and opens its page."""
+        """Starts a three-node cluster and opens its web UI."""
         self.mockd = subprocess.Popen([MOCKD, "--port", "0", "--nodes", "3", "--web", "0", *options],
                                       stdout=subprocess.PIPE, text=True)
         ready = json.loads(self.mockd.stdout.readline())
         self.ports = [node["port"] for node in ready["nodes"]]
-        self.address = f"http://localhost:{ready['web']}/"
-        self.browser.open_address(self.address)
+        self.url = f"http://localhost:{ready['web']}/"
+        self.browser.open_url(self.url)
         self.wait_for_text(".rows", "with 3 nodes")
 
     def wait_for_text(self, selector, text):
@@ -38,14 +38,14 @@ class WebTest(BrowserTest):
         self.browser.run(f"[...document.querySelectorAll({json.dumps(root + ' button')})]"
                          f".find((each) => each.textContent === {json.dumps(text)}).click()")
 
-    def enter(self, step):
-        """Types a step."""
+    def run_step(self, step):
+        """Types `step` into the input field and runs it."""
         self.browser.run("document.querySelector('#steps .step').focus()")
         self.browser.run("document.querySelector('#steps .step').select()")
         self.browser.call("Input.insertText", text=step)
         self.click("#steps form", "Run")
 
-    def test_a_node_that_is_crashed_goes_down(self):
+    def test_buttons_crash_and_restart_node(self):
         self.start()
         self.click(".nodes li:nth-child(2)", "Crash")
 
@@ -58,16 +58,16 @@ class WebTest(BrowserTest):
         self.wait_for_text(".nodes li:nth-child(2)", "no jobs")
         self.wait_for_text(".nodes li:nth-child(2)", "Crash")
 
-    def test_a_wrong_step_is_explained(self):
+    def test_invalid_step_shows_error(self):
         self.start()
-        self.enter("craash A")
+        self.run_step("craash A")
         self.wait_for_text("#steps .failed", 'expected a step such as crash A, got "craash"; did you mean crash?')
 
-        self.enter("crash A")
+        self.run_step("crash A")
         self.wait_for_text("#steps output", "crash A: OK")
         self.assertIsNone(self.browser.run("document.querySelector('#steps .failed')"))
 
-    def test_a_job_is_added_and_taken(self):
+    def test_buttons_add_and_fetch_job(self):
         self.start()
         self.click(".nodes li:nth-child(1)", "Add job")
         self.wait_for_text(".nodes li:nth-child(1)", "job 1 queued")
@@ -86,67 +86,67 @@ class WebTest(BrowserTest):
         self.click("#steps .links", "Release")
         self.wait_for_text(".nodes li:nth-child(1)", "job 1 queued")
 
-    def test_a_manual_clock_moves_when_told(self):
+    def test_button_advances_manual_clock(self):
         self.start("--clock", "manual")
         self.browser.wait("!document.querySelector('.clock').hidden")
         self.click("#steps .clock", "Advance clock")
 
         self.wait_for_text("#steps output", "advance 10s: OK")
 
-    def test_another_cluster_takes_the_place_of_the_first(self):
+    def test_new_step_replaces_cluster(self):
         self.start()
-        self.enter("new 2")
+        self.run_step("new 2")
 
         self.wait_for_text(".rows", "with 2 nodes")
         self.assertEqual(self.browser.run("document.querySelectorAll('.nodes li').length"), 2)
 
-    def test_a_pause_leaves_the_diagram_as_it_is(self):
+    def test_pause_suspends_diagram_updates(self):
         self.start()
         self.click(".top", "Pause")
         self.wait_for_text("#summary", "Paused.")
-        self.enter("crash A")
+        self.run_step("crash A")
         self.wait_for_text("#steps output", "crash A: OK")
         self.assertNotIn("A went down", self.browser.run("document.querySelector('.rows').innerText"))
 
         self.click(".top", "Resume")
         self.wait_for_text(".rows", "A went down")
 
-    def test_a_chosen_event_stays_where_it_is(self):
+    def test_selected_event_keeps_screen_position(self):
         self.start()
-        self.enter("produce A queue=mail count=30 replicate=1")
+        self.run_step("produce A queue=mail count=30 replicate=1")
         self.wait_for_text(".rows", "job 30")
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("ArrowUp", "ArrowUp")
         top = "document.querySelector('.row.selected').getBoundingClientRect().top"
         before = self.browser.run(top)
-        self.enter("crash B then restart B then crash B")
+        self.run_step("crash B then restart B then crash B")
         self.browser.wait("page.view.log.events.some((event) => event.text === 'B down')")
 
         self.assertEqual(self.browser.run(top), before)
 
-    def test_old_events_leave_and_the_search_stays(self):
+    def test_discarding_old_events_preserves_search(self):
         self.start("--clock", "manual")
         self.browser.run("page.view.eventsMax = 200")
         self.browser.run("(() => { const find = page.view.find('.find'); find.value = 'addjob'; find.oninput(); })()")
         for step in ("crash B", "produce A queue=mail count=300 replicate=1", "advance 1h"):
-            self.enter(step)
+            self.run_step(step)
             self.wait_for_text("#steps output", f"{step}: ")
         self.wait_for_text(".nodes li:nth-child(1)", "300 jobs")
 
         for step in ("produce A queue=mail count=1 replicate=1", "advance 1s"):
-            self.enter(step)
+            self.run_step(step)
             self.wait_for_text("#steps output", f"{step}: ")
         self.wait_for_text(".nodes li:nth-child(1)", "301 jobs")
         self.assertLess(self.browser.run("page.view.log.events.length"), 250)
         self.assertEqual(self.browser.run("page.view.find('.find').value"), "addjob")
-        self.assertIn("1:00:00", self.text(".rows"))  # since the first event, which has left
+        self.assertIn("1:00:00", self.text(".rows"))  # times remain relative to the first event, even after it is discarded
         self.assertIn("down", self.text(".nodes li:nth-child(2)"))
 
-    def test_a_job_that_comes_twice_is_told_with_its_cause(self):
+    def test_duplicate_delivery_shows_diagnosis(self):
         self.start("--clock", "manual")
         for step in ("produce A queue=mail count=1 retry=5", "advance 1s", "consume A queue=mail count=1 ack=no", "advance 8s",
                      "consume B queue=mail count=1", "advance 1s"):
-            self.enter(step)
+            self.run_step(step)
             self.wait_for_text("#steps output", f"{step}: ")
 
         self.wait_for_text(".why", "Job 1 was delivered twice: A.consumer")
@@ -156,69 +156,69 @@ class WebTest(BrowserTest):
 
     def test_buttons_do_not_move(self):
         self.start()
-        places = "[...document.querySelectorAll('#steps button, .nodes button:not(.key)')].map((each) => each.getBoundingClientRect().toJSON())"
-        before = self.browser.run(places)
-        self.enter("produce A queue=mail count=20")
+        boxes = "[...document.querySelectorAll('#steps button, .nodes button:not(.key)')].map((each) => each.getBoundingClientRect().toJSON())"
+        before = self.browser.run(boxes)
+        self.run_step("produce A queue=mail count=20")
         self.wait_for_text(".nodes li:nth-child(1)", "20 jobs")
-        self.enter("nodes")
+        self.run_step("nodes")
         self.wait_for_text("#steps output", "name C")
         self.click(".nodes li:nth-child(2)", "Crash")
         self.wait_for_text(".nodes li:nth-child(2)", "Restart")
 
-        self.assertEqual(self.browser.run(places), before)
+        self.assertEqual(self.browser.run(boxes), before)
 
-    def test_the_newest_events_stay_in_view_when_an_answer_takes_room(self):
+    def test_autoscroll_continues_when_step_output_appears(self):
         self.start()
-        self.enter("produce A queue=mail count=20 replicate=1")
+        self.run_step("produce A queue=mail count=20 replicate=1")
         self.wait_for_text("#steps output", "OK")
-        self.browser.open_address(self.address)
+        self.browser.open_url(self.url)
         self.wait_for_text(".rows", "job 20")
-        self.enter("crash B")
+        self.run_step("crash B")
 
         self.wait_for_text(".rows", "B went down")
         self.browser.wait(IS_AT_END)
 
-    def test_a_node_that_went_down_long_ago_is_still_down(self):
+    def test_node_state_survives_log_truncation(self):
         self.start("--clock", "manual")
-        self.enter("crash B then produce A queue=mail count=4000 replicate=1")
+        self.run_step("crash B then produce A queue=mail count=4000 replicate=1")
         self.wait_for_text("#steps output", "OK")
-        self.enter("advance 1h")
+        self.run_step("advance 1h")
         self.wait_for_text("#steps output", "advance 1h: OK")
-        self.browser.open_address(self.address)
+        self.browser.open_url(self.url)
 
         self.wait_for_text(".mark", "events are missing here")
         self.wait_for_text(".nodes li:nth-child(2)", "down")
         self.wait_for_text(".nodes li:nth-child(2)", "Restart")
 
-    def test_the_page_says_when_mockd_has_ended(self):
+    def test_lost_connection_is_reported(self):
         self.start()
         self.mockd.terminate()
         self.wait_for_text("#summary", "Lost the connection")
-        self.enter("heal")
+        self.run_step("heal")
         self.wait_for_text("#steps .failed", "Cannot connect")
 
-        self.browser.open_address("about:blank")
-        self.browser.errors.clear()  # Chromium reports each refused connection
+        self.browser.open_url("about:blank")
+        self.browser.errors.clear()  # Chromium logs an error for each refused connection
 
-    def test_nothing_in_an_event_becomes_markup(self):
+    def test_events_are_html_escaped(self):
         self.start()
         with socket.create_connection(("127.0.0.1", self.ports[0])) as client:
-            client.sendall(b"ADDJOB %b body 0\r\n" % HOSTILE.encode())
+            client.sendall(b"ADDJOB %b body 0\r\n" % XSS_PAYLOAD.encode())
             client.recv(100)
         self.wait_for_text(".nodes li:nth-child(1)", "job 1 queued")
 
         self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)
         self.assertEqual(self.browser.run("document.title"), "Live cluster")
 
-    def test_nothing_is_wider_than_the_screen(self):
+    def test_layout_fits_viewport_width(self):
         self.start("--clock", "manual")
         self.click(".nodes li:nth-child(1)", "Add job")
-        self.enter("nodes")
+        self.run_step("nodes")
         self.wait_for_text("#steps output", "name C")
         for width, is_dark in ((1400, False), (400, True)):
-            self.browser.look(width, 800, is_dark)
+            self.browser.set_viewport(width, 800, is_dark)
             self.assertLessEqual(self.browser.run("document.documentElement.scrollWidth"), width)
-        self.browser.look(1400, 900)
+        self.browser.set_viewport(1400, 900)
 
 
 if __name__ == "__main__":

@@ -1,14 +1,14 @@
 #!/bin/sh
-# Runs shell commands in a fresh Debian, in a folder of this machine. All that they write elsewhere is gone afterwards.
-# usage: fresh.sh RELEASE DIR COMMANDS
+# Runs COMMANDS in a clean Debian chroot with DIR mounted as the working directory. Changes outside DIR are discarded.
+# Usage: fresh.sh RELEASE DIR COMMANDS
 set -eu
 . tests/support/debian_root.sh
 base=$PWD/build/debian/$1
 [ -d "$base/fresh" ] || install_debian "$1" "$base/fresh"
-mkdir -p "$base/archives/partial" # so that packages are downloaded once
+mkdir -p "$base/archives/partial" # cache downloaded packages between runs
 
-# The mounts and processes end with the shell.
-# shellcheck disable=SC2016 # the inner shell expands it
+# Private namespaces ensure that all mounts and processes are cleaned up when the shell exits.
+# shellcheck disable=SC2016 # the inner shell expands the variables
 exec unshare --mount --pid --fork --kill-child sh -euc '
     mount -t tmpfs tmpfs /mnt
     mkdir /mnt/written /mnt/work /mnt/root

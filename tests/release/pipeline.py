@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Runs the pipeline that docs/ci.md has for GitLab, each job in a fresh Debian, with the wheels of `make release`.
-usage: pipeline.py FILES; needs root"""
+"""Runs each job of the GitLab pipeline in docs/ci.md in a clean Debian chroot, using the wheels built by `make release`.
+Usage: pipeline.py FILES (requires root)"""
 import os
 import re
 import shutil
@@ -14,26 +14,26 @@ import yaml
 SOURCE = Path(__file__).resolve().parents[2]
 FILES = Path(sys.argv[1]).resolve()
 PROJECT = SOURCE / "build/debian/bookworm/project"
-# Makes of Debian what the jobs use of the image python:3. Their packages come from FILES, and from Debian.
-PYTHON = """
+# Setup commands that make Debian a substitute for the python:3 image. Python packages come only from FILES and apt.
+PYTHON_SETUP = """
 apt-get update && apt-get install --yes python-is-python3 python3-pip python3-pytest python3-redis
 export PIP_BREAK_SYSTEM_PACKAGES=1 PIP_NO_INDEX=1 PIP_FIND_LINKS=/project/files
 """
 
 
 def read_pipelines():
-    """The scripts are the same in both, but for where GitHub wants the summary. tests/release runs the job for BullMQ."""
+    """Returns the GitLab jobs after checking that the GitHub jobs run the same scripts. test_release.py covers the BullMQ job."""
     gitlab, github = map(yaml.safe_load, re.findall(r"^```yaml\n(.*?)^```", (SOURCE / "docs/ci.md").read_text(), re.M | re.S)[:2])
     jobs = {name: job for name, job in gitlab.items() if isinstance(job, dict) and "script" in job}
     assert jobs.keys() == github["jobs"].keys()
     for name, job in github["jobs"].items():
         script = "".join(step.get("run", "") for step in job["steps"]).replace(' >>"$GITHUB_STEP_SUMMARY"', "")
-        assert script.splitlines() == jobs[name]["script"], f"docs/ci.md: GitHub's {name} differs from GitLab's"
+        assert script.splitlines() == jobs[name]["script"], f"docs/ci.md: job {name} has different scripts for GitHub and GitLab"
     return jobs
 
 
 def make_project():
-    """A project with a client in C, tests in Python and scenarios; and testtube.git with this tree as it is now."""
+    """Creates a sample project with a C client, Python tests and scenarios, and snapshots the working tree as testtube.git."""
     shutil.rmtree(PROJECT, ignore_errors=True)
     shutil.copytree(SOURCE / "tests/system/outside", PROJECT)
     shutil.copytree(SOURCE / "scenarios/requeue", PROJECT / "scenarios")
@@ -53,12 +53,12 @@ def make_project():
 
 
 def run(commands):
-    """Returns the output."""
-    done = subprocess.run([SOURCE / "tests/release/fresh.sh", "bookworm", PROJECT, commands], cwd=SOURCE, text=True,
+    """Runs shell commands in a clean Debian chroot and returns their output. Exits if they fail."""
+    result = subprocess.run([SOURCE / "tests/release/fresh.sh", "bookworm", PROJECT, commands], cwd=SOURCE, text=True,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    if done.returncode != 0:
-        sys.exit(f"{done.stdout}\nfailed: {commands}")
-    return done.stdout
+    if result.returncode != 0:
+        sys.exit(f"{result.stdout}\nfailed: {commands}")
+    return result.stdout
 
 
 def check_artifacts(job, output):
@@ -79,4 +79,4 @@ pipeline = read_pipelines()
 make_project()
 for name, job in pipeline.items():
     print(f"docs/ci.md: {name}", flush=True)
-    check_artifacts(job, run("\n".join([PYTHON if job["image"] == "python:3" else "", *job["script"]])))
+    check_artifacts(job, run("\n".join([PYTHON_SETUP if job["image"] == "python:3" else "", *job["script"]])))

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""Runs the Dockerfile without Docker, each stage in a fresh Debian, and starts what is in its image.
-usage: test_dockerfile.py [TARGET]; needs root"""
+"""Emulates a Docker build by running the Dockerfile's stages in a clean Debian chroot, then starts the image's entry point.
+Usage: test_dockerfile.py [TARGET] (requires root)"""
 import json
 import re
 import shutil
@@ -12,63 +12,63 @@ SOURCE = Path(__file__).resolve().parents[2]
 OUT = SOURCE / "build/dockerfile"
 
 
-def read_stages():
-    """Returns the base of each stage, and its instructions as pairs of a word and what follows it."""
+def parse_stages():
+    """Returns a dictionary that maps each stage name to its base image and its list of (keyword, arguments) instructions."""
     text = re.sub(r"\\\n", " ", (SOURCE / "Dockerfile").read_text())
     stages = {}
-    for word, rest in re.findall(r"^([A-Z]+) (.*)", text, re.M):
-        if word == "FROM":
-            base, _, name = rest.partition(" AS ")
+    for keyword, arguments in re.findall(r"^([A-Z]+) (.*)", text, re.M):
+        if keyword == "FROM":
+            base, _, name = arguments.partition(" AS ")
             stages[name] = (base, steps := [])
         else:
-            steps.append((word, rest))
+            steps.append((keyword, arguments))
     return stages
 
 
 def shell_commands(stages, name):
-    """Returns the Debian release that a stage begins with, and its steps as commands. The source tree is in /project."""
+    """Returns a stage's base Debian release and its instructions as shell commands, which expect the source in /project/tree."""
     base, steps = stages[name]
     release, commands = shell_commands(stages, base) if base in stages else (base.removeprefix("debian:"), [])
-    for word, rest in steps:
-        if word == "RUN":
-            commands.append(rest)
-        elif word == "WORKDIR":
-            commands.append(f"cd {rest}")
+    for keyword, arguments in steps:
+        if keyword == "RUN":
+            commands.append(arguments)
+        elif keyword == "WORKDIR":
+            commands.append(f"cd {arguments}")
         else:
-            assert (word, rest[:2]) == ("COPY", ". "), f"Dockerfile: this test does not know {word} {rest}"
-            commands.append(f"cp -r /project/tree/. {rest[2:]}")
+            assert (keyword, arguments[:2]) == ("COPY", ". "), f"Dockerfile: unsupported instruction: {keyword} {arguments}"
+            commands.append(f"cp -r /project/tree/. {arguments[2:]}")
     return release, commands
 
 
 def build(stages, target):
-    """Builds a stage that only copies from another. Returns its folder and its entry point."""
-    folder, entry_point = OUT / target, None
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(parents=True)
-    for word, rest in stages[target][1]:
-        if word == "ENTRYPOINT":
-            entry_point = json.loads(rest)
-        elif word == "COPY":
-            stage, path = re.fullmatch(r"--from=(\w+) (\S+) /", rest).groups()
+    """Builds a stage that only copies files from another stage. Returns its root directory and its entry point."""
+    directory, entry_point = OUT / target, None
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True)
+    for keyword, arguments in stages[target][1]:
+        if keyword == "ENTRYPOINT":
+            entry_point = json.loads(arguments)
+        elif keyword == "COPY":
+            stage, path = re.fullmatch(r"--from=(\w+) (\S+) /", arguments).groups()
             release, commands = shell_commands(stages, stage)
             commands.append(f"cp -a {path}/. /project/{target}")
             subprocess.run([SOURCE / "tests/release/fresh.sh", release, OUT, "\n".join(commands)], cwd=SOURCE, check=True)
-    return folder, entry_point
+    return directory, entry_point
 
 
 def main():
     shutil.rmtree(OUT, ignore_errors=True)
     subprocess.run(["git", "clone", "--quiet", SOURCE, OUT / "tree"], check=True)
-    folder, entry_point = build(read_stages(), sys.argv[1] if len(sys.argv) > 1 else "image")
+    directory, entry_point = build(parse_stages(), sys.argv[1] if len(sys.argv) > 1 else "image")
     if entry_point is None:
-        print(*sorted(path.name for path in folder.iterdir()), sep="\n")
+        print(*sorted(path.name for path in directory.iterdir()), sep="\n")
         return
-    command = ["unshare", f"--root={folder}", *entry_point, "--nodes", "3", "--port", "0"]
+    command = ["unshare", f"--root={directory}", *entry_point, "--nodes", "3", "--port", "0"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as mockd:
         nodes = json.loads(mockd.stdout.readline())["nodes"]
         mockd.terminate()
     assert mockd.returncode == 0 and len(nodes) == 3
-    print("the image's mockd has served", *(f"{node['host']}:{node['port']}" for node in nodes))
+    print("mockd started from the image and listened on", *(f"{node['host']}:{node['port']}" for node in nodes))
 
 
 main()
