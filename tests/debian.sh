@@ -2,8 +2,7 @@
 # Runs make targets with both gcc and clang in a chroot of another Debian release.
 # Usage: debian.sh [RELEASE [TARGET ...]]
 # The test-npm target builds the npm package and the playground, and the static target builds the musl binaries.
-# The chroot is stored in build/debian/RELEASE/root. The first run downloads it from the host's apt mirror, and later runs
-# work offline.
+# The chroot is stored in build/debian/RELEASE/root. The first run downloads it from the host's apt mirror; later runs work offline.
 set -eu
 cd "$(dirname "$0")/.."
 . tests/support/debian_root.sh

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Runs each job of the GitLab pipeline in docs/ci.md in a clean Debian chroot, using the wheels built by `make release`.
-Usage: pipeline.py FILES (requires root)"""
+"""Runs each GitLab job from docs/ci.md in a clean Debian chroot, using the release wheels. Usage: pipeline.py FILES (as root)"""
 import os
 import re
 import shutil

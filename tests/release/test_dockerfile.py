@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Emulates a Docker build by running the Dockerfile's stages in a clean Debian chroot, then starts the image's entry point.
-Usage: test_dockerfile.py [TARGET] (requires root)"""
+"""Builds the Dockerfile in a Debian chroot, without Docker, and runs its entry point. Usage: test_dockerfile.py [TARGET] (as root)"""
 import json
 import re
 import shutil
