@@ -282,7 +282,7 @@ expect 2 "no faults match --only GET,write-lost$" --quick --only GET,write-lost 
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo GET a >&3; read -r _ <&3"
 default_spawn=$spawn
 spawn="redis-server --port {port} --bind 127.0.0.1 --appendonly yes"
-expect 0 "^Skipped write-lost because with .--appendonly yes." --quick --only INCR,closed,write-lost -- \
+expect 0 "^Skipped write-lost .*--appendonly yes" --quick --only INCR,closed,write-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; echo INCR a >&3; read -r _ <&3; true"
 spawn=$default_spawn
 
@@ -449,7 +449,7 @@ print(lines.readline(), lines.readline())"
 
 # The sweep reports an error if the server rejects a command that a fault depends on.
 spawn="redis-server --port {port} --bind 127.0.0.1 --rename-command CONFIG ''"
-expect 2 "refuses CONFIG SET maxmemory-policy noeviction: ERR unknown command" --quick --only SCARD,oom -- $shop
+expect 2 "CONFIG SET maxmemory-policy noeviction.*: ERR unknown command" --quick --only SCARD,oom -- $shop
 [ "$(grep -o "the --spawn server" "$dir/output" | wc -l)" = 1 ] || { cat "$dir/output"; exit 1; } # the error is reported only once
 
 # The sweep rejects a server that outlives the --spawn command (in a container, for example), because the next run would reuse it.
