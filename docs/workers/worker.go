@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: MIT
 
-// Adds jobs to a queue, then handles jobs until SIGTERM. usage: worker HOST:PORT,... QUEUE [BODY ...]
+// Adds jobs to a queue, then processes jobs until SIGTERM. Usage: worker HOST:PORT,... QUEUE [BODY ...]
 package main
 
 import (
@@ -17,9 +17,9 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-var nodes []*redis.Pool // only one goroutine may use them: ask puts another one first
+var nodes []*redis.Pool // not safe for concurrent use, because send rotates the slice
 
-var errPerhapsAdded = errors.New("the job was sent, but there was no reply")
+var errMaybeAdded = errors.New("ADDJOB was sent, but no reply arrived")
 
 func newPool(address string) *redis.Pool {
 	return &redis.Pool{MaxIdle: 1, Dial: func() (redis.Conn, error) {
@@ -28,22 +28,22 @@ func newPool(address string) *redis.Pool {
 	}}
 }
 
-// ask asks one node after the other until one replies. After an error other than errPerhapsAdded no job was added.
-func ask(command string, args ...any) (any, error) {
+// send tries each node until the command succeeds. Any error except errMaybeAdded means that no job was added.
+func send(command string, args ...any) (any, error) {
 	for triesLeft := 19; ; triesLeft-- {
 		conn := nodes[0].Get()
-		reply, err := conn.Do("PING") // fails if the connection is dead, before the command is sent
+		reply, err := conn.Do("PING") // detect a dead connection before sending the command
 		wasSent := err == nil
 		if wasSent {
 			reply, err = conn.Do(command, args...)
 		}
-		conn.Close() // it goes back to the pool, unless it is dead
+		conn.Close() // returns a healthy connection to the pool
 		if err == nil {
 			return reply, nil
 		}
 		nodes = append(nodes[1:], nodes[0])
 		if _, isReply := err.(redis.Error); wasSent && command == "ADDJOB" && !isReply {
-			return nil, errPerhapsAdded
+			return nil, errMaybeAdded
 		}
 		if triesLeft == 0 {
 			return nil, err
@@ -58,9 +58,9 @@ func main() {
 		nodes = append(nodes, newPool(address))
 	}
 	for _, body := range os.Args[3:] {
-		_, err := ask("ADDJOB", queue, body, 0, "REPLICATE", 2, "RETRY", 60)
-		if err == errPerhapsAdded {
-			fmt.Println("perhaps added:", body)
+		_, err := send("ADDJOB", queue, body, 0, "REPLICATE", 2, "RETRY", 60)
+		if err == errMaybeAdded {
+			fmt.Println("maybe added:", body)
 		} else if err != nil {
 			log.Fatal(err)
 		}
@@ -68,14 +68,14 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	for ctx.Err() == nil {
-		jobs, err := redis.Values(ask("GETJOB", "TIMEOUT", 1000, "FROM", queue))
+		jobs, err := redis.Values(send("GETJOB", "TIMEOUT", 1000, "FROM", queue))
 		if err != nil && err != redis.ErrNil {
-			log.Println("going on after:", err)
+			log.Println("continuing after error:", err)
 		}
 		for _, job := range jobs {
-			fields, _ := redis.Strings(job, nil) // the queue, the ID, the body
-			fmt.Println(fields[2])               // your work
-			ask("ACKJOB", fields[1])             // only now: a job that is not acknowledged comes again
+			fields, _ := redis.Strings(job, nil) // queue, ID, body
+			fmt.Println(fields[2])               // process the job here
+			send("ACKJOB", fields[1])            // acknowledge last, so that a failed job is redelivered
 		}
 	}
 }

@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: MIT
-# Adds jobs to a queue, then handles jobs until SIGTERM. usage: worker.rb HOST:PORT,... QUEUE [BODY ...]
+# Adds jobs to a queue, then processes jobs until SIGTERM. Usage: worker.rb HOST:PORT,... QUEUE [BODY ...]
 require "redis"
 
 $stdout.sync = true
 addresses, queue, *bodies = ARGV
-# No reconnects: redis-rb must not send ADDJOB again, as it may add a second job.
+# Disable automatic reconnection, which could resend ADDJOB and add the job twice.
 @nodes = addresses.split(",").map { |node| Redis.new(url: "redis://#{node}", timeout: 3, reconnect_attempts: 0) }
 
-class PerhapsAdded < StandardError; end # the job was sent, but there was no reply
+class MaybeAdded < StandardError; end # ADDJOB was sent, but no reply arrived
 
-# Asks one node after the other until one replies. After an error other than PerhapsAdded no job was added.
-def ask(*command, tries: 20)
+# Tries each node until the command succeeds. Any error except MaybeAdded means that no job was added.
+def send_command(*command, tries: 20)
   sent = false
-  # Fails if the connection is dead or has an old reply, before the command is sent.
-  raise Redis::ConnectionError, "not a PONG" unless @nodes.first.ping == "PONG"
+  # Detect a dead connection or a stale reply before sending the command.
+  raise Redis::ConnectionError, "unexpected reply to PING" unless @nodes.first.ping == "PONG"
 
   sent = true
   @nodes.first.call(*command)
 rescue Redis::BaseError => e
   @nodes.first.close
   @nodes.rotate!
-  raise PerhapsAdded if sent && command.first == "ADDJOB" && !e.is_a?(Redis::CommandError)
+  raise MaybeAdded if sent && command.first == "ADDJOB" && !e.is_a?(Redis::CommandError)
   raise if (tries -= 1).zero?
 
   sleep 0.5
@@ -28,19 +28,19 @@ rescue Redis::BaseError => e
 end
 
 bodies.each do |body|
-  ask("ADDJOB", queue, body, 0, "REPLICATE", 2, "RETRY", 60)
-rescue PerhapsAdded
-  puts "perhaps added: #{body}"
+  send_command("ADDJOB", queue, body, 0, "REPLICATE", 2, "RETRY", 60)
+rescue MaybeAdded
+  puts "maybe added: #{body}"
 end
 
 trap("TERM") { @stopping = true }
 until @stopping
   begin
-    ask("GETJOB", "TIMEOUT", 1000, "FROM", queue)&.each do |_, id, body|
-      puts body # your work
-      ask("ACKJOB", id) # only now: a job that is not acknowledged comes again
+    send_command("GETJOB", "TIMEOUT", 1000, "FROM", queue)&.each do |_, id, body|
+      puts body # process the job here
+      send_command("ACKJOB", id) # acknowledge last, so that a failed job is redelivered
     end
   rescue StandardError => e
-    warn "going on after: #{e.full_message}"
+    warn "continuing after error: #{e.full_message}"
   end
 end

@@ -13,8 +13,8 @@ run_worker() {
     worker=$!
     while [ "${#printed[@]}" -lt "$#" ]; do
         read -r -u "$lines" line || { echo "the program exited before printing every job"; exit 1; }
-        printed[${line#perhaps added: }]=1
-        [[ $line != perhaps* ]] || unconfirmed+=("${line#perhaps added: }")
+        printed[${line#maybe added: }]=1
+        [[ $line != maybe* ]] || unconfirmed+=("${line#maybe added: }")
     done
     kill "$worker"
     wait "$worker"
