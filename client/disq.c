@@ -49,7 +49,7 @@ struct disq *disq_new(const struct disq_options *options)
     }
     if (rc != 0) {
         client->is_invalid = true;
-        disq_call_refuse(client);
+        disq_call_reject_invalid(client);
         disq_env_default(&client->settings.env); /* disq_now_us must work even on an invalid client */
     }
     return client;
@@ -65,7 +65,7 @@ void disq_free(struct disq *client)
 
         client->conns = conn->next;
         conn->node->conn = NULL;
-        disq_conn_close(conn, disq_env_of(client));
+        disq_conn_close(conn, disq_get_env(client));
     }
     client->conn_count = 0;
     client->home = client->reading_node = NULL;
@@ -73,7 +73,7 @@ void disq_free(struct disq *client)
     disq_list_free(client->spare_jobs);
     disq_counter_free(client->origins.counter);
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
-        disq_env_end_lookup(node->lookup);
+        disq_env_cancel_lookup(node->lookup);
     disq_list_free(client->nodes);
     disq_writer_fini(&client->auth);
     disq_writer_fini(&client->setname);
@@ -88,8 +88,8 @@ const char *disq_error_text(const struct disq *client)
 {
     if (client == NULL)
         return "the client is NULL";
-    if (client->refusal[0] != '\0')
-        return client->refusal;
+    if (client->start_error[0] != '\0')
+        return client->start_error;
     return client->finished != NULL ? client->finished->error_text : "";
 }
 
@@ -108,7 +108,7 @@ const char *disq_home(const struct disq *client)
 int disq_set_timeout(struct disq *client, int64_t call_timeout_ms)
 {
     if (client == NULL ||
-        !disq_check_number(client->refusal, "call_timeout_ms", call_timeout_ms, 1, DISQ_TIMEOUT_MAX_MS))
+        !disq_check_number(client->start_error, "call_timeout_ms", call_timeout_ms, 1, DISQ_TIMEOUT_MAX_MS))
         return DISQ_INVALID;
     client->settings.options.call_timeout_ms = call_timeout_ms;
     return 0;

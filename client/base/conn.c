@@ -59,7 +59,7 @@ int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const
     if (!reserve_output(conn, size))
         return DISQ_NO_MEMORY;
     expected->next = NULL;
-    expected->begins_at = conn->sent + (conn->out_end - conn->out_begin);
+    expected->stream_offset = conn->sent + (conn->out_end - conn->out_begin);
     if (conn->expected == NULL)
         conn->expected = expected;
     else
@@ -134,7 +134,8 @@ int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t d
     return 0;
 }
 
-int disq_conn_reply(struct disq_conn *conn, struct disq_expected **expected, const struct disq_reply **reply)
+int disq_conn_next_reply(struct disq_conn *conn, struct disq_expected **expected,
+                         const struct disq_reply **reply)
 {
     int rc;
 

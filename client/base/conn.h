@@ -15,7 +15,7 @@ struct disq_expected {
     struct disq_expected *next;
     struct disq_request *request; /* NULL for setup commands (AUTH, CLIENT SETNAME and HELLO) */
     int64_t deadline_us;          /* reply deadline, or DISQ_NEVER to use the next reply's deadline */
-    uint64_t begins_at;           /* byte offset of the request in the connection's output stream */
+    uint64_t stream_offset;       /* byte offset of the request in the connection's output stream */
 };
 
 struct disq_conn {
@@ -75,7 +75,8 @@ int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t d
 
 /* Parses the next reply and dequeues its entry into *expected. *reply is valid until the next call. Returns
  * 0, DISQ_AGAIN if incomplete, DISQ_NO_MEMORY, or DISQ_PROTOCOL, which also dequeues the entry. */
-int disq_conn_reply(struct disq_conn *conn, struct disq_expected **expected, const struct disq_reply **reply);
+int disq_conn_next_reply(struct disq_conn *conn, struct disq_expected **expected,
+                         const struct disq_reply **reply);
 
 /* Closes and frees the connection. The caller is responsible for failing any outstanding requests. */
 void disq_conn_close(struct disq_conn *conn, const struct disq_env *env);

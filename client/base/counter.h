@@ -31,8 +31,8 @@ int64_t disq_counter_count(struct disq_counter *counter, const char *prefix, int
 bool disq_counter_max(struct disq_counter *counter, int64_t now_us, struct disq_origin *max);
 
 /* Stores up to `size` nodes in `origins`, in insertion order. Returns the total number of nodes. */
-size_t disq_counter_keys(struct disq_counter *counter, int64_t now_us, struct disq_origin *origins,
-                         size_t size);
+size_t disq_counter_list_origins(struct disq_counter *counter, int64_t now_us, struct disq_origin *origins,
+                                 size_t size);
 
 /* Returns the counter's memory usage in bytes. */
 size_t disq_counter_size_bytes(const struct disq_counter *counter);

@@ -248,7 +248,7 @@ static int start_lookup(const char *address)
     return DISQ_NO_MEMORY;
 }
 
-int disq_env_resolve_later(int *pending, const char *address, char (*found)[DISQ_ADDRESS_SIZE])
+int disq_env_resolve_async(int *pending, const char *address, char (*found)[DISQ_ADDRESS_SIZE])
 {
     int rc = resolve_with_flags(address, AI_NUMERICHOST, found, DISQ_HOSTS_MAX);
     struct lookup lookup;
@@ -261,7 +261,7 @@ int disq_env_resolve_later(int *pending, const char *address, char (*found)[DISQ
     n = recv(*pending, &lookup, sizeof(lookup), 0);
     if (n < 0)
         return DISQ_AGAIN;
-    disq_env_end_lookup(*pending);
+    disq_env_cancel_lookup(*pending);
     *pending = -1;
     if (n != sizeof(lookup) || strcmp(lookup.address, address) != 0)
         return DISQ_REFUSED;
@@ -269,7 +269,7 @@ int disq_env_resolve_later(int *pending, const char *address, char (*found)[DISQ
     return lookup.rc;
 }
 
-void disq_env_end_lookup(int pending)
+void disq_env_cancel_lookup(int pending)
 {
     if (pending >= 0)
         close(pending);

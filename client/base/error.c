@@ -79,7 +79,7 @@ bool disq_error_is_reply(int error)
     return find_error_row(error)->reply_code != NULL;
 }
 
-int disq_explain(char *text, int error, const char *format, ...)
+int disq_format_error(char *text, int error, const char *format, ...)
 {
     va_list values;
 
@@ -90,7 +90,7 @@ int disq_explain(char *text, int error, const char *format, ...)
     return error;
 }
 
-int disq_error_of_reply(const char *line, size_t size)
+int disq_error_from_reply(const char *line, size_t size)
 {
     const char *space = memchr(line, ' ', size);
     size_t code_size = space != NULL ? (size_t)(space - line) : size;

@@ -10,10 +10,10 @@ enum { DISQ_ERROR_TEXT_SIZE = 256 };
 
 /* Formats an error message into `text`, which must be NULL or hold DISQ_ERROR_TEXT_SIZE bytes. Returns
  * `error` so that the caller can set the message and return in one statement. */
-int disq_explain(char *text, int error, const char *format, ...) __attribute__((format(printf, 3, 4)));
+int disq_format_error(char *text, int error, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 /* Returns the error code for a reply such as "NOJOB unknown job", or DISQ_ERR if it is not recognized. */
-int disq_error_of_reply(const char *line, size_t size);
+int disq_error_from_reply(const char *line, size_t size);
 
 /* Returns true if `error` represents an error reply from Disque rather than a client-side error. */
 bool disq_error_is_reply(int error);

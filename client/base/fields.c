@@ -10,7 +10,7 @@ const struct disq_reply *disq_reply_field(const struct disq_reply *reply, const 
     const struct disq_reply *field = reply != NULL ? reply->first : NULL;
 
     for (; field != NULL && field->next != NULL; field = field->next->next)
-        if (disq_reply_is_word(field, name))
+        if (disq_reply_equals(field, name))
             return field->next;
     return NULL;
 }

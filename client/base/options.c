@@ -46,7 +46,7 @@ static const struct option table[] = {
 
 #define OPTION_COUNT (sizeof(table) / sizeof(table[0]))
 
-bool disq_number_complete(const struct disq_number *number, void *options, char *error)
+bool disq_number_normalize(const struct disq_number *number, void *options, char *error)
 {
     int64_t *value = (int64_t *)(void *)((char *)options + number->offset);
 
@@ -84,8 +84,8 @@ static int parse_number(const struct option *option, const char *value, int64_t 
     errno = 0;
     parsed = strtoll(value, &end, 10);
     unit = option->kind == DURATION ? unit_ms(end) : *end == '\0';
-    if (errno != 0 || unit == 0 || !disq_is_within(parsed, INT64_MIN / unit, INT64_MAX / unit) ||
-        !disq_is_within(parsed * unit, option->field.min, option->field.max))
+    if (errno != 0 || unit == 0 || !disq_in_range(parsed, INT64_MIN / unit, INT64_MAX / unit) ||
+        !disq_in_range(parsed * unit, option->field.min, option->field.max))
         return DISQ_INVALID;
     *number = parsed * unit;
     return 0;
@@ -120,7 +120,7 @@ int disq_options_set(struct disq_options *options, const char *name, const char 
 static bool normalize_numbers(struct disq_options *options, char *error)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++)
-        if (table[i].kind >= NUMBER && !disq_number_complete(&table[i].field, options, error))
+        if (table[i].kind >= NUMBER && !disq_number_normalize(&table[i].field, options, error))
             return false;
     return true;
 }
@@ -150,12 +150,13 @@ static int check_addresses(const char *list, bool is_default_env, char *error)
     const char *next;
 
     if (list[0] == '\0' || list[strlen(list) - 1] == ',')
-        return disq_explain(error, DISQ_INVALID, "nodes: missing address at the end of \"%s\"", list);
+        return disq_format_error(error, DISQ_INVALID, "nodes: missing address at the end of \"%s\"", list);
     for (; (next = disq_address_next(list, address)) != NULL; list = next)
         if (address[0] == '\0' || (is_default_env && !disq_env_is_address(address)))
-            return disq_explain(error, DISQ_INVALID,
-                                "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"%.*s\"",
-                                (int)strcspn(list, ","), list);
+            return disq_format_error(
+                error, DISQ_INVALID,
+                "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"%.*s\"",
+                (int)strcspn(list, ","), list);
     return 0;
 }
 
@@ -193,8 +194,8 @@ static int parse_query(struct disq_options *options, char *query, char *error)
             return DISQ_INVALID;
         *value++ = '\0';
         if (decode_percent(value) != 0 || disq_options_set(options, name, value) != 0)
-            return disq_explain(error, DISQ_INVALID, "nodes: unknown option or invalid value in URL: %s=%s",
-                                name, value);
+            return disq_format_error(error, DISQ_INVALID,
+                                     "nodes: unknown option or invalid value in URL: %s=%s", name, value);
     }
     return 0;
 }
@@ -236,8 +237,8 @@ static int parse_options(struct disq_settings *settings, char *error)
     struct disq_options *options = &settings->options;
 
     if (strncmp(settings->text, url_scheme, sizeof(url_scheme) - 1) == 0) {
-        disq_explain(error, DISQ_INVALID,
-                     "nodes: expected a URL like disque://:password@host:port,host:port/?option=value");
+        disq_format_error(error, DISQ_INVALID,
+                          "nodes: expected a URL like disque://:password@host:port,host:port/?option=value");
         if (parse_url(options, settings->text + sizeof(url_scheme) - 1, error) != 0)
             return DISQ_INVALID;
     }
@@ -247,12 +248,12 @@ static int parse_options(struct disq_settings *settings, char *error)
         return DISQ_INVALID;
     for (const char *c = options->name; c != NULL && *c != '\0'; c++)
         if (*c < '!' || *c > '~')
-            return disq_explain(error, DISQ_INVALID,
-                                "name: expected printable ASCII without spaces, got \"%.60s\"",
-                                options->name);
+            return disq_format_error(error, DISQ_INVALID,
+                                     "name: expected printable ASCII without spaces, got \"%.60s\"",
+                                     options->name);
     if (!has_required_callbacks(&settings->env))
-        return disq_explain(error, DISQ_INVALID,
-                            "env: missing callback; only resolve and recv_until may be NULL");
+        return disq_format_error(error, DISQ_INVALID,
+                                 "env: missing callback; only resolve and recv_until may be NULL");
     return 0;
 }
 
@@ -267,7 +268,7 @@ int disq_settings_init(struct disq_settings *settings, const struct disq_options
 
     *settings = (struct disq_settings){.text = malloc(size)};
     if (settings->text == NULL)
-        return disq_explain(error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+        return disq_format_error(error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
     if (user_options != NULL)
         *options = *user_options;
     disq_env_default(&default_env);
@@ -303,7 +304,7 @@ void disq_settings_fini(struct disq_settings *settings)
     *settings = (struct disq_settings){0};
 }
 
-int64_t disq_doubled(int64_t number, int64_t times, int64_t max)
+int64_t disq_double_capped(int64_t number, int64_t times, int64_t max)
 {
     for (int64_t i = 0; i < times && number < max; i++)
         number *= 2;
@@ -315,7 +316,7 @@ int64_t disq_settings_backoff_us(const struct disq_settings *settings, unsigned 
     const struct disq_options *options = &settings->options;
     const struct disq_env *env = &settings->env;
     int64_t pause_us =
-        disq_doubled(options->backoff_initial_ms * 1000, failures - 1, options->backoff_max_ms * 1000);
+        disq_double_capped(options->backoff_initial_ms * 1000, failures - 1, options->backoff_max_ms * 1000);
 
     assert(failures > 0 && pause_us > 0);
     return pause_us - (int64_t)(env->random(env->ctx) % (uint64_t)(pause_us / 2 + 1));

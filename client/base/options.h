@@ -42,17 +42,17 @@ struct disq_number {
 };
 
 /* Replaces 0 with the field's default and -1 with 0. Sets `error` and returns false if out of range. */
-bool disq_number_complete(const struct disq_number *number, void *options, char *error);
+bool disq_number_normalize(const struct disq_number *number, void *options, char *error);
 
 /* Returns `number` doubled `times` times, capped at `max`. */
-int64_t disq_doubled(int64_t number, int64_t times, int64_t max);
+int64_t disq_double_capped(int64_t number, int64_t times, int64_t max);
 
 static inline int64_t disq_min(int64_t a, int64_t b)
 {
     return a < b ? a : b;
 }
 
-static inline bool disq_is_within(int64_t number, int64_t min, int64_t max)
+static inline bool disq_in_range(int64_t number, int64_t min, int64_t max)
 {
     return number >= min && number <= max;
 }
@@ -60,9 +60,9 @@ static inline bool disq_is_within(int64_t number, int64_t min, int64_t max)
 /* Returns true if `number` is between `min` and `max` inclusive. Otherwise sets `error` and returns false. */
 static inline bool disq_check_number(char *error, const char *name, int64_t number, int64_t min, int64_t max)
 {
-    return disq_is_within(number, min, max) ||
-           disq_explain(error, DISQ_INVALID, "%s must be from %" PRId64 " to %" PRId64 ", got %" PRId64, name,
-                        min, max, number) == 0;
+    return disq_in_range(number, min, max) ||
+           disq_format_error(error, DISQ_INVALID, "%s must be from %" PRId64 " to %" PRId64 ", got %" PRId64,
+                             name, min, max, number) == 0;
 }
 
 /* Rejects nonzero `reserved` fields, because an option from a newer version would be silently ignored. */
@@ -74,8 +74,9 @@ static inline bool disq_check_reserved(char *error, const void *reserved, size_t
     static const int64_t zeros[8];
 
     return memcmp(reserved, zeros, size) == 0 ||
-           disq_explain(error, DISQ_INVALID,
-                        "reserved fields must be zero; zero-initialize the struct or upgrade libdisq") == 0;
+           disq_format_error(error, DISQ_INVALID,
+                             "reserved fields must be zero; zero-initialize the struct or upgrade libdisq") ==
+               0;
 }
 
 #endif

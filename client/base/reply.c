@@ -66,7 +66,7 @@ static bool add_chunk(struct disq_arena *arena, size_t size)
 }
 
 /* Declared inline because the hiredis callbacks below allocate memory for every element of a reply. */
-inline void *disq_arena_take(struct disq_arena *arena, size_t size)
+inline void *disq_arena_alloc(struct disq_arena *arena, size_t size)
 {
     size_t rounded = (size + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);
 
@@ -132,7 +132,7 @@ static inline struct partial_reply *add_reply(const redisReadTask *task, enum di
 
     if (!is_supported(task))
         return reject_reply(task);
-    added = disq_arena_take(&reader->arena, sizeof(*added) + extra);
+    added = disq_arena_alloc(&reader->arena, sizeof(*added) + extra);
     if (added == NULL)
         return NULL;
     *added = (struct partial_reply){.reply.type = type};
@@ -292,7 +292,7 @@ int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply
     return finish_reply(reader);
 }
 
-void disq_reader_keep(struct disq_reader *reader, struct disq_arena *arena)
+void disq_reader_swap_arena(struct disq_reader *reader, struct disq_arena *arena)
 {
     struct disq_arena kept = reader->arena;
 
@@ -316,7 +316,7 @@ void disq_reader_fini(struct disq_reader *reader)
 
 /* ---- Reply accessors ---- */
 
-bool disq_reply_is_word(const struct disq_reply *reply, const char *word)
+bool disq_reply_equals(const struct disq_reply *reply, const char *word)
 {
     bool is_text = reply->type == DISQ_REPLY_STRING || reply->type == DISQ_REPLY_STATUS;
 

@@ -29,7 +29,7 @@ struct disq_arena {
 enum { DISQ_ARENA_RETAINED_MAX = 1 << 19 }; /* largest chunk size that disq_arena_reset retains */
 
 /* Allocates uninitialized memory that is aligned for any type. Returns NULL if out of memory. */
-void *disq_arena_take(struct disq_arena *arena, size_t size);
+void *disq_arena_alloc(struct disq_arena *arena, size_t size);
 
 void disq_arena_fini(struct disq_arena *arena);
 
@@ -66,7 +66,7 @@ int disq_reader_feed(struct disq_reader *reader, const char *bytes, size_t size)
 int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply);
 
 /* Transfers ownership of the last reply to the caller by swapping the reader's arena with `arena`. */
-void disq_reader_keep(struct disq_reader *reader, struct disq_arena *arena);
+void disq_reader_swap_arena(struct disq_reader *reader, struct disq_arena *arena);
 
 /* Returns true if the reader has unparsed input. */
 bool disq_reader_has_bytes(const struct disq_reader *reader);
@@ -76,7 +76,7 @@ void disq_reader_fini(struct disq_reader *reader);
 /* ---- Reply accessors ---- */
 
 /* Returns true if `reply` is a string or status reply equal to `word`. */
-bool disq_reply_is_word(const struct disq_reply *reply, const char *word);
+bool disq_reply_equals(const struct disq_reply *reply, const char *word);
 
 /* Parses an integer reply or a string of digits into *number. Returns 0 or DISQ_PROTOCOL. */
 int disq_reply_number(const struct disq_reply *reply, int64_t *number);

@@ -7,14 +7,14 @@ int disq_call_begin_single(struct disq *client, const struct disq_command *comma
                            struct disq_writer **writer)
 {
     struct disq_request *request;
-    int rc = disq_call_begin(client, command, call);
+    int rc = disq_call_create(client, command, call);
 
     *writer = NULL;
     if (rc != 0)
         return rc;
-    request = disq_call_add(*call, NULL);
+    request = disq_call_add_request(*call, NULL);
     if (request == NULL)
-        return disq_call_send(*call, DISQ_NO_MEMORY);
+        return disq_call_submit(*call, DISQ_NO_MEMORY);
     *writer = &request->writer;
     return 0;
 }
@@ -28,13 +28,13 @@ int disq_call_start(struct disq *client, const struct disq_command *command, con
 
     for (size_t i = 0; i < count; i++)
         if (args[i].data == NULL && args[i].size > 0)
-            return disq_explain(disq_refusal(client), DISQ_INVALID, "argument %zu of %s is NULL", i + 1,
-                                command->name[0] != '\0' ? command->name : "the command");
+            return disq_format_error(disq_start_error(client), DISQ_INVALID, "argument %zu of %s is NULL",
+                                     i + 1, command->name[0] != '\0' ? command->name : "the command");
     if ((rc = disq_call_begin_single(client, command, &call, &writer)) != 0)
         return rc;
     for (size_t i = 0; i < count; i++)
         disq_writer_add(writer, args[i].data, args[i].size);
-    return disq_call_send(call, 0);
+    return disq_call_submit(call, 0);
 }
 
 /* A NULL name is given a nonzero size so that disq_call_start rejects it. */
@@ -54,7 +54,7 @@ struct disq_bytes disq_text_arg(const char *text)
 
 int disq_on_ok(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_reply_is_word(reply, "OK") ? 0 : DISQ_PROTOCOL;
+    return disq_reply_equals(reply, "OK") ? 0 : DISQ_PROTOCOL;
 }
 
 int disq_on_number(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
@@ -74,6 +74,6 @@ int disq_on_any(struct disq_request *request, struct disq_conn *conn, const stru
 {
     assert(request->call->reply == NULL);
     request->call->reply = reply;
-    disq_reader_keep(&conn->reader, &request->call->arena);
+    disq_reader_swap_arena(&conn->reader, &request->call->arena);
     return 0;
 }

@@ -9,19 +9,20 @@ static int start_with_ids(struct disq *client, const struct disq_command *comman
                           size_t count)
 {
     struct disq_call *call;
-    int rc = disq_call_begin(client, command, &call);
+    int rc = disq_call_create(client, command, &call);
 
     if (rc != 0)
         return rc;
     for (size_t i = 0; i < count && rc == 0; i++) {
         if (ids == NULL || ids[i] == NULL)
-            rc = disq_explain(client->refusal, DISQ_INVALID, "job ID %zu is NULL", i + 1);
+            rc = disq_format_error(client->start_error, DISQ_INVALID, "job ID %zu is NULL", i + 1);
         else if (!disq_is_job_id(ids[i], strnlen(ids[i], DISQ_ID_SIZE + 1)))
-            rc = disq_explain(client->refusal, DISQ_BADID, "expected a job ID, got \"%.60s\"", ids[i]);
+            rc = disq_format_error(client->start_error, DISQ_BADID, "expected a job ID, got \"%.60s\"",
+                                   ids[i]);
         else
             rc = disq_routes_add(call, ids[i]);
     }
-    return disq_call_send(call, rc);
+    return disq_call_submit(call, rc);
 }
 
 /* ---- Commands ---- */
@@ -31,7 +32,7 @@ static int on_count(struct disq_request *request, struct disq_conn *conn, const 
 {
     int64_t sent = (int64_t)request->writer.arg_count - 1; /* exclude the command name */
 
-    return disq_is_within(reply->integer, 0, sent) ? disq_on_number(request, conn, reply) : DISQ_PROTOCOL;
+    return disq_in_range(reply->integer, 0, sent) ? disq_on_number(request, conn, reply) : DISQ_PROTOCOL;
 }
 
 /* clang-format off */
@@ -45,7 +46,7 @@ static int on_count(struct disq_request *request, struct disq_conn *conn, const 
     }
 
 START_IDS(ackjob, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS)
-START_IDS(ackjob_again, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS | DISQ_ACKS_AGAIN)
+START_IDS(ackjob_again, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS | DISQ_REACKS)
 START_IDS(fastack, "FASTACK", DISQ_IDEMPOTENT | DISQ_ACKS)
 START_IDS(deljob, "DELJOB", DISQ_IDEMPOTENT)
 /* These commands are not idempotent, because the job may be delivered or moved between two attempts. */

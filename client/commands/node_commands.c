@@ -8,7 +8,7 @@
 
 static int on_ping(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_reply_is_word(reply, "PONG") ? 0 : DISQ_PROTOCOL;
+    return disq_reply_equals(reply, "PONG") ? 0 : DISQ_PROTOCOL;
 }
 
 /* Converts a TIME reply of the form [seconds, microseconds] to a single value in microseconds. */
@@ -62,7 +62,7 @@ int disq_hello_start(struct disq *client)
 int disq_command_start(struct disq *client, const struct disq_bytes *args, size_t count)
 {
     if (args == NULL || count == 0)
-        return disq_explain(disq_refusal(client), DISQ_INVALID, "args must contain a command name");
+        return disq_format_error(disq_start_error(client), DISQ_INVALID, "args must contain a command name");
     return disq_call_start(client, &raw_command, args, count);
 }
 
@@ -78,7 +78,7 @@ int disq_auth_start(struct disq *client, const char *password)
     int rc;
 
     if (client == NULL || password == NULL)
-        return disq_explain(disq_refusal(client), DISQ_INVALID, "password is NULL");
+        return disq_format_error(disq_start_error(client), DISQ_INVALID, "password is NULL");
     if ((rc = disq_set_password(client, password)) != 0)
         return rc;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {

@@ -25,10 +25,10 @@ static const struct disq_command addjob = {"ADDJOB", DISQ_CREATES, DISQ_RESULT_I
 bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *error)
 {
     if (options->at_most_once && options->retry_s > 0)
-        return disq_explain(error, DISQ_INVALID, "at_most_once cannot be used with retry_s") == 0;
+        return disq_format_error(error, DISQ_INVALID, "at_most_once cannot be used with retry_s") == 0;
     if (options->at_most_once && options->replicate > 1)
-        return disq_explain(error, DISQ_INVALID, "at_most_once requires replicate to be 1, got %" PRId64,
-                            options->replicate) == 0;
+        return disq_format_error(error, DISQ_INVALID, "at_most_once requires replicate to be 1, got %" PRId64,
+                                 options->replicate) == 0;
     return DISQ_CHECK_RESERVED(error, options) &&
            disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT,
                              DISQ_TIMEOUT_MAX_MS) &&
@@ -49,9 +49,9 @@ int disq_addjob_start(struct disq *client, const char *queue, const void *body, 
 
     options = options != NULL ? options : &(struct disq_addjob_options){0};
     if (queue == NULL || (body == NULL && body_size > 0))
-        return disq_explain(disq_refusal(client), DISQ_INVALID, "%s is NULL",
-                            queue == NULL ? "queue" : "body");
-    if (!disq_addjob_is_valid(options, disq_refusal(client)))
+        return disq_format_error(disq_start_error(client), DISQ_INVALID, "%s is NULL",
+                                 queue == NULL ? "queue" : "body");
+    if (!disq_addjob_is_valid(options, disq_start_error(client)))
         return DISQ_INVALID;
     if ((rc = disq_call_begin_single(client, &addjob, &call, &writer)) != 0)
         return rc;
@@ -71,7 +71,7 @@ int disq_addjob_start(struct disq *client, const char *queue, const void *body, 
     disq_writer_add_option(writer, "TTL", options->ttl_s);
     disq_writer_add_option(writer, "MAXLEN", options->maxlen);
     disq_writer_add_flag(writer, "ASYNC", options->async);
-    return disq_call_send(call, 0);
+    return disq_call_submit(call, 0);
 }
 
 /* ---- GETJOB ---- */
@@ -100,7 +100,7 @@ static int on_getjob(struct disq_request *request, struct disq_conn *conn, const
         return 0;
     }
     call->client->suspicion.job_at_us = call->client->now_us;
-    disq_origins_received(call->client, conn->node, call->jobs);
+    disq_origins_record(call->client, conn->node, call->jobs);
     return 0;
 }
 
@@ -109,10 +109,10 @@ static const struct disq_command getjob = {"GETJOB", DISQ_READS, DISQ_RESULT_JOB
 bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *options, char *error)
 {
     if (queue == NULL && options->queue_count == 0)
-        return disq_explain(error, DISQ_INVALID, "at least one queue is required") == 0;
+        return disq_format_error(error, DISQ_INVALID, "at least one queue is required") == 0;
     for (size_t i = 0; i < options->queue_count; i++)
         if (options->queues == NULL || (options->queues[i].data == NULL && options->queues[i].size > 0))
-            return disq_explain(error, DISQ_INVALID, "entry %zu of .queues is NULL", i + 1) == 0;
+            return disq_format_error(error, DISQ_INVALID, "entry %zu of .queues is NULL", i + 1) == 0;
     return DISQ_CHECK_RESERVED(error, options) &&
            disq_check_number(error, "timeout_ms", options->timeout_ms, 0, DISQ_TIMEOUT_MAX_MS) &&
            disq_check_number(error, "count", options->count, 0, INT32_MAX);
@@ -125,7 +125,7 @@ int disq_getjob_start(struct disq *client, const char *queue, const struct disq_
     int rc;
 
     options = options != NULL ? options : &(struct disq_getjob_options){0};
-    if (!disq_getjob_is_valid(queue, options, disq_refusal(client)))
+    if (!disq_getjob_is_valid(queue, options, disq_start_error(client)))
         return DISQ_INVALID;
     if ((rc = disq_call_begin_single(client, &getjob, &call, &writer)) != 0)
         return rc;
@@ -133,7 +133,7 @@ int disq_getjob_start(struct disq *client, const char *queue, const struct disq_
         disq_origins_choose(client);
     if (options->timeout_ms > 0) {
         disq_writer_add_word(writer, "TIMEOUT");
-        call->server_timeout_at = writer->end;
+        call->server_timeout_offset = writer->end;
         disq_writer_add_number(writer, options->timeout_ms);
         call->timeout_ms = options->timeout_ms + DISQ_GRACE_US / 1000;
     } else if (!options->nohang) {
@@ -147,7 +147,7 @@ int disq_getjob_start(struct disq *client, const char *queue, const struct disq_
         disq_writer_add_queue(writer, queue, options->queue_size);
     for (size_t i = 0; i < options->queue_count; i++)
         disq_writer_add(writer, options->queues[i].data, options->queues[i].size);
-    return disq_call_send(call, 0);
+    return disq_call_submit(call, 0);
 }
 
 /* ---- QPEEK, QLEN, QSTAT ---- */
@@ -196,7 +196,7 @@ static const char *const pause_state_names[] = {
 static int on_pause(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     for (unsigned state = DISQ_PAUSE_NONE; state <= DISQ_PAUSE_ALL; state++) {
-        if (disq_reply_is_word(reply, pause_state_names[state])) {
+        if (disq_reply_equals(reply, pause_state_names[state])) {
             request->number = state;
             return 0;
         }
@@ -213,7 +213,7 @@ int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, 
 {
     bool is_idempotent = broadcast || state == DISQ_PAUSE_ASK;
 
-    if (!disq_check_number(disq_refusal(client), "state", state, 0, DISQ_PAUSE_ASK))
+    if (!disq_check_number(disq_start_error(client), "state", state, 0, DISQ_PAUSE_ASK))
         return DISQ_INVALID;
     return disq_call_start(client, is_idempotent ? &pause_idempotent : &pause_local,
                            (struct disq_bytes[]){disq_queue_arg(queue, queue_size),

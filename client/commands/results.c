@@ -21,10 +21,10 @@ static int finish_call(struct disq *client, struct disq_call *call, enum disq_re
     int rc;
 
     if (call == NULL)
-        return disq_explain(disq_refusal(client), DISQ_INVALID, "no pending call to finish");
+        return disq_format_error(disq_start_error(client), DISQ_INVALID, "no pending call to finish");
     if (result != DISQ_RESULT_NONE && call->command->result != result)
-        return disq_explain(client->refusal, DISQ_INVALID, "wrong disq_finish function for the result of %s",
-                            call->command->name);
+        return disq_format_error(client->start_error, DISQ_INVALID,
+                                 "wrong disq_finish function for the result of %s", call->command->name);
     if (!call->is_done)
         return DISQ_AGAIN;
     rc = disq_call_finish(call);
@@ -71,7 +71,7 @@ FINISH(hello, struct disq_hello *, HELLO)
 int disq_set_last_error(struct disq *client, int rc)
 {
     if (rc != 0)
-        disq_call_set_text(client->finished, disq_strerror(rc));
+        disq_call_set_error_text(client->finished, disq_strerror(rc));
     return rc;
 }
 

@@ -15,7 +15,8 @@ static bool is_cursor(const char *cursor)
 static bool check_cursor(const char *cursor, char *error)
 {
     return is_cursor(cursor) ||
-           disq_explain(error, DISQ_INVALID, "cursor must be \"0\" or a value from a previous reply") == 0;
+           disq_format_error(error, DISQ_INVALID, "cursor must be \"0\" or a value from a previous reply") ==
+               0;
 }
 
 /* Returns true if the reply has the form [cursor, [item, ...]]. */
@@ -41,7 +42,7 @@ static const struct disq_command jscan = {"JSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_
 
 int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_qscan_options *options)
 {
-    char *error = disq_refusal(client);
+    char *error = disq_start_error(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
@@ -61,7 +62,7 @@ int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_
     disq_writer_add_option(writer, "MAXLEN", options->max_length);
     disq_writer_add_option(writer, "IMPORTRATE", options->import_rate);
     disq_writer_add_flag(writer, "BUSYLOOP", options->busyloop);
-    return disq_call_send(call, 0);
+    return disq_call_submit(call, 0);
 }
 
 static void add_states(struct disq_writer *writer, unsigned states)
@@ -79,7 +80,7 @@ static void add_states(struct disq_writer *writer, unsigned states)
 
 int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_jscan_options *options)
 {
-    char *error = disq_refusal(client);
+    char *error = disq_start_error(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
@@ -103,7 +104,7 @@ int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_
         disq_writer_add_word(writer, "all");
     }
     disq_writer_add_flag(writer, "BUSYLOOP", options->busyloop);
-    return disq_call_send(call, 0);
+    return disq_call_submit(call, 0);
 }
 
 /* ---- Iterators ---- */

@@ -13,7 +13,7 @@
 /* Records a connection error, unless doing so would hide an authentication failure during discovery. */
 static void set_connect_error(struct disq *client, const char *text)
 {
-    if (!client->discovery.is_on || client->discovery.failure != DISQ_NOAUTH)
+    if (!client->discovery.is_active || client->discovery.failure != DISQ_NOAUTH)
         snprintf(client->connect_error, sizeof(client->connect_error), "%s", text);
 }
 
@@ -71,7 +71,7 @@ void disq_conns_refresh(struct disq *client, struct disq_conn *conn)
 static int open_conn(struct disq *client, struct disq_node *node, const char *address, const char *host,
                      int64_t deadline_us)
 {
-    const struct disq_env *env = disq_env_of(client);
+    const struct disq_env *env = disq_get_env(client);
     struct disq_ready *ready;
     struct disq_conn *conn;
     int rc;
@@ -118,12 +118,12 @@ static void on_unreachable(struct disq *client, const char *address, int rc)
 /* Resolves `address` into node->hosts. Returns 0, DISQ_AGAIN if the lookup is in progress, or an error. */
 static int resolve_node(struct disq *client, struct disq_node *node, const char *address)
 {
-    const struct disq_env *env = disq_env_of(client);
+    const struct disq_env *env = disq_get_env(client);
     int rc = 1;
 
     node->hosts_tried = 0;
-    if (client->is_in_loop)
-        rc = disq_env_resolve_later(&node->lookup, address, node->hosts);
+    if (client->resolves_async)
+        rc = disq_env_resolve_async(&node->lookup, address, node->hosts);
     else if (env->resolve != NULL)
         rc = env->resolve(env->ctx, address, node->hosts, DISQ_HOSTS_MAX);
     else
@@ -144,16 +144,16 @@ static int resolve_node(struct disq *client, struct disq_node *node, const char 
  * all. */
 static int connect_next_host(struct disq *client, struct disq_node *node)
 {
-    const char *address = disq_node_address(node, node->tries_other);
+    const char *address = disq_node_address(node, node->is_trying_alternate);
     int rc = DISQ_REFUSED;
 
     while (address != NULL && rc != DISQ_NO_MEMORY) {
-        const char *other = node->tries_other ? NULL : disq_node_address(node, true);
+        const char *other = node->is_trying_alternate ? NULL : disq_node_address(node, true);
 
         if (node->host_count == 0)
             rc = resolve_node(client, node, address);
         while (node->hosts_tried < node->host_count && rc != DISQ_NO_MEMORY) {
-            int64_t remaining_us = node->dial_until_us - client->now_us;
+            int64_t remaining_us = node->connect_deadline_us - client->now_us;
             int tries = node->host_count - node->hosts_tried + (other != NULL);
 
             rc = open_conn(client, node, address, node->hosts[node->hosts_tried++],
@@ -163,7 +163,7 @@ static int connect_next_host(struct disq *client, struct disq_node *node)
             on_unreachable(client, address, rc);
         }
         address = other;
-        node->tries_other = true;
+        node->is_trying_alternate = true;
         node->host_count = 0;
     }
     start_backoff(client, node);
@@ -172,9 +172,9 @@ static int connect_next_host(struct disq *client, struct disq_node *node)
 
 int disq_conns_connect(struct disq *client, struct disq_node *node, int64_t deadline_us)
 {
-    node->tries_other = false;
+    node->is_trying_alternate = false;
     node->host_count = 0;
-    node->dial_until_us = deadline_us;
+    node->connect_deadline_us = deadline_us;
     return connect_next_host(client, node);
 }
 
@@ -199,7 +199,7 @@ static void notify_requests(struct disq_conn *conn, int reason)
 
         next = expected->next;
         if (expected->request != NULL)
-            disq_request_on_loss(expected->request, conn->sent > expected->begins_at,
+            disq_request_on_loss(expected->request, conn->sent > expected->stream_offset,
                                  is_cause ? reason : DISQ_CLOSED);
     }
 }
@@ -236,12 +236,12 @@ void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
     if (conn->is_ready) {
         disq_emit_event(client, DISQ_EVENT_DISCONNECTED, conn->address, NULL, reason);
         if (is_in_use)
-            disq_pool_leave(client, conn->node, reason);
+            disq_pool_abandon(client, conn->node, reason);
     } else {
         on_failed_handshake(client, conn, reason);
     }
     notify_requests(conn, reason);
-    disq_conn_close(conn, disq_env_of(client));
+    disq_conn_close(conn, disq_get_env(client));
 }
 
 /* ---- HELLO replies ---- */
@@ -252,7 +252,7 @@ static void reassign_conn(struct disq *client, struct disq_conn *conn, struct di
     struct disq_node *previous = conn->node;
 
     assert(node != previous);
-    disq_pool_leave(client, previous, DISQ_CLOSED);
+    disq_pool_abandon(client, previous, DISQ_CLOSED);
     previous->conn = NULL;
     if (previous->id[0] != '\0') /* an entry with no ID was just an alias for `node` */
         start_backoff(client, previous);
@@ -303,7 +303,7 @@ static int on_hello_reply(struct disq *client, struct disq_conn *conn, const str
         return apply_hello_reply(client, conn, reply);
     if (conn->is_ready) /* a failed refresh of the node list is harmless */
         return 0;
-    rc = disq_error_of_reply(reply->text, reply->size);
+    rc = disq_error_from_reply(reply->text, reply->size);
     if (!disq_has_password(client) || rc != DISQ_NOAUTH)
         set_connect_error(client, reply->text);
     if (rc == DISQ_NOAUTH && client->discovery.node == conn->node)
@@ -319,7 +319,7 @@ static int handle_replies(struct disq *client, struct disq_conn *conn)
     struct disq_expected *expected;
     int rc;
 
-    while ((rc = disq_conn_reply(conn, &expected, &reply)) == 0) {
+    while ((rc = disq_conn_next_reply(conn, &expected, &reply)) == 0) {
         conn->used_at_us = client->now_us;
         if (expected->request != NULL)
             rc = disq_request_on_reply(expected->request, conn, reply);
@@ -348,7 +348,7 @@ void disq_conns_process(struct disq *client, struct disq_conn *conn)
     if (conn->expected == NULL)
         return;
     do {
-        read = disq_conn_read(conn, disq_env_of(client));
+        read = disq_conn_read(conn, disq_get_env(client));
         rc = handle_replies(client, conn);
     } while (read == 0 && rc == 0 && conn->expected != NULL && ++reads < READS_MAX);
     if (rc == 0 && read != DISQ_AGAIN)
@@ -368,7 +368,7 @@ bool disq_conns_flush(struct disq *client)
     struct disq_conn *next;
 
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
-        int rc = disq_conn_has_output(conn) ? disq_conn_write(conn, disq_env_of(client)) : 0;
+        int rc = disq_conn_has_output(conn) ? disq_conn_write(conn, disq_get_env(client)) : 0;
 
         next = conn->next;
         if (rc != 0) {
@@ -387,7 +387,7 @@ bool disq_conns_check_ready(struct disq *client, struct disq_node *node)
     if (conn == NULL || !conn->is_ready)
         return false;
     if (conn->expected == NULL && client->now_us - conn->used_at_us >= IDLE_CHECK_US) {
-        rc = disq_conn_read(conn, disq_env_of(client));
+        rc = disq_conn_read(conn, disq_get_env(client));
         rc = rc == DISQ_AGAIN ? 0 : rc;
         conn->used_at_us = client->now_us;
     }

@@ -10,14 +10,14 @@
 /* Returns true if the node rejected one of the calls in progress because it is leaving the cluster. */
 static bool is_leaving(const struct disq *client, const struct disq_node *node)
 {
-    return node->leaving_since >= disq_calls_oldest(client);
+    return node->leaving_serial >= disq_calls_oldest(client);
 }
 
 /* Returns true if the node can still be tried in this round. The first round skips unhealthy nodes. */
 static bool is_candidate(const struct disq *client, const struct disq_node *node)
 {
     if (node->tried_round == client->discovery.round || is_leaving(client, node) ||
-        (!node->is_listed && node->given_address[0] == '\0'))
+        (!node->is_listed && node->configured_address[0] == '\0'))
         return false;
     return client->discovery.rounds > 0 || node->id[0] == '\0' ||
            (node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY);
@@ -51,7 +51,7 @@ static struct disq_node *pick_node(const struct disq *client, size_t *candidates
 
 static void start_round(struct disq *client)
 {
-    const struct disq_env *env = disq_env_of(client);
+    const struct disq_env *env = disq_get_env(client);
 
     client->discovery.round++;
     client->discovery.tried = 0;
@@ -69,7 +69,7 @@ static int set_home_node(struct disq *client, struct disq_node *node)
         disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(from, false), node->conn->address,
                         client->discovery.reason);
     client->discovery.from = NULL;
-    client->discovery.is_on = false;
+    client->discovery.is_active = false;
     return 0;
 }
 
@@ -121,8 +121,8 @@ int disq_discovery_step(struct disq *client)
     int rc = 0;
 
     assert(client->home == NULL);
-    if (!discovery->is_on) {
-        discovery->is_on = true;
+    if (!discovery->is_active) {
+        discovery->is_active = true;
         discovery->deadline_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
         discovery->rounds = 0;
         discovery->failure = DISQ_CANNOT_CONNECT;
@@ -140,9 +140,9 @@ int disq_discovery_step(struct disq *client)
         if (rc == 0 && client->now_us >= discovery->deadline_us)
             rc = discovery->failure;
         if (rc != 0) {
-            discovery->is_on = false;
+            discovery->is_active = false;
             discovery->failure = rc;
-            discovery->failed_in = client->call_serial;
+            discovery->failed_serial = client->call_serial;
             return rc;
         }
         if (client->now_us < discovery->pause_until_us)
@@ -157,7 +157,7 @@ int64_t disq_discovery_deadline(const struct disq *client)
 {
     const struct disq_discovery *discovery = &client->discovery;
 
-    if (!discovery->is_on || discovery->node != NULL)
+    if (!discovery->is_active || discovery->node != NULL)
         return DISQ_NEVER;
     return disq_min(discovery->pause_until_us, discovery->deadline_us);
 }

@@ -22,13 +22,13 @@ static bool can_probe(const struct disq *client, const struct disq_node *node)
         return false;
     if (node->conn != NULL)
         return node->conn->expected == NULL;
-    return node->retry_at_us <= client->now_us && (node->is_listed || node->given_address[0] != '\0');
+    return node->retry_at_us <= client->now_us && (node->is_listed || node->configured_address[0] != '\0');
 }
 
 /* Picks a node to probe, or returns NULL. The choice is random because other nodes may be partitioned too. */
 static struct disq_node *pick_witness(const struct disq *client)
 {
-    const struct disq_env *env = disq_env_of(client);
+    const struct disq_env *env = disq_get_env(client);
     struct disq_node *witness = NULL;
     uint64_t count = 0;
 
@@ -73,6 +73,6 @@ void disq_move(struct disq *client)
 
     while (client != NULL && (node = client->home != NULL ? client->home : client->reading_node) != NULL) {
         node->priority = DISQ_PRIORITY_LEAVING; /* make discovery prefer the other nodes */
-        disq_pool_leave(client, node, DISQ_CANCELLED);
+        disq_pool_abandon(client, node, DISQ_CANCELLED);
     }
 }

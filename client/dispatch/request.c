@@ -20,7 +20,7 @@ void disq_request_done(struct disq_request *request, int rc)
     for (const struct disq_request *part = call->requests; part != NULL; part = part->next) {
         if (part->state != DISQ_REQUEST_DONE)
             return;
-        if (part->is_copy)
+        if (part->is_secondary)
             continue;
         number += part->number;
         call_rc = call_rc != 0 ? call_rc : part->rc;
@@ -34,7 +34,7 @@ void disq_request_start_timeout(struct disq_request *request)
     const struct disq_call *call = request->call;
     int64_t deadline_us = disq_after_ms(call->client, call->timeout_ms);
 
-    if (request->is_copy) /* a redundant acknowledgment gets a shorter timeout */
+    if (request->is_secondary) /* a redundant acknowledgment gets a shorter timeout */
         deadline_us = disq_min(deadline_us, call->client->now_us + DISQ_GRACE_US);
     request->reply.deadline_us = deadline_us;
 }
@@ -69,7 +69,7 @@ void disq_request_on_loss(struct disq_request *request, bool was_sent, int reaso
     if (call->is_done)
         return;
     assert(request->state == DISQ_REQUEST_SENT && reason != 0);
-    disq_call_set_text(call, disq_strerror(reason));
+    disq_call_set_error_text(call, disq_strerror(reason));
     request->was_lost = request->was_lost || was_sent;
     request->state = DISQ_REQUEST_WAITING;
     if ((was_sent && !can_resend) || (reason != DISQ_CLOSED && reason != DISQ_REFUSED))
@@ -97,14 +97,14 @@ static void on_leaving(struct disq_request *request, struct disq_conn *conn, int
         (call->command->flags & (DISQ_IDEMPOTENT | DISQ_READS)) || call->allow_resend || code == DISQ_NOREPL;
 
     conn->node->priority = DISQ_PRIORITY_LEAVING;
-    conn->node->leaving_since = call->serial;
-    disq_pool_leave(call->client, conn->node, code);
+    conn->node->leaving_serial = call->serial;
+    disq_pool_abandon(call->client, conn->node, code);
     if (!can_resend) {
         disq_request_done(request, error_after_loss(request, code));
         return;
     }
     request->was_lost = request->was_lost || ((call->command->flags & DISQ_CREATES) && code == DISQ_LEAVING);
-    request->refusal = code;
+    request->rejection = code;
     request->state = DISQ_REQUEST_WAITING;
     disq_request_schedule(request);
 }
@@ -115,20 +115,20 @@ static bool is_first_failure(const struct disq_request *request)
 {
     const struct disq_request *earlier = request->call->requests;
 
-    while (earlier != request && (earlier->is_copy || earlier->rc == 0))
+    while (earlier != request && (earlier->is_secondary || earlier->rc == 0))
         earlier = earlier->next;
-    return earlier == request && !request->is_copy;
+    return earlier == request && !request->is_secondary;
 }
 
 static void on_error_reply(struct disq_request *request, struct disq_conn *conn,
                            const struct disq_reply *reply)
 {
     struct disq_call *call = request->call;
-    int code = disq_error_of_reply(reply->text, reply->size);
+    int code = disq_error_from_reply(reply->text, reply->size);
 
     if (is_first_failure(request)) {
         call->error_text[0] = '\0'; /* discard the message from an earlier attempt */
-        disq_call_set_text(call, reply->text);
+        disq_call_set_error_text(call, reply->text);
     }
     if (code == DISQ_NOAUTH)
         conn->needs_auth = disq_has_password(call->client);
@@ -157,6 +157,6 @@ int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,
     disq_request_done(request, rc == DISQ_PROTOCOL ? error_after_loss(request, rc) : rc);
     if (rc != DISQ_PROTOCOL)
         return 0;
-    disq_call_set_text(call, disq_strerror(rc));
+    disq_call_set_error_text(call, disq_strerror(rc));
     return rc;
 }

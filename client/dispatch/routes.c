@@ -24,20 +24,20 @@ static struct disq_request *get_request(struct disq_call *call, struct disq_node
 {
     struct disq_request *request = call->requests;
 
-    while (request != NULL && (request->is_copy || request->node != node || request->other != other))
+    while (request != NULL && (request->is_secondary || request->node != node || request->fallback != other))
         request = request->next;
-    if (request != NULL || (request = disq_call_add(call, node)) == NULL)
+    if (request != NULL || (request = disq_call_add_request(call, node)) == NULL)
         return request;
-    request->other = other;
+    request->fallback = other;
     retain_node(node, call);
     retain_node(other, call);
     if (other == NULL || !(call->command->flags & DISQ_ACKS))
         return request;
-    request->twin = disq_call_add(call, other);
+    request->twin = disq_call_add_request(call, other);
     if (request->twin == NULL)
         return NULL;
     request->twin->twin = request;
-    request->twin->is_copy = true;
+    request->twin->is_secondary = true;
     return request;
 }
 
@@ -68,7 +68,7 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
         node = creator;
     if (node == NULL)
         node = client->reading_node != NULL ? client->reading_node : client->home;
-    if (call->command->flags & DISQ_ACKS_AGAIN)
+    if (call->command->flags & DISQ_REACKS)
         return get_request(call, node, pick_third_node(client, node, creator != node ? creator : NULL));
     if (node == creator || (is_ack && client->settings.options.no_ack_origin))
         creator = NULL;
@@ -77,17 +77,17 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 
 int disq_routes_add(struct disq_call *call, const char *id)
 {
-    bool is_undecided = !call->client->knows_nodes;
+    bool is_undecided = !call->client->has_node_list;
     struct disq_request *request = call->requests;
 
     assert(disq_is_job_id(id, DISQ_ID_SIZE));
     if (!is_undecided)
         request = route_job_id(call, id);
     else if (request == NULL)
-        request = disq_call_add(call, NULL);
+        request = disq_call_add_request(call, NULL);
     if (request == NULL)
         return DISQ_NO_MEMORY;
-    request->is_undecided = is_undecided;
+    request->is_unrouted = is_undecided;
     disq_writer_add(&request->writer, id, DISQ_ID_SIZE);
     if (request->twin != NULL)
         disq_writer_add(&request->twin->writer, id, DISQ_ID_SIZE);
@@ -102,7 +102,7 @@ void disq_routes_decide(struct disq_request *undecided)
     struct disq_request *request;
     int rc = 0;
 
-    assert(undecided->is_undecided && undecided->call->client->knows_nodes);
+    assert(undecided->is_unrouted && undecided->call->client->has_node_list);
     for (; count > 0 && rc == 0; count--, id += ID_ARG_SIZE)
         rc = disq_routes_add(undecided->call, id);
     for (request = undecided->next; request != NULL && rc == 0; request = request->next)

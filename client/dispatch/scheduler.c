@@ -21,7 +21,7 @@ size_t disq_pending(const struct disq *client)
 
 int64_t disq_now_us(const struct disq *client)
 {
-    return client != NULL ? disq_env_of(client)->now_us(disq_env_of(client)->ctx) : 0;
+    return client != NULL ? disq_get_env(client)->now_us(disq_get_env(client)->ctx) : 0;
 }
 
 /* Returns true if no call is in progress. Accepts a NULL client so that the public functions can be called
@@ -41,7 +41,7 @@ void disq_scheduler_step(struct disq *client)
             disq_send_requests(client);
     } while (!disq_conns_flush(client));
     if (is_idle(client))
-        client->discovery.is_on = false;
+        client->discovery.is_active = false;
     disq_check_invariants(client);
     assert(is_idle(client) || disq_poll_handles(client, NULL, 0) > 0 ||
            disq_next_deadline(client) != DISQ_NEVER);
@@ -87,7 +87,7 @@ static void fail_calls(struct disq *client, int rc)
             disq_heap_remove(&request->unsent);
         disq_call_done(call, rc == DISQ_CANCELLED ? rc : call_abort_error(call, rc));
     }
-    client->discovery.is_on = false;
+    client->discovery.is_active = false;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
         next = conn->next;
         if (conn->expected != NULL && conn->is_ready)
@@ -130,11 +130,12 @@ int disq_use_event_loop(struct disq *client)
     const struct disq_env *env;
 
     if (client == NULL || client->is_invalid)
-        return client == NULL ? DISQ_INVALID : disq_call_refuse(client);
-    env = disq_env_of(client);
+        return client == NULL ? DISQ_INVALID : disq_call_reject_invalid(client);
+    env = disq_get_env(client);
     disq_env_default(&default_env);
-    client->is_in_loop = env->resolve == default_env.resolve;
-    return env->no_loop != NULL ? disq_explain(client->refusal, DISQ_INVALID, "%s", env->no_loop) : 0;
+    client->resolves_async = env->resolve == default_env.resolve;
+    return env->no_loop != NULL ? disq_format_error(client->start_error, DISQ_INVALID, "%s", env->no_loop)
+                                : 0;
 }
 
 int64_t disq_next_deadline(const struct disq *client)
@@ -155,7 +156,7 @@ int64_t disq_next_deadline(const struct disq *client)
 /* If only one connection is active and it has no output, waits and reads in a single system call. */
 int disq_scheduler_poll(struct disq *client, int64_t deadline_us)
 {
-    const struct disq_env *env = disq_env_of(client);
+    const struct disq_env *env = disq_get_env(client);
     struct disq_conn *waiting = NULL;
     size_t count = 0;
 
@@ -195,8 +196,8 @@ int disq_flush(struct disq *client, int64_t timeout_ms)
 {
     int64_t deadline_us;
 
-    if (client == NULL ||
-        !disq_check_number(client->refusal, "timeout_ms", timeout_ms, DISQ_NO_TIMEOUT, DISQ_TIMEOUT_MAX_MS))
+    if (client == NULL || !disq_check_number(client->start_error, "timeout_ms", timeout_ms, DISQ_NO_TIMEOUT,
+                                             DISQ_TIMEOUT_MAX_MS))
         return DISQ_INVALID;
     disq_read_clock(client);
     deadline_us = disq_after_ms(client, timeout_ms);
@@ -209,9 +210,9 @@ int disq_flush(struct disq *client, int64_t timeout_ms)
         if (is_idle(client))
             return 0;
         if (client->now_us >= deadline_us)
-            return disq_explain(client->refusal, DISQ_TIMEOUT,
-                                "%zu calls are still pending after %" PRId64 " ms", client->call_count,
-                                timeout_ms);
+            return disq_format_error(client->start_error, DISQ_TIMEOUT,
+                                     "%zu calls are still pending after %" PRId64 " ms", client->call_count,
+                                     timeout_ms);
         rc = disq_scheduler_poll(client, disq_min(deadline_us, disq_next_deadline(client)));
         if (rc < 0)
             fail_calls(client, rc);

@@ -17,13 +17,13 @@ static void use_fallback_node(struct disq_request *request)
     struct disq_request *twin = request->twin;
 
     if (twin != NULL && twin->rc == 0) {
-        request->is_copy = true;
-        twin->is_copy = false;
+        request->is_secondary = true;
+        twin->is_secondary = false;
         disq_request_done(request, DISQ_CANNOT_CONNECT);
         return;
     }
-    request->node = twin == NULL ? request->other : NULL;
-    request->other = NULL;
+    request->node = twin == NULL ? request->fallback : NULL;
+    request->fallback = NULL;
 }
 
 /* Reduces the TIMEOUT argument of a resent GETJOB to the remaining time. */
@@ -32,12 +32,13 @@ static int update_timeout(struct disq_request *request)
     struct disq_call *call = request->call;
     int64_t remaining_ms;
 
-    if (call->server_timeout_at == 0 || request->reply.deadline_us == 0) /* no TIMEOUT, or first attempt */
+    if (call->server_timeout_offset == 0 ||
+        request->reply.deadline_us == 0) /* no TIMEOUT, or first attempt */
         return 0;
     remaining_ms = (request->reply.deadline_us - DISQ_GRACE_US - call->client->now_us) / 1000;
     remaining_ms = remaining_ms > 0 ? remaining_ms : 1;
     call->timeout_ms = remaining_ms + DISQ_GRACE_US / 1000;
-    return disq_writer_set_number(&request->writer, call->server_timeout_at, remaining_ms);
+    return disq_writer_set_number(&request->writer, call->server_timeout_offset, remaining_ms);
 }
 
 /* Appends the request to the connection's output buffer, which disq_conns_flush later sends in one write. */
@@ -47,7 +48,7 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
     const struct disq_writer *writer = &request->writer;
     int rc = update_timeout(request);
 
-    assert(conn->is_ready && !request->is_undecided);
+    assert(conn->is_ready && !request->is_unrouted);
     disq_conns_refresh(client, conn);
     disq_request_start_timeout(request);
     if (rc == 0)
@@ -58,9 +59,9 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
         return;
     }
     request->state = DISQ_REQUEST_SENT;
-    if (request->resends > 0 || request->refusal != 0)
+    if (request->resends > 0 || request->rejection != 0)
         disq_emit_event(client, DISQ_EVENT_RESENT, NULL, conn->address,
-                        request->refusal != 0 ? request->refusal : DISQ_CLOSED);
+                        request->rejection != 0 ? request->rejection : DISQ_CLOSED);
 }
 
 static bool targets_reading_node(const struct disq_request *request)
@@ -82,11 +83,11 @@ static struct disq_node *get_destination(const struct disq_request *request)
 static void discover_home_node(struct disq_request *request)
 {
     struct disq *client = request->call->client;
-    bool has_failed = request->call->serial <= client->discovery.failed_in;
+    bool has_failed = request->call->serial <= client->discovery.failed_serial;
     int rc = has_failed ? client->discovery.failure : disq_discovery_step(client);
 
-    if (rc == DISQ_CANNOT_CONNECT && request->refusal != 0)
-        rc = request->refusal;
+    if (rc == DISQ_CANNOT_CONNECT && request->rejection != 0)
+        rc = request->rejection;
     if (rc != 0 && rc != DISQ_AGAIN)
         disq_request_done(request, disq_request_abort_error(request, rc));
 }
@@ -103,7 +104,7 @@ static bool advance_request(struct disq_request *request)
         discover_home_node(request);
         return client->home != NULL && request->state == DISQ_REQUEST_WAITING;
     }
-    if (request->is_undecided) {
+    if (request->is_unrouted) {
         disq_routes_decide(request);
         return true;
     }

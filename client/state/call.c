@@ -6,30 +6,30 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int disq_call_refuse(struct disq *client)
+int disq_call_reject_invalid(struct disq *client)
 {
-    return disq_explain(client->refusal, DISQ_INVALID, "%s", client->connect_error);
+    return disq_format_error(client->start_error, DISQ_INVALID, "%s", client->connect_error);
 }
 
-int disq_call_begin(struct disq *client, const struct disq_command *command, struct disq_call **call)
+int disq_call_create(struct disq *client, const struct disq_command *command, struct disq_call **call)
 {
     struct disq_call *new_call;
 
     if (client == NULL)
         return DISQ_INVALID;
     if (client->is_invalid)
-        return disq_call_refuse(client);
+        return disq_call_reject_invalid(client);
     if (client->is_closing)
-        return disq_explain(client->refusal, DISQ_CANCELLED, "the client is being freed");
+        return disq_format_error(client->start_error, DISQ_CANCELLED, "the client is being freed");
     if (client->call_count >= (uint64_t)client->settings.options.max_pending)
-        return disq_explain(client->refusal, DISQ_BACKLOG_FULL,
-                            "max_pending limit of %zu calls reached; finish some calls and retry",
-                            client->call_count);
+        return disq_format_error(client->start_error, DISQ_BACKLOG_FULL,
+                                 "max_pending limit of %zu calls reached; finish some calls and retry",
+                                 client->call_count);
     new_call = client->spare_calls;
     if (new_call != NULL)
         client->spare_calls = new_call->next;
     else if ((new_call = calloc(1, sizeof(*new_call))) == NULL)
-        return disq_explain(client->refusal, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+        return disq_format_error(client->start_error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
     disq_read_clock(client);
     memset(new_call, 0, offsetof(struct disq_call, arena));
     new_call->client = client;
@@ -38,13 +38,13 @@ int disq_call_begin(struct disq *client, const struct disq_command *command, str
     new_call->started_at_us = client->now_us;
     new_call->timeout_ms = client->settings.options.call_timeout_ms;
     new_call->error_text[0] = '\0';
-    client->refusal[0] = '\0';
+    client->start_error[0] = '\0';
     disq_arena_reset(&new_call->arena);
     *call = new_call;
     return 0;
 }
 
-struct disq_request *disq_call_add(struct disq_call *call, struct disq_node *node)
+struct disq_request *disq_call_add_request(struct disq_call *call, struct disq_node *node)
 {
     struct disq_request *request = call->client->spare_requests;
     struct disq_request **end = &call->requests;
@@ -88,7 +88,7 @@ static void recycle_call(struct disq_call *call)
     call->client->spare_calls = call;
 }
 
-int disq_call_send(struct disq_call *call, int rc)
+int disq_call_submit(struct disq_call *call, int rc)
 {
     struct disq *client = call->client;
 
@@ -96,8 +96,8 @@ int disq_call_send(struct disq_call *call, int rc)
     for (struct disq_request *request = call->requests; request != NULL && rc == 0; request = request->next)
         rc = disq_writer_end(&request->writer);
     if (rc != 0) {
-        if (client->refusal[0] == '\0')
-            disq_explain(client->refusal, rc, "%s", disq_strerror(rc));
+        if (client->start_error[0] == '\0')
+            disq_format_error(client->start_error, rc, "%s", disq_strerror(rc));
         recycle_call(call);
         return rc;
     }
@@ -136,7 +136,7 @@ void disq_call_done(struct disq_call *call, int rc)
                                                .now_us = client->now_us});
 }
 
-void disq_call_set_text(struct disq_call *call, const char *text)
+void disq_call_set_error_text(struct disq_call *call, const char *text)
 {
     if (call->error_text[0] == '\0')
         snprintf(call->error_text, sizeof(call->error_text), "%s", text);
@@ -156,13 +156,13 @@ int disq_call_finish(struct disq_call *call)
     if (client->finished != NULL)
         recycle_call(client->finished);
     client->finished = call;
-    client->refusal[0] = '\0';
+    client->start_error[0] = '\0';
     if (call->rc == 0)
         call->error_text[0] = '\0'; /* discard any error from an earlier attempt */
     else if ((call->rc == DISQ_CANNOT_CONNECT || call->rc == DISQ_NOAUTH) && client->connect_error[0] != '\0')
-        disq_call_set_text(call, client->connect_error);
+        disq_call_set_error_text(call, client->connect_error);
     else
-        disq_call_set_text(call, disq_strerror(call->rc));
+        disq_call_set_error_text(call, disq_strerror(call->rc));
     return call->rc;
 }
 

@@ -17,7 +17,7 @@ enum disq_command_flags {
     DISQ_READS = 4,          /* sent to the reading node, and retried on another node after -LEAVING */
     DISQ_RETURNS_ERRORS = 8, /* error replies are returned as results instead of failing the call */
     DISQ_ACKS = 16,          /* also sent to the node that created the job */
-    DISQ_ACKS_AGAIN = 32,    /* sent to a third node instead of the origin; see job_commands.h */
+    DISQ_REACKS = 32,        /* sent to a third node instead of the origin; see job_commands.h */
 };
 
 /* The type of a call's result, which determines the matching disq_finish_* function. */
@@ -53,14 +53,14 @@ struct disq_request {
     struct disq_call *call;
     struct disq_node *node; /* target node, or NULL for the home node (the reading node for DISQ_READS) */
     /* Target of the twin request, or else the fallback if `node` is unreachable. NULL means any node. */
-    struct disq_node *other;
+    struct disq_node *fallback;
     struct disq_request *twin; /* duplicate acknowledgment sent to a second node, or NULL */
     enum disq_request_state state;
-    bool is_undecided; /* placeholder that holds job IDs until they can be routed to nodes */
-    bool is_copy;      /* true if the call ignores this request's result in favor of its twin's */
+    bool is_unrouted;  /* placeholder that holds job IDs until they can be routed to nodes */
+    bool is_secondary; /* true if the call ignores this request's result in favor of its twin's */
     bool was_lost;     /* true if an earlier attempt got no reply and may have been executed */
     int resends;
-    int refusal;    /* last rejection from a node (DISQ_LEAVING or DISQ_NOREPL), or 0 */
+    int rejection;  /* last rejection from a node (DISQ_LEAVING or DISQ_NOREPL), or 0 */
     int rc;         /* result code, valid once the request is done */
     int64_t number; /* value of the reply, if it is numeric */
 
@@ -84,8 +84,8 @@ struct disq_call {
     disq_done *done; /* completion callback, or NULL if unset or already invoked */
     void *done_ctx;  /* user data for `done`; for a worker's calls, the job slot */
 
-    int64_t timeout_ms;       /* reply timeout, or negative for no timeout */
-    size_t server_timeout_at; /* offset of GETJOB's TIMEOUT value, which a resend reduces; 0 if absent */
+    int64_t timeout_ms;           /* reply timeout, or negative for no timeout */
+    size_t server_timeout_offset; /* offset of GETJOB's TIMEOUT value, which a resend reduces; 0 if absent */
 
     int64_t number;                 /* numeric result, summed over the call's requests */
     const struct disq_reply *reply; /* raw reply, allocated in `arena` */
@@ -98,18 +98,18 @@ struct disq_call {
 };
 
 /* Reports the client's invalid options through disq_error_text and returns DISQ_INVALID. */
-int disq_call_refuse(struct disq *client);
+int disq_call_reject_invalid(struct disq *client);
 
 /* Creates an empty call, which must then be passed to disq_call_submit. Returns 0, DISQ_BACKLOG_FULL,
  * DISQ_NO_MEMORY, DISQ_INVALID for a NULL or invalid client, or DISQ_CANCELLED during disq_free. */
-int disq_call_begin(struct disq *client, const struct disq_command *command, struct disq_call **call);
+int disq_call_create(struct disq *client, const struct disq_command *command, struct disq_call **call);
 
 /* Adds a request to the call and writes the command name into it. Returns NULL if out of memory. */
-struct disq_request *disq_call_add(struct disq_call *call, struct disq_node *node);
+struct disq_request *disq_call_add_request(struct disq_call *call, struct disq_node *node);
 
 /* Queues the call for disq_scheduler_step to send, or discards the call if `rc` is an error. Returns `rc`, or
  * DISQ_NO_MEMORY if a request could not be encoded. */
-int disq_call_send(struct disq_call *call, int rc);
+int disq_call_submit(struct disq_call *call, int rc);
 
 /* Marks an unsent request as runnable, so that the next disq_scheduler_step tries to send it. */
 static inline void disq_request_schedule(struct disq_request *request)
@@ -121,7 +121,7 @@ static inline void disq_request_schedule(struct disq_request *request)
 void disq_call_done(struct disq_call *call, int rc);
 
 /* Sets the call's error message, unless a message is already set. */
-void disq_call_set_text(struct disq_call *call, const char *text);
+void disq_call_set_error_text(struct disq_call *call, const char *text);
 
 /* Removes a completed call from the pending list and returns its result code. The call's results remain valid
  * until the next disq_call_finish. */

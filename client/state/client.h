@@ -37,7 +37,7 @@
 
 /* State of home node discovery. Zero-initialized until the first search starts. */
 struct disq_discovery {
-    bool is_on;
+    bool is_active;
     int64_t deadline_us;
     int64_t pause_until_us; /* end of the backoff delay between rounds, or 0 if none */
     uint64_t round;         /* round counter across all searches; a round tries each node once */
@@ -46,8 +46,8 @@ struct disq_discovery {
     unsigned tried;         /* number of nodes tried in this round */
     struct disq_node *node; /* node currently being connected to, or NULL */
 
-    int failure;        /* error to report if no node is found */
-    uint64_t failed_in; /* serial number of the newest call at the time of the last failed search */
+    int failure;            /* error to report if no node is found */
+    uint64_t failed_serial; /* serial number of the newest call at the time of the last failed search */
 
     const struct disq_node *from; /* previous home node, or NULL */
     int reason;                   /* error that caused the client to leave the previous home node */
@@ -65,7 +65,7 @@ enum { DISQ_DELIVERIES = 1024 };
 
 struct disq_delivery {
     uint64_t key; /* hash of the job ID */
-    struct disq_node *by;
+    struct disq_node *node;
 };
 
 struct disq_origins {
@@ -86,7 +86,7 @@ struct disq {
     int64_t now_us;             /* cached current time, refreshed on entry to the library */
 
     struct disq_node *nodes; /* known nodes, oldest first */
-    bool knows_nodes;        /* true once any node has replied to HELLO */
+    bool has_node_list;      /* true once any node has replied to HELLO */
     struct disq_conn *conns; /* open connections, newest first */
     size_t conn_count;
     struct disq_ready *ready; /* array for env->wait, with one entry per connection */
@@ -108,7 +108,7 @@ struct disq {
     struct disq_request *spare_requests;
     uint64_t call_serial; /* serial number of the newest call */
     bool is_closing;      /* true during disq_free, when new calls are rejected */
-    bool is_in_loop;      /* true if an event loop requires background name resolution */
+    bool resolves_async;  /* true if an event loop requires background name resolution */
     bool *is_freed;       /* flag through which disq_free notifies a running disq_dispatch, or NULL */
 
     /* Heaps of unsent requests, ordered by call; see scheduler.h. */
@@ -118,16 +118,16 @@ struct disq {
     bool has_blocked; /* true if any request may be blocked, in these heaps or in a node's heap */
 
     char connect_error[DISQ_ERROR_TEXT_SIZE]; /* most recent connection error message */
-    char refusal[DISQ_ERROR_TEXT_SIZE];       /* reason the last call failed to start, or "" */
+    char start_error[DISQ_ERROR_TEXT_SIZE];   /* reason the last call failed to start, or "" */
 };
 
 /* Returns the message buffer for calls that fail to start, or NULL if `client` is NULL. */
-static inline char *disq_refusal(struct disq *client)
+static inline char *disq_start_error(struct disq *client)
 {
-    return client != NULL ? client->refusal : NULL;
+    return client != NULL ? client->start_error : NULL;
 }
 
-static inline const struct disq_env *disq_env_of(const struct disq *client)
+static inline const struct disq_env *disq_get_env(const struct disq *client)
 {
     return &client->settings.env;
 }

@@ -33,7 +33,7 @@ static void check_nodes(const struct disq *client)
     assert(is_known(client, client->discovery.node) && is_known(client, client->discovery.from));
     assert(is_known(client, client->suspicion.node) && is_known(client, origins->target));
     for (size_t i = 0; i < DISQ_DELIVERIES; i++)
-        assert(origins->deliveries[i].by == NULL || is_known(client, origins->deliveries[i].by));
+        assert(origins->deliveries[i].node == NULL || is_known(client, origins->deliveries[i].node));
 }
 
 /* Checks every connection and returns the total number of requests that are awaiting a reply. */
@@ -49,7 +49,7 @@ static size_t check_conns(const struct disq *client)
              expected = expected->next) {
             const struct disq_request *request = expected->request;
 
-            assert(expected->next == NULL || expected->begins_at < expected->next->begins_at);
+            assert(expected->next == NULL || expected->stream_offset < expected->next->stream_offset);
             if (request == NULL)
                 continue;
             assert(conn->is_ready && request->state == DISQ_REQUEST_SENT && !request->call->is_done);
@@ -74,8 +74,8 @@ static size_t check_calls(const struct disq *client)
         count++;
         for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
             assert(request->call == call && (request->twin == NULL || request->twin->twin == request));
-            assert(is_known(client, request->node) && is_known(client, request->other));
-            assert(!request->is_copy || request->twin != NULL);
+            assert(is_known(client, request->node) && is_known(client, request->fallback));
+            assert(!request->is_secondary || request->twin != NULL);
             assert((request->unsent.link != NULL) ==
                    (!call->is_done && request->state == DISQ_REQUEST_WAITING));
             sent += !call->is_done && request->state == DISQ_REQUEST_SENT;

@@ -12,7 +12,7 @@ size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t siz
     if (client == NULL || client->origins.counter == NULL)
         return 0;
     disq_read_clock(client);
-    return disq_counter_keys(client->origins.counter, client->now_us, origins, size);
+    return disq_counter_list_origins(client->origins.counter, client->now_us, origins, size);
 }
 
 /* ---- Delivery tracking ---- */
@@ -27,17 +27,17 @@ struct disq_node *disq_origins_deliverer(const struct disq *client, const char *
     uint64_t key = disq_job_id_hash(id);
     const struct disq_delivery *delivery = &client->origins.deliveries[delivery_index(key)];
 
-    return delivery->by != NULL && delivery->key == key ? delivery->by : NULL;
+    return delivery->node != NULL && delivery->key == key ? delivery->node : NULL;
 }
 
-void disq_origins_received(struct disq *client, struct disq_node *by, const struct disq_job *jobs)
+void disq_origins_record(struct disq *client, struct disq_node *by, const struct disq_job *jobs)
 {
     struct disq_counter *counter = client->origins.counter;
 
     for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
         uint64_t key = disq_job_id_hash(job->id);
 
-        client->origins.deliveries[delivery_index(key)] = (struct disq_delivery){.key = key, .by = by};
+        client->origins.deliveries[delivery_index(key)] = (struct disq_delivery){.key = key, .node = by};
         if (counter != NULL) /* ignore allocation failures, which can only delay a node switch */
             disq_counter_add(counter, job->id + DISQ_ID_PREFIX_AT, client->now_us);
     }

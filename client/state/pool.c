@@ -62,7 +62,7 @@ int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
         parse_id(reply->first->next, hello->id) != 0)
         return DISQ_PROTOCOL;
     hello->node_count = reply->count - 2;
-    hello->nodes = node = disq_arena_take(arena, hello->node_count * sizeof(*node));
+    hello->nodes = node = disq_arena_alloc(arena, hello->node_count * sizeof(*node));
     if (node == NULL)
         return DISQ_NO_MEMORY;
     for (const struct disq_reply *row = reply->first->next->next; row != NULL && rc == 0; row = row->next)
@@ -91,12 +91,12 @@ int disq_pool_add(struct disq *client, const char *address)
     struct disq_node *node;
 
     for (node = client->nodes; node != NULL; node = node->next)
-        if (strcmp(node->given_address, address) == 0)
+        if (strcmp(node->configured_address, address) == 0)
             return 0;
     node = append_node(client);
     if (node == NULL)
         return DISQ_NO_MEMORY;
-    strcpy(node->given_address, address);
+    strcpy(node->configured_address, address);
     return 0;
 }
 
@@ -117,7 +117,7 @@ static struct disq_node *find_or_add_node(struct disq *client, const char *id, c
     if (node != NULL)
         return node;
     for (node = client->nodes; node != NULL; node = node->next)
-        if (node->id[0] == '\0' && address[0] != '\0' && strcmp(node->given_address, address) == 0)
+        if (node->id[0] == '\0' && address[0] != '\0' && strcmp(node->configured_address, address) == 0)
             break;
     if (node == NULL)
         node = append_node(client);
@@ -135,27 +135,27 @@ struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node
         return NULL;
     if (known != node && node->id[0] != '\0') { /* the address now belongs to a different node */
         strcpy(known->listed_address, address);
-        if (strcmp(address, node->given_address) == 0)
-            node->prefers_given = false;
+        if (strcmp(address, node->configured_address) == 0)
+            node->prefers_configured = false;
     } else if (known != node) {
         /* Both entries refer to the same node. Merge them so that the duplicate can be pruned. */
-        if (known->given_address[0] == '\0')
-            strcpy(known->given_address, node->given_address);
-        node->given_address[0] = '\0';
+        if (known->configured_address[0] == '\0')
+            strcpy(known->configured_address, node->configured_address);
+        node->configured_address[0] = '\0';
     }
-    known->prefers_given = strcmp(address, known->given_address) == 0;
+    known->prefers_configured = strcmp(address, known->configured_address) == 0;
     return known;
 }
 
 /* Returns true if the node is configured, listed by HELLO, connected or otherwise still referenced. */
 static bool is_used(const struct disq *client, const struct disq_node *node)
 {
-    if (node->given_address[0] != '\0' || node->is_listed || node->conn != NULL || node->lookup >= 0 ||
+    if (node->configured_address[0] != '\0' || node->is_listed || node->conn != NULL || node->lookup >= 0 ||
         node == client->home || node == client->reading_node || node == client->discovery.node ||
         node == client->discovery.from || node == client->suspicion.node || node == client->origins.target)
         return true;
     for (size_t i = 0; i < DISQ_DELIVERIES; i++)
-        if (client->origins.deliveries[i].by == node)
+        if (client->origins.deliveries[i].node == node)
             return true;
     return client->calls != NULL && client->calls->serial <= node->last_call;
 }
@@ -189,7 +189,7 @@ static void clear_suspicion(struct disq *client)
 
     client->suspicion.node = NULL;
     if (node->is_listed && node->priority >= DISQ_PRIORITY_LEAVING)
-        disq_pool_leave(client, node, DISQ_NODE_FAILED);
+        disq_pool_abandon(client, node, DISQ_NODE_FAILED);
 }
 
 int disq_pool_update(struct disq *client, const struct disq_hello *hello)
@@ -215,21 +215,21 @@ int disq_pool_update(struct disq *client, const struct disq_hello *hello)
     if (suspect != NULL && strcmp(suspect->id, hello->id) != 0)
         clear_suspicion(client);
     prune_nodes(client);
-    client->knows_nodes = true;
+    client->has_node_list = true;
     return rc;
 }
 
 const char *disq_node_address(const struct disq_node *node, bool alternate)
 {
-    bool prefers_given = node->prefers_given || node->listed_address[0] == '\0';
-    const char *address = prefers_given != alternate ? node->given_address : node->listed_address;
+    bool prefers_given = node->prefers_configured || node->listed_address[0] == '\0';
+    const char *address = prefers_given != alternate ? node->configured_address : node->listed_address;
 
-    if (alternate && strcmp(node->given_address, node->listed_address) == 0)
+    if (alternate && strcmp(node->configured_address, node->listed_address) == 0)
         return NULL;
     return address[0] != '\0' ? address : NULL;
 }
 
-void disq_pool_leave(struct disq *client, const struct disq_node *node, int reason)
+void disq_pool_abandon(struct disq *client, const struct disq_node *node, int reason)
 {
     assert(reason != 0);
     if (client->home == node) {

@@ -16,25 +16,26 @@ enum {
 
 struct disq_node {
     struct disq_node *next;
-    char id[DISQ_ID_SIZE + 1];              /* node ID, or "" until learned from HELLO */
-    char listed_address[DISQ_ADDRESS_SIZE]; /* address reported by HELLO, or "" */
-    char given_address[DISQ_ADDRESS_SIZE]; /* configured address, or ""; configured nodes are never removed */
-    bool prefers_given;                    /* true if the last connection used the configured address */
-    bool is_listed;                        /* true if the latest HELLO reply included this node */
+    char id[DISQ_ID_SIZE + 1];                  /* node ID, or "" until learned from HELLO */
+    char listed_address[DISQ_ADDRESS_SIZE];     /* address reported by HELLO, or "" */
+    char configured_address[DISQ_ADDRESS_SIZE]; /* configured address, or ""; configured nodes are never
+                                                   removed */
+    bool prefers_configured;                    /* true if the last connection used the configured address */
+    bool is_listed;                             /* true if the latest HELLO reply included this node */
     int priority;
 
-    struct disq_conn *conn; /* connection to this node, or NULL */
-    bool tries_other;       /* true while trying the alternate address after the preferred one failed */
+    struct disq_conn *conn;   /* connection to this node, or NULL */
+    bool is_trying_alternate; /* true while trying the alternate address after the preferred one failed */
     char hosts[DISQ_HOSTS_MAX][DISQ_ADDRESS_SIZE]; /* resolved addresses for the node's host name */
     int host_count;                                /* number of entries in `hosts`, or 0 if unresolved */
     int lookup;                                    /* socket for a pending DNS lookup, or -1 */
     int hosts_tried;
-    int64_t dial_until_us; /* overall deadline for connecting to any of the node's addresses */
-    unsigned failures;     /* number of consecutive failed connection attempts */
-    int64_t retry_at_us;   /* earliest time to reconnect, except during home node discovery */
-    uint64_t tried_round;  /* last discovery round in which this node was tried */
+    int64_t connect_deadline_us; /* overall deadline for connecting to any of the node's addresses */
+    unsigned failures;           /* number of consecutive failed connection attempts */
+    int64_t retry_at_us;         /* earliest time to reconnect, except during home node discovery */
+    uint64_t tried_round;        /* last discovery round in which this node was tried */
     /* Serial number of the last call that this node rejected with -LEAVING. */
-    uint64_t leaving_since;
+    uint64_t leaving_serial;
 
     uint64_t last_call;        /* serial number of the newest call routed to this node */
     struct disq_heap *blocked; /* requests waiting for `conn` to become ready; see scheduler.h */
@@ -67,7 +68,7 @@ int disq_pool_update(struct disq *client, const struct disq_hello *hello);
 void disq_pool_suspect(struct disq *client, struct disq_node *node);
 
 /* Stops using `node` as the home node or reading node, but keeps its connection open. */
-void disq_pool_leave(struct disq *client, const struct disq_node *node, int reason);
+void disq_pool_abandon(struct disq *client, const struct disq_node *node, int reason);
 
 /* Returns the node's preferred address, or its other address if `alternate` is true, or NULL if there is
  * none. The order of preference is the last address used, the HELLO address, then the configured address. */

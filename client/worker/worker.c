@@ -32,14 +32,14 @@ static bool normalize_options(struct disq_worker_options *options, char *error)
     if (!DISQ_CHECK_RESERVED(error, options))
         return false;
     for (size_t i = 0; i < DISQ_ARRAY_LEN(numeric_options); i++)
-        if (!disq_number_complete(&numeric_options[i], options, error))
+        if (!disq_number_normalize(&numeric_options[i], options, error))
             return false;
     if (options->in_flight == 0)
         options->in_flight = options->batch;
     if (options->handle == NULL || (options->deliveries_max > 0 && options->dead_queue == NULL))
-        return disq_explain(error, DISQ_INVALID,
-                            options->handle == NULL ? "the handle callback is required"
-                                                    : "deliveries_max requires dead_queue") == 0;
+        return disq_format_error(error, DISQ_INVALID,
+                                 options->handle == NULL ? "the handle callback is required"
+                                                         : "deliveries_max requires dead_queue") == 0;
     return disq_getjob_is_valid(options->queue, &getjob, error) && disq_addjob_is_valid(&options->add, error);
 }
 
@@ -48,7 +48,7 @@ static bool copy_queue_names(struct disq_worker *worker)
 {
     const struct disq_worker_options *options = &worker->options;
     struct disq_bytes *queues =
-        disq_arena_take(&worker->memory, (options->queue_count + 2) * sizeof(*queues));
+        disq_arena_alloc(&worker->memory, (options->queue_count + 2) * sizeof(*queues));
 
     if (queues == NULL)
         return false;
@@ -62,7 +62,7 @@ static bool copy_queue_names(struct disq_worker *worker)
     if (options->dead_queue != NULL)
         *worker->dead_queue = disq_queue_arg(options->dead_queue, options->dead_queue_size);
     for (struct disq_bytes *name = queues; name <= worker->dead_queue; name++) {
-        char *copy = disq_arena_take(&worker->memory, name->size + 1);
+        char *copy = disq_arena_alloc(&worker->memory, name->size + 1);
 
         if (copy == NULL)
             return false;
@@ -82,9 +82,9 @@ static bool reads_dead_queue(const struct disq_worker *worker)
     for (const struct disq_bytes *queue = worker->queues; queue < dead; queue++)
         if (worker->options.dead_queue != NULL && queue->size == dead->size &&
             memcmp(queue->data, dead->data, dead->size) == 0)
-            return disq_explain(worker->client->refusal, DISQ_INVALID,
-                                "dead_queue must differ from the worker's input queues, got \"%.60s\"",
-                                (const char *)dead->data) != 0;
+            return disq_format_error(worker->client->start_error, DISQ_INVALID,
+                                     "dead_queue must differ from the worker's input queues, got \"%.60s\"",
+                                     (const char *)dead->data) != 0;
     return false;
 }
 
@@ -92,23 +92,23 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
 {
     struct disq_worker *worker = client != NULL ? calloc(1, sizeof(*worker)) : NULL;
 
-    disq_explain(disq_refusal(client), DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+    disq_format_error(disq_start_error(client), DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
     if (worker == NULL)
         return NULL;
     worker->client = client;
     if (options != NULL)
         worker->options = *options;
     if (client->is_invalid)
-        disq_call_refuse(client);
-    else if (normalize_options(&worker->options, client->refusal)) {
+        disq_call_reject_invalid(client);
+    else if (normalize_options(&worker->options, client->start_error)) {
         worker->held_size = 2 * (size_t)worker->options.in_flight;
         worker->held = calloc(worker->held_size, sizeof(*worker->held));
         worker->buckets = calloc(worker->held_size, sizeof(*worker->buckets));
-        worker->ids = disq_arena_take(&worker->memory, worker->held_size * sizeof(*worker->ids));
+        worker->ids = disq_arena_alloc(&worker->memory, worker->held_size * sizeof(*worker->ids));
         worker->finished = calloc(DISQ_FINISHED_IDS, sizeof(*worker->finished));
         if (worker->held != NULL && worker->buckets != NULL && worker->finished != NULL &&
             worker->ids != NULL && copy_queue_names(worker) && !reads_dead_queue(worker)) {
-            client->refusal[0] = '\0';
+            client->start_error[0] = '\0';
             /* Remove the limit, because a rejected WORKING would cause a redelivery. */
             client->settings.options.max_pending = INT64_MAX;
             return worker;
@@ -180,8 +180,8 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
         return DISQ_INVALID;
     held = *disq_held_find(worker, job);
     if (held == NULL || set_outcome(worker, held, outcome) != 0)
-        return disq_explain(worker->client->refusal, DISQ_INVALID,
-                            "job is not pending, or outcome %d is invalid", (int)outcome);
+        return disq_format_error(worker->client->start_error, DISQ_INVALID,
+                                 "job is not pending, or outcome %d is invalid", (int)outcome);
     return 0;
 }
 
@@ -259,7 +259,7 @@ int64_t disq_worker_next_deadline(struct disq_worker *worker)
 
     if (client == NULL)
         return deadline_us;
-    is_waiting = client->discovery.is_on || worker->retrying != NULL;
+    is_waiting = client->discovery.is_active || worker->retrying != NULL;
     is_paused = worker->pause_until_us > client->now_us;
     if ((worker->call_count > 0 && disq_is_done(client)) || (!is_paused && disq_worker_can_fetch(worker)))
         return client->now_us;

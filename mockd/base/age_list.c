@@ -40,7 +40,7 @@ struct age_node *age_list_next(const struct age_list *list, const struct age_nod
     return node_of(list, entry->in_list.next);
 }
 
-struct age_node *age_list_from(const struct age_list *list, uint64_t number)
+struct age_node *age_list_seek(const struct age_list *list, uint64_t number)
 {
     struct age_node *entry = list->mark;
 

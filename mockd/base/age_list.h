@@ -36,6 +36,6 @@ struct age_node *age_list_next(const struct age_list *list, const struct age_nod
 
 /* Returns the first entry whose sequence number is at least `number`, or NULL. Takes constant time if that
  * entry is list->mark, and linear time otherwise. */
-struct age_node *age_list_from(const struct age_list *list, uint64_t number);
+struct age_node *age_list_seek(const struct age_list *list, uint64_t number);
 
 #endif

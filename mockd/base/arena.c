@@ -54,7 +54,7 @@ struct bytes arena_copy(struct arena *arena, struct bytes bytes)
     return (struct bytes){copy, bytes.size};
 }
 
-struct bytes arena_take(struct arena *arena, struct buffer *buffer)
+struct bytes arena_move_buffer(struct arena *arena, struct buffer *buffer)
 {
     struct bytes copy = arena_copy(arena, buffer_bytes(buffer));
 

@@ -25,10 +25,10 @@ struct bytes bytes_cut(struct bytes *bytes, char separator)
     return part;
 }
 
-bool bytes_have_word(struct bytes list, char separator, const char *word)
+bool bytes_list_contains(struct bytes list, char separator, const char *word)
 {
     while (list.size > 0)
-        if (bytes_is_word(bytes_cut(&list, separator), word))
+        if (bytes_is_nocase(bytes_cut(&list, separator), word))
             return true;
     return false;
 }

@@ -68,7 +68,7 @@ struct bytes bytes_cut(struct bytes *bytes, char separator);
 bool bytes_split(struct bytes *bytes, char separator, struct bytes *part);
 
 /* Returns true if `list`, delimited by `separator`, contains `word`. The comparison ignores case. */
-bool bytes_have_word(struct bytes list, char separator, const char *word);
+bool bytes_list_contains(struct bytes list, char separator, const char *word);
 
 /* Returns true if one word is a likely typo of the other: two adjacent letters are transposed, a letter other
  * than the last is missing, or an interior letter differs. Words that differ in a digit, such as job2 and
@@ -77,7 +77,7 @@ bool bytes_are_similar(struct bytes a, struct bytes b);
 
 /* Returns true if `bytes` equals `word`, ignoring case. This avoids strncasecmp, whose cost varies with the
  * addresses of its arguments. */
-static inline bool bytes_is_word(struct bytes bytes, const char *word)
+static inline bool bytes_is_nocase(struct bytes bytes, const char *word)
 {
     size_t matched = 0;
 

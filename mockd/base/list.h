@@ -58,7 +58,7 @@ static inline void list_remove(struct list_node *node)
 }
 
 /* Initializes `to` and moves all items into it, leaving `from` empty. */
-static inline void list_take(struct list_node *to, struct list_node *from)
+static inline void list_move_all(struct list_node *to, struct list_node *from)
 {
     list_init(to);
     if (list_is_empty(from))

@@ -15,6 +15,6 @@ extern const char *const password_settings[];
 
 /* Appends the placeholder for `password`. `names` records the placeholders assigned so far and must be
  * zero-initialized before the first call. */
-void name_password(struct vars *names, struct bytes password, struct buffer *out);
+void password_print_placeholder(struct vars *names, struct bytes password, struct buffer *out);
 
 #endif

@@ -133,7 +133,7 @@ static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
 
     for (size_t i = 0; i < ARRAY_LEN(constants); i++) {
         pattern->kind = constants[i].kind;
-        if (cursor_take(cursor, constants[i].text))
+        if (cursor_consume(cursor, constants[i].text))
             return at_value_end(cursor);
     }
     return false;
@@ -155,7 +155,7 @@ static bool parse_variable(struct pattern *pattern, struct cursor *cursor)
     const char *at = cursor->at++;
 
     pattern->kind = PATTERN_NAME;
-    pattern->text = name_at(cursor->at, cursor->end);
+    pattern->text = scan_variable_name(cursor->at, cursor->end);
     cursor->at += pattern->text.size;
     return pattern->text.size > 0 && at_value_end(cursor) && bind_name(pattern, cursor, at);
 }
@@ -166,7 +166,7 @@ static bool parse_status(struct pattern *pattern, struct cursor *cursor, int dep
     struct bytes text = parse_line_text(cursor, depth > 0), name = {0};
 
     if (cursor->names != NULL && text.size > 1 && text.data[0] == '$')
-        name = name_at(text.data + 1, text.data + text.size);
+        name = scan_variable_name(text.data + 1, text.data + text.size);
     if (name.size == 0 || name.size != text.size - 1) {
         pattern->kind = PATTERN_STATUS;
         pattern->text = text;
@@ -196,10 +196,11 @@ static bool parse_range(struct pattern *pattern, struct cursor *cursor)
     const char *at = cursor->at;
 
     pattern->kind = PATTERN_INTEGER;
-    if (!cursor_take_integer(cursor, &pattern->low))
+    if (!cursor_parse_integer(cursor, &pattern->low))
         return false;
     pattern->high = pattern->low;
-    if ((cursor_take(cursor, "..") && !cursor_take_integer(cursor, &pattern->high)) || !at_value_end(cursor))
+    if ((cursor_consume(cursor, "..") && !cursor_parse_integer(cursor, &pattern->high)) ||
+        !at_value_end(cursor))
         return false;
     return pattern->low <= pattern->high ||
            cursor_fail(cursor, at, "invalid range: lower bound is greater than upper bound");
@@ -236,7 +237,7 @@ static bool parse_item(struct pattern *pattern, struct cursor *cursor, int depth
         vars_rollback(cursor->names, mark);
         return cursor_check_name(cursor, at, key->text);
     }
-    if (!cursor_take(cursor, ":"))
+    if (!cursor_consume(cursor, ":"))
         return cursor_fail(cursor, end, "expected \":\" and a value after the map key");
     if (key->kind != PATTERN_BULK && key->kind != PATTERN_NAME && cursor->names != NULL)
         return cursor_fail(cursor, at, "a map key must be \"text\" or $name");
@@ -268,7 +269,7 @@ static bool parse_collection(struct pattern *pattern, struct cursor *cursor, int
         cursor_skip_spaces(cursor);
         if (cursor_is_at_end(cursor))
             return cursor_fail(cursor, begin, "missing closing %c", close);
-        if (cursor->names != NULL && cursor_take(cursor, "..."))
+        if (cursor->names != NULL && cursor_consume(cursor, "..."))
             pattern->has_more = true;
         else if (!parse_item(pattern, cursor, depth + 1))
             return false;
@@ -284,7 +285,7 @@ static bool dispatch_value(struct pattern *pattern, struct cursor *cursor, int d
     switch (*cursor->at) {
     case '"':
         pattern->kind = PATTERN_BULK;
-        return word_take_quoted(&pattern->string, cursor);
+        return word_parse_quoted(&pattern->string, cursor);
     case '/':
         pattern->kind = PATTERN_REGEX;
         return parse_regex(&pattern->string, cursor);
@@ -321,7 +322,7 @@ static bool parse_value(struct pattern *pattern, struct cursor *cursor, int dept
     return true;
 }
 
-bool pattern_take(struct pattern *pattern, struct cursor *cursor)
+bool pattern_parse(struct pattern *pattern, struct cursor *cursor)
 {
     *pattern = (struct pattern){0};
     if (!parse_value(pattern, cursor, 0))
@@ -330,7 +331,7 @@ bool pattern_take(struct pattern *pattern, struct cursor *cursor)
     return cursor_is_at_end(cursor) || cursor_fail(cursor, cursor->at, "unexpected text after the value");
 }
 
-bool pattern_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out)
+bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out)
 {
     bool is_literal = pattern->low == pattern->high;
 
@@ -359,7 +360,7 @@ bool pattern_reply(const struct pattern *pattern, struct cursor *cursor, struct 
     case PATTERN_MAP:
         reply_array(out, pattern->count);
         for (size_t i = 0; i < pattern->count; i++)
-            if (!pattern_reply(&pattern->items[i], cursor, out))
+            if (!pattern_to_reply(&pattern->items[i], cursor, out))
                 return false;
         break;
     default:

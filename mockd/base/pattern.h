@@ -38,10 +38,10 @@ struct pattern {
 
 /* Parses the cursor's remaining text as a single pattern and adds any new variables to cursor->names. If
  * cursor->names is NULL, variables, regular expressions and `...` are not supported. */
-bool pattern_take(struct pattern *pattern, struct cursor *cursor);
+bool pattern_parse(struct pattern *pattern, struct cursor *cursor);
 
 /* Appends the RESP encoding of a pattern. Fails if the pattern is not a literal value. */
-bool pattern_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out);
+bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out);
 
 /* Like bytes_match, but first expands variables in the regex. If `vars` is NULL, a dummy value is used. */
 bool regex_matches(const struct word *regex, const struct vars *vars, struct bytes subject,

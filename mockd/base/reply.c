@@ -158,7 +158,7 @@ void reply_lines(struct buffer *out, struct bytes text)
     reply_array_at(out, at, count);
 }
 
-void reply_line_ends(struct buffer *out, struct bytes text, uint64_t count, const char *gap)
+void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count, const char *gap)
 {
     size_t at = out->size, line_count = 0;
 
@@ -196,7 +196,7 @@ void reply_named_integer(struct buffer *out, const char *name, int64_t value)
 
 enum { CRLF_SIZE = 2 }; /* length of the CRLF terminator */
 
-int token_take(struct bytes *bytes, struct token *token)
+int token_parse(struct bytes *bytes, struct token *token)
 {
     const char *end;
     struct bytes rest;
@@ -229,7 +229,7 @@ ssize_t reply_size(struct bytes bytes)
     struct token token;
 
     for (int64_t remaining = 1; remaining > 0; remaining--) {
-        int rc = token_take(&rest, &token);
+        int rc = token_parse(&rest, &token);
 
         if (rc <= 0)
             return rc;

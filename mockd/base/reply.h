@@ -37,7 +37,7 @@ void reply_bulks(struct buffer *out, const struct bytes *list, size_t count);
 void reply_lines(struct buffer *out, struct bytes text);
 
 /* Like reply_lines, but keeps only the first and last `count` lines and replaces the rest with `gap`. */
-void reply_line_ends(struct buffer *out, struct bytes text, uint64_t count, const char *gap);
+void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count, const char *gap);
 
 /* These functions append a name and a value as two consecutive array elements. */
 void reply_named_bytes(struct buffer *out, const char *name, struct bytes value);
@@ -60,7 +60,7 @@ struct token {
 };
 
 /* Consumes one token from *bytes. Returns 1 on success, 0 if it is incomplete, or -1 if it is invalid. */
-int token_take(struct bytes *bytes, struct token *token);
+int token_parse(struct bytes *bytes, struct token *token);
 
 /* Returns the length in bytes of the first reply, 0 if it is incomplete, or -1 if it is invalid. */
 ssize_t reply_size(struct bytes bytes);

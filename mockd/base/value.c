@@ -29,7 +29,7 @@ static int parse_reply(struct bytes *bytes, struct arena *arena, struct value *v
 {
     static const enum value_kind kinds[] = {['+'] = VALUE_STATUS, ['-'] = VALUE_ERROR, ['$'] = VALUE_BULK};
     struct token token;
-    int rc = token_take(bytes, &token);
+    int rc = token_parse(bytes, &token);
 
     if (rc <= 0)
         return rc;

@@ -21,7 +21,7 @@ bool cursor_fail(struct cursor *cursor, const char *at, const char *format, ...)
     return false;
 }
 
-void error_add_similar(char *error, size_t size, struct bytes word, const char *(*usage)(int index))
+void error_add_suggestion(char *error, size_t size, struct bytes word, const char *(*usage)(int index))
 {
     size_t used = strlen(error);
     const char *line;
@@ -38,11 +38,11 @@ void cursor_skip_spaces(struct cursor *cursor)
 {
     while (cursor->at < cursor->end && is_space(*cursor->at))
         cursor->at++;
-    if (cursor->has_comment && cursor_peek(cursor) == '#')
+    if (cursor->allow_comments && cursor_peek(cursor) == '#')
         cursor->at = cursor->end;
 }
 
-bool cursor_take(struct cursor *cursor, const char *text)
+bool cursor_consume(struct cursor *cursor, const char *text)
 {
     size_t size = strlen(text);
 
@@ -52,7 +52,7 @@ bool cursor_take(struct cursor *cursor, const char *text)
     return true;
 }
 
-struct bytes cursor_take_word(struct cursor *cursor)
+struct bytes cursor_next_word(struct cursor *cursor)
 {
     const char *begin;
 
@@ -69,7 +69,7 @@ static bool is_name_start(char c)
 }
 
 /* A name may have a suffix consisting of a dot and lowercase letters, as in $A.port. */
-struct bytes name_at(const char *at, const char *end)
+struct bytes scan_variable_name(const char *at, const char *end)
 {
     const char *dot, *p = at;
 
@@ -98,11 +98,11 @@ bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name)
            cursor_fail(cursor, at, "undefined variable $%.*s", BYTES_ARG(name));
 }
 
-bool cursor_take_integer(struct cursor *cursor, int64_t *integer)
+bool cursor_parse_integer(struct cursor *cursor, int64_t *integer)
 {
     const char *begin = cursor->at, *digits;
 
-    cursor_take(cursor, "-");
+    cursor_consume(cursor, "-");
     digits = cursor->at;
     while (is_digit(cursor_peek(cursor)))
         cursor->at++;
@@ -110,8 +110,8 @@ bool cursor_take_integer(struct cursor *cursor, int64_t *integer)
            bytes_to_integer((struct bytes){begin, (size_t)(cursor->at - begin)}, integer);
 }
 
-bool cursor_number(struct cursor *cursor, struct bytes word, const char *what, int64_t low, int64_t high,
-                   int64_t *number)
+bool cursor_parse_bounded_integer(struct cursor *cursor, struct bytes word, const char *what, int64_t low,
+                                  int64_t high, int64_t *number)
 {
     if (word.size > 0 && word.data[0] != '+' && bytes_to_integer(word, number) && *number >= low &&
         *number <= high)
@@ -120,7 +120,7 @@ bool cursor_number(struct cursor *cursor, struct bytes word, const char *what, i
                        what, low, high, BYTES_ARG(word));
 }
 
-bool cursor_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us)
+bool cursor_parse_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us)
 {
     return duration_parse(word, duration_us) ||
            cursor_fail(cursor, word.data,
@@ -160,7 +160,7 @@ static struct bytes peek_braced_name(const struct cursor *cursor)
 
     if (cursor->names != NULL && cursor->end - cursor->at >= 4 && cursor->at[0] == '$' &&
         cursor->at[1] == '{')
-        name = name_at(cursor->at + 2, cursor->end);
+        name = scan_variable_name(cursor->at + 2, cursor->end);
     if (name.size > 0 && (name.data + name.size == cursor->end || name.data[name.size] != '}'))
         name.size = 0;
     return name;
@@ -192,7 +192,7 @@ static void parse_escape(struct word *word, struct cursor *cursor)
     word_add(word, cursor, arena_copy(cursor->arena, (struct bytes){&byte, 1}));
 }
 
-bool word_take_quoted(struct word *word, struct cursor *cursor)
+bool word_parse_quoted(struct word *word, struct cursor *cursor)
 {
     const char *begin = cursor->at++;
 
@@ -225,7 +225,7 @@ bool string_parse(const char *quoted, struct arena *arena, struct bytes *text)
     struct cursor cursor = {.at = quoted, .end = quoted + strlen(quoted), .arena = arena};
     struct word string = {0};
 
-    if (!word_take_quoted(&string, &cursor) || !cursor_is_at_end(&cursor))
+    if (!word_parse_quoted(&string, &cursor) || !cursor_is_at_end(&cursor))
         return false;
     *text = word_text(&string, NULL, arena);
     return true;
@@ -283,7 +283,7 @@ struct bytes word_text(const struct word *word, const struct vars *vars, struct 
     struct buffer text = {0};
 
     word_expand(word, vars, &text);
-    return arena_take(arena, &text);
+    return arena_move_buffer(arena, &text);
 }
 
 bool word_is_literal(const struct word *word)
@@ -320,7 +320,7 @@ static struct bytes peek_bare_name(const struct cursor *cursor)
     struct bytes name = {0};
 
     if (cursor->names != NULL && cursor_peek(cursor) == '$')
-        name = name_at(cursor->at + 1, cursor->end);
+        name = scan_variable_name(cursor->at + 1, cursor->end);
     if (name.size > 0 && name.data + name.size < cursor->end && !is_space(name.data[name.size]))
         name.size = 0;
     return name;
@@ -357,7 +357,7 @@ static bool parse_word(struct words *words, struct cursor *cursor, bool allow_ke
     while (cursor->at < cursor->end && !is_space(*cursor->at)) {
         bool is_quoted = *cursor->at == '"' || *cursor->at == '\'';
 
-        if (!(is_quoted ? word_take_quoted(word, cursor) : word_parse_char(word, cursor, NAME_PLAIN)))
+        if (!(is_quoted ? word_parse_quoted(word, cursor) : word_parse_char(word, cursor, NAME_PLAIN)))
             return false;
         if (is_quoted && cursor->at < cursor->end && !is_space(*cursor->at))
             return cursor_fail(cursor, cursor->at, "expected a space after the closing quote");
@@ -366,7 +366,7 @@ static bool parse_word(struct words *words, struct cursor *cursor, bool allow_ke
     return true;
 }
 
-bool words_take(struct words *words, struct cursor *cursor, bool allow_keys)
+bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
 {
     cursor_skip_spaces(cursor);
     while (!cursor_is_at_end(cursor))
@@ -416,8 +416,8 @@ static const char *find_status_end(const struct cursor *cursor)
     for (; !cursor_is_at_end(&at); at.at++) {
         struct cursor end = at;
 
-        if (is_space(*at.at) && bytes_is(cursor_take_word(&end), "for") &&
-            duration_parse(cursor_take_word(&end), &duration_us) && cursor_take_word(&end).size == 0)
+        if (is_space(*at.at) && bytes_is(cursor_next_word(&end), "for") &&
+            duration_parse(cursor_next_word(&end), &duration_us) && cursor_next_word(&end).size == 0)
             break;
     }
     return at.at;
@@ -430,7 +430,7 @@ static bool parse_pattern_variable(struct word *word, struct cursor *cursor, enu
     struct bytes name = {0};
 
     if (cursor->names != NULL && (state == AT_VALUE || (state == IN_LINE && at[-1] == '+')))
-        name = name_at(at + 1, cursor->end);
+        name = scan_variable_name(at + 1, cursor->end);
     if (name.size == 0)
         return word_parse_char(word, cursor, state == IN_STRING ? NAME_ESCAPED : NAME_PLAIN);
     cursor->at = name.data + name.size;
@@ -464,7 +464,7 @@ static bool parse_pattern_word(struct words *words, struct cursor *cursor)
 
 static bool word_is_nocase(const struct word *word, const char *text)
 {
-    return !word->is_quoted && word->count == 1 && bytes_is_word(word_literal(word), text);
+    return !word->is_quoted && word->count == 1 && bytes_is_nocase(word_literal(word), text);
 }
 
 /* Returns true if the next word is a pattern, as in `fault A : reply VALUE` or `expect A ADDJOB "queue"`. */
@@ -480,7 +480,7 @@ static bool is_pattern_next(const struct words *words, char next)
     return false;
 }
 
-bool words_take_step(struct words *words, struct cursor *cursor)
+bool words_parse_step(struct words *words, struct cursor *cursor)
 {
     bool ok = true;
 

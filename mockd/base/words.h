@@ -15,7 +15,7 @@ struct cursor {
     const char *end;      /* end of the line or of the expected reply */
     struct arena *arena;  /* owns all parsed data */
     struct vars *names;   /* variables in scope, or NULL to treat $ as a literal character */
-    bool has_comment;     /* true if a word starting with # begins a comment */
+    bool allow_comments;  /* true if a word starting with # begins a comment */
     const char *error_at; /* position of the first error, or NULL */
     char error[300];
 };
@@ -37,19 +37,19 @@ static inline char cursor_peek(const struct cursor *cursor)
 
 /* Appends "; did you mean NAME?" to `error` if `word` looks like a typo of the first word of a usage line.
  * `usage` must return the line with the given 0-based index, or NULL past the last line. */
-void error_add_similar(char *error, size_t size, struct bytes word, const char *(*usage)(int index));
+void error_add_suggestion(char *error, size_t size, struct bytes word, const char *(*usage)(int index));
 
 /* Skips whitespace, and also skips a trailing comment if comments are allowed. */
 void cursor_skip_spaces(struct cursor *cursor);
 
 /* Consumes `text` and returns true if the input at the cursor starts with `text`. */
-bool cursor_take(struct cursor *cursor, const char *text);
+bool cursor_consume(struct cursor *cursor, const char *text);
 
 /* Consumes and returns the next whitespace-delimited word, or an empty string at the end of the line. */
-struct bytes cursor_take_word(struct cursor *cursor);
+struct bytes cursor_next_word(struct cursor *cursor);
 
 /* Returns the variable name starting at `at` (just after the $), or an empty string if there is none. */
-struct bytes name_at(const char *at, const char *end);
+struct bytes scan_variable_name(const char *at, const char *end);
 
 /* Returns the length of the client or fault name at the start of `text`, or 0 if there is none. Such names
  * match [a-z][a-z0-9_-]*. */
@@ -59,14 +59,14 @@ size_t lowercase_name_size(const char *text);
 bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name);
 
 /* Parses a decimal integer with an optional minus sign. Returns false if it is missing or overflows. */
-bool cursor_take_integer(struct cursor *cursor, int64_t *integer);
+bool cursor_parse_integer(struct cursor *cursor, int64_t *integer);
 
 /* Parses `word` as an integer from `low` to `high` inclusive. `what` names the value in error messages. */
-bool cursor_number(struct cursor *cursor, struct bytes word, const char *what, int64_t low, int64_t high,
-                   int64_t *number);
+bool cursor_parse_bounded_integer(struct cursor *cursor, struct bytes word, const char *what, int64_t low,
+                                  int64_t high, int64_t *number);
 
 /* Parses `word` as a duration, such as "50ms". Records an error if the duration is invalid. */
-bool cursor_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us);
+bool cursor_parse_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us);
 
 /* An argument, string or regex, stored as a sequence of literal text and variable references. */
 struct word {
@@ -92,7 +92,7 @@ void word_add(struct word *word, struct cursor *cursor, struct bytes bytes);
 bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form form);
 
 /* Parses a quoted string. Double quotes support all escape sequences, while single quotes support only \'. */
-bool word_take_quoted(struct word *word, struct cursor *cursor);
+bool word_parse_quoted(struct word *word, struct cursor *cursor);
 
 /* Appends the word to `out`, replacing each variable with its value. */
 void word_expand(const struct word *word, const struct vars *vars, struct buffer *out);
@@ -118,11 +118,11 @@ struct words {
 struct word *words_add(struct words *words, struct cursor *cursor);
 
 /* Splits the rest of the line into words. If `allow_keys` is true, also recognizes KEY=VALUE options. */
-bool words_take(struct words *words, struct cursor *cursor, bool allow_keys);
+bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys);
 
 /* Splits a mockd step into words. A pattern after `reply`, or a string or regex after `expect`, becomes a
  * single word with its quotes and whitespace preserved for pattern_parse. */
-bool words_take_step(struct words *words, struct cursor *cursor);
+bool words_parse_step(struct words *words, struct cursor *cursor);
 
 /* Expands all words and returns a NULL-terminated array of strings allocated in `arena`. */
 const char *const *words_text(const struct words *words, const struct vars *vars, struct arena *arena);

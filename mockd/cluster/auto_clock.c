@@ -38,7 +38,7 @@ static bool has_pending_job(const struct mockd *cluster, const struct waiter *wa
         if (!node->is_frozen)
             AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
                 if ((job->state == JOB_QUEUED || (job->state == JOB_ACTIVE && job_may_be_queued(job))) &&
-                    waiter_waits_for(waiter, job_queue_name(job)))
+                    waiter_is_blocked_on(waiter, job_queue_name(job)))
                     return true;
     return false;
 }
@@ -170,13 +170,13 @@ static int64_t auto_clock_run(struct task *task)
     if (quiet_us < STEP_US || loop->timed_faults > 0)
         loop_run_tasks_soon(loop);
     if (quiet_us < STEP_US || !auto_clock->is_reply_pending)
-        return TASK_WAITS;
+        return TASK_WAITING;
     until_us = quiet_us >= QUIET_US ? auto_clock->rescan_at_us
                                     : auto_clock->quiet_since_us + quiet_us / STEP_US * STEP_US;
     if (quiet_us < QUIET_US || loop->follow_until_us <= now_us)
         loop_run_tasks_soon(loop);
     until_us = until_us < loop->follow_until_us ? until_us : loop->follow_until_us;
-    return until_us > now_us ? until_us : TASK_WAITS;
+    return until_us > now_us ? until_us : TASK_WAITING;
 }
 
 struct auto_clock *auto_clock_new(struct mockd *cluster)

@@ -84,7 +84,7 @@ static bool is_fault_free_since(void *ctx, int64_t since_us)
             cluster->processes[i].last_fault_at_us >= since_us)
             return false;
     }
-    return link_faults_had_none(cluster->link_faults, since_us);
+    return link_faults_inactive_since(cluster->link_faults, since_us);
 }
 
 static bool any_node_holds_job(void *ctx, const struct job_id *id)
@@ -108,7 +108,7 @@ static void start_nodes(struct mockd *cluster, struct disk *disks)
         FOR_EACH_NODE_UP (other, cluster)
             if (other != node)
                 membership_join(node, other);
-        membership_review(node);
+        membership_refresh(node);
     }
 }
 
@@ -116,8 +116,8 @@ static void init_bus(struct mockd *cluster, const struct cluster_options *params
 {
     cluster->bus =
         bus_new(cluster->clock, cluster->options.nodes, cluster->options.link_delay_us, params->transport);
-    cluster->bus->is_alias = params->is_here;
-    cluster->bus->alias_ctx = params->here_ctx;
+    cluster->bus->is_alias = params->is_local_host;
+    cluster->bus->alias_ctx = params->local_host_ctx;
     cluster->bus->log = &cluster->log;
     /* Assign all addresses before starting any node, because a nodes.conf file may refer to any of them. */
     for (int i = 0; i < cluster->options.nodes; i++) {
@@ -138,7 +138,7 @@ static void check_nodes(void *ctx)
         if (cluster->instants % (1 + node->jobs.count / 32) != 0)
             continue;
         node_check_invariants(node);
-        clients_check(node);
+        clients_check_invariants(node);
     }
 }
 #endif
@@ -161,7 +161,7 @@ static void init_loop(struct mockd *cluster, const struct cluster_options *param
  * early. */
 static struct clock *new_clock(const struct real_time *time, const struct disk *disks, int count)
 {
-    int64_t now_us = time->speed > 0 ? time->since_1970_us : MOCKD_EPOCH_US;
+    int64_t now_us = time->speed > 0 ? time->unix_time_us : MOCKD_EPOCH_US;
     int64_t start_us = now_us - now_us % 1000000;
     struct clock *clock;
 
@@ -180,19 +180,19 @@ struct mockd_bytes mockd_events(struct mockd *cluster)
     struct buffer *lines = &cluster->event_lines;
 
     lines->size = 0;
-    log_print_whole(&cluster->log, SIZE_MAX, '\0', lines);
+    log_print_with_header(&cluster->log, SIZE_MAX, '\0', lines);
     return (struct mockd_bytes){buffer_bytes(lines).data, lines->size};
 }
 
-void cluster_begin(struct mockd *cluster, const struct cluster_options *params)
+void cluster_init(struct mockd *cluster, const struct cluster_options *params)
 {
     struct mockd_options *options = &cluster->options;
     char nodes[16];
 
     /* Skip validation for disque-server, which supports options that CONFIG SET rejects. */
-    assert(params->config_words != NULL || mockd_options_check(&params->options) == NULL);
+    assert(params->config_overrides != NULL || mockd_options_check(&params->options) == NULL);
     *cluster = (struct mockd){.options = with_defaults(&params->options, params->loop != NULL),
-                              .config_words = params->config_words,
+                              .config_overrides = params->config_overrides,
                               .pid = params->pid,
                               .salt = params->salt,
                               .announced = cluster->announced};
@@ -230,7 +230,7 @@ struct mockd *cluster_new(const struct cluster_options *params)
 {
     struct mockd *cluster = xcalloc(1, sizeof(*cluster));
 
-    cluster_begin(cluster, params);
+    cluster_init(cluster, params);
     return cluster;
 }
 
@@ -243,7 +243,7 @@ struct mockd *mockd_new(const struct mockd_options *options)
 }
 
 /* Clients must be freed before nodes, because blocked clients refer to the nodes' jobs. */
-void cluster_end(struct mockd *cluster)
+void cluster_fini(struct mockd *cluster)
 {
     auto_clock_free(cluster->auto_clock);
     LIST_FOR_EACH_SAFE (struct deferred_step, step, &cluster->deferred_steps, in_list)
@@ -268,7 +268,7 @@ void cluster_end(struct mockd *cluster)
     buffer_fini(&cluster->event_lines);
 }
 
-const char *cluster_unfinished(const struct mockd *cluster, const char **reason)
+const char *cluster_find_unfinished_step(const struct mockd *cluster, const char **reason)
 {
     const struct activity *entry = activity_first_unfinished(&cluster->activities);
 
@@ -285,7 +285,7 @@ const char *cluster_unfinished(const struct mockd *cluster, const char **reason)
 
 const char *mockd_unfinished(struct mockd *cluster)
 {
-    const char *reason, *step = cluster_unfinished(cluster, &reason);
+    const char *reason, *step = cluster_find_unfinished_step(cluster, &reason);
 
     if (step != NULL)
         snprintf(cluster->outcome.text, sizeof(cluster->outcome.text), "%s", reason);
@@ -294,7 +294,7 @@ const char *mockd_unfinished(struct mockd *cluster)
 
 void cluster_free(struct mockd *cluster)
 {
-    cluster_end(cluster);
+    cluster_fini(cluster);
     free(cluster->announced);
     free(cluster);
 }
@@ -349,7 +349,7 @@ int64_t mockd_now_us(const struct mockd *cluster)
 
 int mockd_run(struct mockd *cluster, int64_t deadline_us, bool (*done)(void *ctx), void *ctx)
 {
-    return cluster->log.is_telling ? MOCKD_INVALID : loop_run(cluster->loop, deadline_us, done, ctx);
+    return cluster->log.in_callback ? MOCKD_INVALID : loop_run(cluster->loop, deadline_us, done, ctx);
 }
 
 int mockd_advance(struct mockd *cluster, int64_t duration_us)
@@ -370,7 +370,7 @@ const char *cluster_conn_name(const char *name)
 
 struct mockd_conn *mockd_connect(struct mockd *cluster, const char *name)
 {
-    int index = cluster->log.is_telling ? -1 : mockd_node_index(cluster, name);
+    int index = cluster->log.in_callback ? -1 : mockd_node_index(cluster, name);
 
     return index >= 0 ? process_connect(&cluster->processes[index], cluster_conn_name(name)) : NULL;
 }

@@ -24,7 +24,7 @@ typedef void cluster_accepting_fn(void *ctx, int node, bool is_accepting);
 /* A simulated cluster. Only the cluster, steps and server layers may access its fields. */
 struct mockd {
     struct mockd_options options; /* options with defaults applied; `config` is NULL after startup */
-    const char *config_words;     /* lines applied after each node's configuration file, or NULL */
+    const char *config_overrides; /* lines applied after each node's configuration file, or NULL */
     int pid;                      /* PID reported by INFO; 0 is reported as 1 */
     uint64_t salt;                /* node ID salt; see struct node */
     char host[HOST_SIZE];         /* host advertised to clients and other nodes */
@@ -57,16 +57,16 @@ struct mockd {
 /* Extends mockd_options with settings for sockets, real time and files. Zero selects each field's default. */
 struct cluster_options {
     struct mockd_options options;
-    struct real_time time;                        /* zero-initialized for virtual time */
-    const char *host;                             /* advertised host, or NULL for 127.0.0.1 */
-    bool (*is_here)(void *ctx, const char *host); /* returns true if `host` refers to this cluster */
-    void *here_ctx;
-    const int *ports;         /* port of each node, or NULL for base_port + index */
-    int pid;                  /* PID reported by INFO; 0 is reported as 1 */
-    uint64_t salt;            /* node ID salt; see struct node */
-    const char *config_words; /* lines applied after each node's configuration file, or NULL */
-    struct disk *disks;       /* one borrowed disk per node, or NULL to keep files in memory */
-    struct loop *loop;        /* borrowed loop that serves the cluster, or NULL to use mockd_run */
+    struct real_time time;                              /* zero-initialized for virtual time */
+    const char *host;                                   /* advertised host, or NULL for 127.0.0.1 */
+    bool (*is_local_host)(void *ctx, const char *host); /* returns true if `host` refers to this cluster */
+    void *local_host_ctx;
+    const int *ports;             /* port of each node, or NULL for base_port + index */
+    int pid;                      /* PID reported by INFO; 0 is reported as 1 */
+    uint64_t salt;                /* node ID salt; see struct node */
+    const char *config_overrides; /* lines applied after each node's configuration file, or NULL */
+    struct disk *disks;           /* one borrowed disk per node, or NULL to keep files in memory */
+    struct loop *loop;            /* borrowed loop that serves the cluster, or NULL to use mockd_run */
     /* Borrowed transport for messages to nodes in other processes, or NULL if all nodes are local. */
     const struct bus_transport *transport;
 };
@@ -77,15 +77,15 @@ struct mockd *cluster_new(const struct cluster_options *options);
 
 /* Performs the end-of-run check for scn, mockd_free and `check finished`. Returns the text of an unfinished
  * step and sets *reason, or returns NULL if all steps have finished. */
-const char *cluster_unfinished(const struct mockd *cluster, const char **reason);
+const char *cluster_find_unfinished_step(const struct mockd *cluster, const char **reason);
 
 /* Frees the cluster. Called by mockd_free after the event log has been finalized. */
 void cluster_free(struct mockd *cluster);
 
 /* Tears down a cluster so that cluster_init can reuse the struct. Announced addresses are preserved. The
  * event log is discarded, so call mockd_end_log first. */
-void cluster_end(struct mockd *cluster);
-void cluster_begin(struct mockd *cluster, const struct cluster_options *options);
+void cluster_fini(struct mockd *cluster);
+void cluster_init(struct mockd *cluster, const struct cluster_options *options);
 
 enum { CLUSTER_EVENTS_MAX = 10000 }; /* maximum number of events shown by the control port and web UI */
 

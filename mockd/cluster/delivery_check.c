@@ -28,7 +28,7 @@ struct delivery_check *delivery_check_new(int64_t link_delay_us, delivery_no_fau
     list_init(&check->jobs);
     map_init(&check->dropped_by_queue, queue_name_key, offsetof(struct tracked_job, by_id));
     list_init(&check->dropped);
-    check->review_at = PRUNE_INTERVAL_MIN;
+    check->prune_at = PRUNE_INTERVAL_MIN;
     return check;
 }
 
@@ -72,7 +72,7 @@ static bool is_finished(const struct delivery_check *check, const struct tracked
 {
     bool is_done = tracked->done && check->had_no_fault(check->ctx, tracked->added_at_us);
 
-    return (is_done || tracked->ends_at_us <= check->now_us) && !check->is_held(check->ctx, &tracked->id);
+    return (is_done || tracked->expires_at_us <= check->now_us) && !check->is_held(check->ctx, &tracked->id);
 }
 
 /* Drops jobs that were finished in two consecutive passes, which gives in-flight messages time to arrive. One
@@ -98,7 +98,7 @@ static void prune_finished_jobs(struct delivery_check *check)
         map_add(&check->dropped_by_queue, tracked);
         list_append(&check->dropped, &tracked->in_list);
     }
-    check->review_at = check->count + (alive > PRUNE_INTERVAL_MIN ? alive : PRUNE_INTERVAL_MIN);
+    check->prune_at = check->count + (alive > PRUNE_INTERVAL_MIN ? alive : PRUNE_INTERVAL_MIN);
 }
 
 /* Counts the job under the first finding that applies to it, if any. */
@@ -114,7 +114,7 @@ static void classify_job(const struct delivery_check *check, const struct tracke
         /* A job is not lost while any node holds it, even if that node never delivers it. Losing a job is
          * allowed if every holder lost its replica. */
         [DELIVERY_LOST] = tracked->deliveries == 0 && tracked->has_reply && !tracked->is_at_most_once &&
-                          !tracked->done && tracked->ends_at_us > check->now_us &&
+                          !tracked->done && tracked->expires_at_us > check->now_us &&
                           tracked->forgotten < tracked->repl && !check->is_held(check->ctx, &tracked->id),
         [DELIVERY_UNEXPECTED] = tracked->deliveries == 1 && !tracked->is_added,
         [DELIVERY_TWICE] = is_redelivery && tracked->is_at_most_once,
@@ -137,7 +137,7 @@ static void on_job_added(struct delivery_check *check, const struct job *job)
 {
     struct tracked_job *tracked;
 
-    if (check->count >= check->review_at)
+    if (check->count >= check->prune_at)
         prune_finished_jobs(check);
     tracked = track_job(check, &job->id);
     tracked->is_added = true;
@@ -147,8 +147,8 @@ static void on_job_added(struct delivery_check *check, const struct job *job)
     tracked->is_at_most_once = job->retry_s == 0;
     tracked->repl = job->repl;
     tracked->added_at_us = check->now_us;
-    tracked->ends_at_us = node_clock_us(job_node(job), (int64_t)job->etime_s * 1000);
-    check->so_far.maybe++;
+    tracked->expires_at_us = node_clock_us(job_node(job), (int64_t)job->etime_s * 1000);
+    check->totals.maybe_added++;
 }
 
 /* Records that a job was acknowledged, deleted, evicted or lost on a node. `tracked` may be NULL, because
@@ -157,7 +157,7 @@ static void on_job_removed(struct delivery_check *check, struct tracked_job *tra
 {
     if (tracked == NULL)
         return;
-    if (event == GONE_EVICTED || event == GONE_FORGOTTEN) {
+    if (event == GONE_EVICTED || event == GONE_DISCARDED) {
         tracked->was_forgotten = true;
         tracked->forgotten++;
         return;
@@ -169,8 +169,8 @@ static void on_job_removed(struct delivery_check *check, struct tracked_job *tra
         tracked->acked_at_us = check->now_us;
 }
 
-void delivery_check_take(struct delivery_check *check, int64_t now_us, int node, enum node_event event,
-                         const struct job_id *id)
+void delivery_check_on_event(struct delivery_check *check, int64_t now_us, int node, enum node_event event,
+                             const struct job_id *id)
 {
     struct tracked_job *tracked;
 
@@ -190,14 +190,14 @@ void delivery_check_take(struct delivery_check *check, int64_t now_us, int node,
         break;
     case ADDJOB_REPLIED:
         track_job(check, id)->has_reply = true;
-        check->so_far.added++;
-        check->so_far.maybe--;
+        check->totals.added++;
+        check->totals.maybe_added--;
         break;
     case DELIVERED_TO_CLIENT:
         tracked = track_job(check, id);
         tracked->node = node;
-        check->so_far.delivered += tracked->deliveries++ == 0;
-        classify_job(check, tracked, &check->so_far);
+        check->totals.delivered += tracked->deliveries++ == 0;
+        classify_job(check, tracked, &check->totals);
         break;
     case ADDED_FROM_FILE:
         tracked = track_job(check, id);
@@ -212,7 +212,7 @@ void delivery_check_take(struct delivery_check *check, int64_t now_us, int node,
     case GONE_DELJOB:
     case GONE_TTL:
     case GONE_EVICTED:
-    case GONE_FORGOTTEN:
+    case GONE_DISCARDED:
         on_job_removed(check, map_get(&check->by_id, job_id_bytes(id)), event);
         break;
     default:
@@ -223,7 +223,7 @@ void delivery_check_take(struct delivery_check *check, int64_t now_us, int node,
 void delivery_check_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report)
 {
     check->now_us = now_us;
-    *report = check->so_far;
+    *report = check->totals;
     LIST_FOR_EACH (struct tracked_job, tracked, &check->jobs, in_list)
         if (tracked->deliveries == 0)
             classify_job(check, tracked, report);

@@ -38,9 +38,9 @@ enum delivery_finding {
 #define DELIVERY_WORDS                    DELIVERY_FINDINGS(DELIVERY_WORD)
 
 struct delivery_report {
-    uint64_t added;     /* number of jobs whose ADDJOB returned an ID */
-    uint64_t maybe;     /* number of jobs whose ADDJOB returned no ID but may have created replicas */
-    uint64_t delivered; /* number of jobs delivered at least once */
+    uint64_t added;       /* number of jobs whose ADDJOB returned an ID */
+    uint64_t maybe_added; /* number of jobs whose ADDJOB returned no ID but may have created replicas */
+    uint64_t delivered;   /* number of jobs delivered at least once */
     uint64_t found[DELIVERY_FINDING_COUNT];
     struct job_id first[DELIVERY_FINDING_COUNT]; /* first job with each finding; valid if found[i] > 0 */
 };
@@ -69,10 +69,10 @@ struct tracked_job {
     unsigned forgotten; /* number of nodes that lost their replica */
     uint64_t deliveries;
     uint64_t nacks;
-    int node;            /* index of the node that last queued or delivered the job */
-    int64_t added_at_us; /* time of the ADDJOB, or 0 if the job was not added in this run */
-    int64_t acked_at_us; /* time of the first ACKJOB, or 0 if there was none */
-    int64_t ends_at_us;  /* time when the job's TTL expires */
+    int node;              /* index of the node that last queued or delivered the job */
+    int64_t added_at_us;   /* time of the ADDJOB, or 0 if the job was not added in this run */
+    int64_t acked_at_us;   /* time of the first ACKJOB, or 0 if there was none */
+    int64_t expires_at_us; /* time when the job's TTL expires */
     struct map_link by_id;
     struct list_node in_list;
 };
@@ -83,13 +83,13 @@ struct delivery_check {
     size_t count;
     struct map dropped_by_queue; /* one pruned job per queue, keyed by queue name */
     struct list_node dropped;    /* list of the jobs in dropped_by_queue */
-    size_t review_at;            /* value of `count` that triggers the next pruning pass */
+    size_t prune_at;             /* value of `count` that triggers the next pruning pass */
     int64_t now_us;
     int64_t link_delay_us;
     delivery_no_fault_fn *had_no_fault;
     delivery_held_fn *is_held;
     void *ctx;
-    struct delivery_report so_far; /* running totals, excluding findings for undelivered jobs */
+    struct delivery_report totals; /* running totals, excluding findings for undelivered jobs */
 };
 
 /* Creates a delivery checker. `link_delay_us` is the latency between nodes, which is how long after an ACKJOB
@@ -104,7 +104,7 @@ void delivery_check_free(struct delivery_check *check);
 void delivery_check_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report);
 
 /* Processes a node event (see node_event_fn). Events unrelated to delivery are ignored. */
-void delivery_check_take(struct delivery_check *check, int64_t now_us, int node, enum node_event event,
-                         const struct job_id *id);
+void delivery_check_on_event(struct delivery_check *check, int64_t now_us, int node, enum node_event event,
+                             const struct job_id *id);
 
 #endif

@@ -20,7 +20,7 @@ static const char *find_failure_reason(const struct mockd *cluster, const struct
         return "is down";
     if (node->is_frozen)
         return "is frozen";
-    if (link_is_cut(cluster->link_faults, from, to) || link_is_cut(cluster->link_faults, to, from))
+    if (link_is_blocked(cluster->link_faults, from, to) || link_is_blocked(cluster->link_faults, to, from))
         return "is unreachable";
     if (!node_keeps_new_jobs(node))
         return node->self->is_leaving ? "is leaving" : "is out of memory";
@@ -61,7 +61,7 @@ void missing_replicas_log(struct mockd *cluster, const struct node *node, const 
 
     if (!log_is_on(&cluster->log) || job == NULL)
         return;
-    buffer_add_text(&diagnosis, COPIES_FAILED);
+    buffer_add_text(&diagnosis, REPLICATION_FAILED_PREFIX);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
         if (client->job == job && missing_replicas_explain(cluster, job, &diagnosis))
             log_event(&cluster->log, EVENT_CLIENT, .node = node->name, .from = client->label,

@@ -9,7 +9,7 @@ struct job;
 /* Explains why an ADDJOB cannot reach its replication factor. This requires a cluster-wide view, because a
  * node cannot tell whether a peer is down, frozen or partitioned. */
 
-#define COPIES_FAILED "failed: " /* prefix of the events logged by missing_replicas_log */
+#define REPLICATION_FAILED_PREFIX "failed: " /* prefix of the events logged by missing_replicas_log */
 
 /* Appends a diagnosis that lists the nodes unable to replicate a JOB_WAIT_REPL job, with the reason for each.
  * Returns false if there are no such nodes. */

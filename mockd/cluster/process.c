@@ -24,7 +24,7 @@ static void on_node_exit(void *ctx, const char *error)
     if (error != NULL)
         log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name,
                   .word = "cannot go on:", .text = error);
-    clock_arm(clock, &process->ends, clock_now_us(clock));
+    clock_arm(clock, &process->exit_timer, clock_now_us(clock));
 }
 
 static void on_node_event(void *ctx, enum node_event event, const struct job_id *id)
@@ -32,10 +32,11 @@ static void on_node_event(void *ctx, enum node_event event, const struct job_id 
     const struct process *process = ctx;
     struct mockd *cluster = process->cluster;
 
-    if (event == COPIES_TAKEN_BACK)
+    if (event == REPLICATION_ABORTED)
         missing_replicas_log(cluster, process->node, id);
     if (cluster->delivery_check != NULL)
-        delivery_check_take(cluster->delivery_check, clock_now_us(cluster->clock), process->index, event, id);
+        delivery_check_on_event(cluster->delivery_check, clock_now_us(cluster->clock), process->index, event,
+                                id);
 }
 
 static void notify_accepting(const struct process *process, bool is_accepting)
@@ -50,7 +51,7 @@ static void start_node(struct process *process)
 {
     struct mockd *cluster = process->cluster;
 
-    process->has_ended = false;
+    process->has_exited = false;
     process->node = node_new(
         &(struct node){
             .process_id = cluster->pid,
@@ -58,12 +59,12 @@ static void start_node(struct process *process)
             .bus = cluster->bus,
             .log = &cluster->log,
             .disk = process->disk,
-            .config_words = cluster->config_words,
+            .config_overrides = cluster->config_overrides,
             .on_exit = on_node_exit,
             .on_event = on_node_event,
-            .events_end = cluster->delivery_check != NULL ? EVENT_COUNT : COPIES_TAKEN_BACK + 1,
+            .events_end = cluster->delivery_check != NULL ? EVENT_COUNT : REPLICATION_ABORTED + 1,
             .ctx = process,
-            .received = process->received,
+            .command_counts = process->command_counts,
             .announced = cluster->announced,
             .skew_us = process->skew_us,
             .no_jitter = cluster->options.no_jitter,
@@ -146,14 +147,14 @@ void process_skew(struct process *process, int64_t skew_us)
 
 /* The node is disconnected first, so that freeing its clients and jobs sends no messages. An in-memory
  * nodes.conf is written only here, whereas a real file is written on every change. */
-void process_end(struct process *process, bool is_crash)
+void process_stop(struct process *process, bool is_crash)
 {
     struct node *node = process->node;
 
     assert(node != NULL);
-    clock_disarm(process->cluster->clock, &process->ends);
+    clock_disarm(process->cluster->clock, &process->exit_timer);
     log_event(&process->cluster->log, EVENT_NODE, .node = node->name, .word = "down",
-              .text = disk_has(node->disk, DISK_JOBS) ? "with a file" : "", .is_crash = is_crash);
+              .text = disk_file_exists(node->disk, DISK_JOBS) ? "with a file" : "", .is_crash = is_crash);
     process->id = node->self->id;
     process->skew_us = node->skew_us;
     nodes_conf_save(node);
@@ -166,10 +167,10 @@ void process_end(struct process *process, bool is_crash)
 
 static void on_exit_timer(struct timer *timer)
 {
-    struct process *process = container_of(timer, struct process, ends);
+    struct process *process = container_of(timer, struct process, exit_timer);
 
-    process->has_ended = true;
-    process_end(process, false);
+    process->has_exited = true;
+    process_stop(process, false);
 }
 
 void process_init(struct process *process, struct mockd *cluster, int index, struct disk *disk)
@@ -178,25 +179,25 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
 
     *process = (struct process){.cluster = cluster, .index = index};
     process->disk = disk != NULL ? disk : &process->own_disk;
-    process->ends = (struct timer){.fire = on_exit_timer};
+    process->exit_timer = (struct timer){.fire = on_exit_timer};
     /* The run number seeds the node's random generators, so that job IDs are not reused after a restart. If
      * nodes.conf is missing, use the size of the append-only file, which is unlikely to match an earlier
      * run. */
-    process->runs = disk_has(process->disk, DISK_NODES_CONF)
+    process->runs = disk_file_exists(process->disk, DISK_NODES_CONF)
                         ? nodes_conf_run(disk_bytes(process->disk, DISK_NODES_CONF)) + 1
                         : disk_bytes(process->disk, DISK_JOBS).size;
-    process->received = xcalloc(command_count, sizeof(*process->received));
-    if (config != NULL && !disk_has(process->disk, DISK_CONFIG))
+    process->command_counts = xcalloc(command_count, sizeof(*process->command_counts));
+    if (config != NULL && !disk_file_exists(process->disk, DISK_CONFIG))
         disk_replace(process->disk, DISK_CONFIG, bytes_of(config));
     start_node(process);
 }
 
 void process_fini(struct process *process)
 {
-    clock_disarm(process->cluster->clock, &process->ends);
+    clock_disarm(process->cluster->clock, &process->exit_timer);
     node_free(process->node);
     disk_fini(&process->own_disk);
-    free(process->received);
+    free(process->command_counts);
 }
 
 struct mockd_conn *process_connect(struct process *process, const char *name)

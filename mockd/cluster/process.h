@@ -19,10 +19,10 @@ struct process {
     struct node_id id;        /* cached node ID; use process_id to read it */
     int64_t skew_us;          /* the node's clock skew, preserved across restarts */
     uint64_t runs;            /* number of times the node has been started */
-    uint64_t *received;       /* per-command request counts, used by the `expect` step */
+    uint64_t *command_counts; /* per-command request counts, used by the `expect` step */
     int64_t last_fault_at_us; /* last time the node was down, frozen or skewed; 0 if never */
-    bool has_ended;           /* true if the node exited (as on SHUTDOWN) and will not be restarted */
-    struct timer ends;        /* stops the node after a command such as SHUTDOWN returns */
+    bool has_exited;          /* true if the node exited (as on SHUTDOWN) and will not be restarted */
+    struct timer exit_timer;  /* stops the node after a command such as SHUTDOWN returns */
 };
 
 /* Initializes the process and starts its node. `disk` is borrowed; pass NULL to keep files in memory. */
@@ -37,7 +37,7 @@ const char *process_start(struct process *process);
 
 /* Stops a running node, simulating either a crash or a clean shutdown. Jobs that are not in the append-only
  * file are lost. */
-void process_end(struct process *process, bool is_crash);
+void process_stop(struct process *process, bool is_crash);
 
 /* Freezes or thaws a running node, simulating SIGSTOP or SIGCONT. */
 void process_set_frozen(struct process *process, bool is_frozen);

@@ -60,16 +60,16 @@ static void parse_request(struct recorded_event *request)
     struct bytes rest = {request->data, request->size};
     struct token token;
 
-    token_take(&rest, &token);
+    token_parse(&rest, &token);
     request->word_count = (size_t)token.number;
     request->words = xcalloc(request->word_count, sizeof(*request->words));
     for (size_t i = 0; i < request->word_count; i++) {
-        token_take(&rest, &token);
+        token_parse(&rest, &token);
         request->words[i] = token.text;
     }
 }
 
-void recording_find_words(struct recording *recording)
+void recording_parse_requests(struct recording *recording)
 {
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list)
         if (is_request(event) && event->words == NULL)
@@ -127,7 +127,7 @@ static struct recorded_conn *find_or_create_conn(struct recording *recording, st
         list_append(&recording->conns, &conn->in_list);
         session->observed = conn;
     }
-    conn->is_early |= session->client.node->is_refusing;
+    conn->needs_explicit_open |= session->client.node->is_refusing;
     update_conn_name(conn, session);
     return conn;
 }
@@ -139,11 +139,11 @@ static void add_input(struct recording *recording, struct recorded_conn *conn, e
 {
     struct recorded_event *event = add_event(recording, conn, kind, data);
 
-    if (conn->place == NULL)
+    if (conn->placeholder == NULL)
         return;
-    event->at_us = conn->place->at_us;
+    event->at_us = conn->placeholder->at_us;
     list_remove(&event->in_list);
-    list_append(&conn->place->in_list, &event->in_list);
+    list_append(&conn->placeholder->in_list, &event->in_list);
 }
 
 static void on_request(void *ctx, struct session *session, const struct bytes *argv, size_t argc)
@@ -162,18 +162,18 @@ static void on_bad_input(void *ctx, struct session *session, struct bytes input)
 
 static void add_placeholder(struct recording *recording, struct recorded_conn *conn)
 {
-    if (conn->place != NULL)
+    if (conn->placeholder != NULL)
         return;
-    conn->place = add_event(recording, conn, RECORDED_PLACE, bytes_of(""));
-    conn->place->is_running = conn->is_early = true;
+    conn->placeholder = add_event(recording, conn, RECORDED_PLACEHOLDER, bytes_of(""));
+    conn->placeholder->is_running = conn->needs_explicit_open = true;
 }
 
 /* Removes the connection's placeholder, if any, and frees the connection if it is no longer referenced. */
 static void remove_placeholder(struct recording *recording, struct recorded_conn *conn)
 {
-    struct recorded_event *placeholder = conn->place;
+    struct recorded_event *placeholder = conn->placeholder;
 
-    conn->place = NULL;
+    conn->placeholder = NULL;
     if (placeholder != NULL)
         recording_drop(recording, placeholder);
     else
@@ -189,7 +189,7 @@ static bool is_delayed(const struct session *session)
 /* Records each complete reply buffered in conn->pending_output. */
 static void record_replies(struct recording *recording, struct recorded_conn *conn)
 {
-    struct bytes rest = {conn->held.data, conn->held.size};
+    struct bytes rest = {conn->pending_output.data, conn->pending_output.size};
     ssize_t size;
 
     while (rest.size > 0 && (size = reply_size(rest)) > 0) {
@@ -197,16 +197,16 @@ static void record_replies(struct recording *recording, struct recorded_conn *co
         rest = (struct bytes){rest.data + size, rest.size - (size_t)size};
     }
     if (rest.size > 0)
-        buffer_consume(&conn->held, conn->held.size - rest.size);
+        buffer_consume(&conn->pending_output, conn->pending_output.size - rest.size);
     else
-        buffer_fini(&conn->held);
+        buffer_fini(&conn->pending_output);
 }
 
 static void on_output(void *ctx, struct session *session, struct bytes output)
 {
     struct recorded_conn *conn = find_or_create_conn(ctx, session);
 
-    buffer_add(&conn->held, output.data, output.size);
+    buffer_add(&conn->pending_output, output.data, output.size);
     if (!is_delayed(session))
         record_replies(ctx, conn);
 }
@@ -247,7 +247,7 @@ static void on_change(void *ctx, struct session *session, enum session_change ch
 
     if (change == SESSION_OPENED)
         add_event(recording, find_or_create_conn(recording, session), RECORDED_OPEN, bytes_of(""));
-    if (change == SESSION_IN_LINE)
+    if (change == SESSION_DEFERRED)
         add_placeholder(recording, find_or_create_conn(recording, session));
     if (conn == NULL)
         return;
@@ -256,7 +256,7 @@ static void on_change(void *ctx, struct session *session, enum session_change ch
     } else if (change == SESSION_CLOSED) {
         record_end(recording, conn, is_by_client ? RECORDED_CLOSE : RECORDED_END,
                    session->end == SESSION_RESET ? "reset" : "closed");
-        buffer_fini(&conn->held);
+        buffer_fini(&conn->pending_output);
         session->observed = NULL;
         remove_placeholder(recording, conn);
     } else if (change == SESSION_READ) {
@@ -296,7 +296,7 @@ static void append_non_default_config(const struct config *config, struct buffer
 
     for (enum config_name name = 0; name < CONFIG_COUNT; name++, line.size = 0) {
         buffer_printf(&line, "%s ", config_parameter_name(name));
-        config_show(config, name, &line);
+        config_format(config, name, &line);
         if (!config_is_default(config, name) && config_accepts(buffer_bytes(&line)))
             buffer_printf(lines, "%s\n", line.data);
     }

@@ -24,12 +24,12 @@ struct recording {
 
 enum recorded_kind {
     RECORDED_STEP,
-    RECORDED_PLACE,   /* insertion point for input sent to a suspended node; never saved */
-    RECORDED_OPEN,    /* a client connected but has not sent anything yet */
-    RECORDED_REQUEST, /* a request, encoded as a RESP array */
-    RECORDED_INPUT,   /* input that is not a valid request */
-    RECORDED_CLOSE,   /* the client closed the connection */
-    RECORDED_REFUSED, /* a request that was not sent because the connection was refused */
+    RECORDED_PLACEHOLDER, /* insertion point for input sent to a suspended node; never saved */
+    RECORDED_OPEN,        /* a client connected but has not sent anything yet */
+    RECORDED_REQUEST,     /* a request, encoded as a RESP array */
+    RECORDED_INPUT,       /* input that is not a valid request */
+    RECORDED_CLOSE,       /* the client closed the connection */
+    RECORDED_REFUSED,     /* a request that was not sent because the connection was refused */
 
     /* The remaining kinds are events that a client receives. */
     RECORDED_REPLY, /* one complete reply */
@@ -40,23 +40,23 @@ enum recorded_kind {
 struct recorded_conn {
     struct list_node in_list;
     int node;
-    uint64_t number;              /* client ID, as shown by CLIENT LIST */
-    uint64_t connection;          /* copy of session->connection */
-    uint64_t opened_after;        /* copy of session->opened_after */
-    char *name;                   /* most recent client name, or NULL */
-    uint64_t opened_at;           /* sequence number of the connection's first event */
-    uint64_t ended_at;            /* event count at close, or UINT64_MAX while open */
-    size_t event_count;           /* number of retained events for this connection */
-    struct buffer held;           /* delayed output or an incomplete reply */
-    struct recorded_event *place; /* the connection's RECORDED_PLACEHOLDER event, or NULL */
-    bool is_early;                /* true if a replay must connect at the recorded time */
+    uint64_t number;                    /* client ID, as shown by CLIENT LIST */
+    uint64_t connection;                /* copy of session->connection */
+    uint64_t opened_after;              /* copy of session->opened_after */
+    char *name;                         /* most recent client name, or NULL */
+    uint64_t opened_at;                 /* sequence number of the connection's first event */
+    uint64_t ended_at;                  /* event count at close, or UINT64_MAX while open */
+    size_t event_count;                 /* number of retained events for this connection */
+    struct buffer pending_output;       /* delayed output or an incomplete reply */
+    struct recorded_event *placeholder; /* the connection's RECORDED_PLACEHOLDER event, or NULL */
+    bool needs_explicit_open;           /* true if a replay must connect at the recorded time */
 
     /* Scratch fields for steps/save.c. The fields after by_label are zero between saves. */
     char label[SESSION_NAME_SIZE + 16]; /* client name in the scenario, such as "A.worker" */
     struct recorded_event *oldest;      /* oldest unanswered request, or NULL */
     struct map_link by_label;
     struct recorded_event *request; /* most recent request */
-    unsigned unheard;               /* number of upcoming replies to omit */
+    unsigned replies_to_omit;       /* number of upcoming replies to omit */
     bool is_waiting;                /* true if the client is waiting for a reply */
     bool is_monitor;                /* true after MONITOR; later events are omitted */
     bool is_open;                   /* true if the scenario has opened the connection */
@@ -67,7 +67,7 @@ struct recorded_event {
     enum recorded_kind kind;
     int64_t at_us;
     struct recorded_conn *conn; /* the client connection, or NULL for a step */
-    bool is_left_out;           /* true if steps/save.c omits this event */
+    bool is_omitted;            /* true if steps/save.c omits this event */
     bool is_expected;           /* true if an `expect` step has consumed this request */
     bool is_running;            /* true for an unfinished step or a placeholder still in use */
     char *failure;              /* a step's failure message, the fault that hit a request, or NULL */
@@ -92,7 +92,7 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
 
 /* Splits all recorded requests into arguments. Call this before reading event->words. Parsing is deferred to
  * save time and memory, because most recordings are never read. */
-void recording_find_words(struct recording *recording);
+void recording_parse_requests(struct recording *recording);
 
 /* Removes an event from the recording and frees it. */
 void recording_drop(struct recording *recording, struct recorded_event *event);

@@ -46,13 +46,13 @@ static const char *parse_addjob_options(struct addjob *add, const struct bytes *
         const struct option *option = options, *end = options + ARRAY_LEN(options);
         int64_t value;
 
-        while (option < end && !bytes_is_word(argv[i], option->name))
+        while (option < end && !bytes_is_nocase(argv[i], option->name))
             option++;
         if (option < end && i + 1 < argc) {
             if (!bytes_to_integer(argv[++i], &value) || value < option->min || value > option->max)
                 return option->error;
             *(int64_t *)(void *)((char *)add + option->offset) = value;
-        } else if (bytes_is_word(argv[i], "async")) {
+        } else if (bytes_is_nocase(argv[i], "async")) {
             add->is_async = true;
         } else {
             return ERROR_SYNTAX;
@@ -102,7 +102,7 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
     uint64_t enqueue_after_s = (uint64_t)(add->delay_s > 0 ? add->delay_s : add->retry_s);
     /* Disque treats RETRY as signed here, so 2^31 seconds or more produces an at-most-once job ID. */
     bool is_at_most_once = (int32_t)retry_s <= 0;
-    struct job_id id = job_id_new(&node->ids, &node->self->id, add->ttl_s, is_at_most_once);
+    struct job_id id = job_id_new(&node->job_id_rng, &node->self->id, add->ttl_s, is_at_most_once);
     struct job *job = job_new(node, &id, is_blocking ? JOB_WAIT_REPL : JOB_ACTIVE, queue, body);
 
     assert(add->repl > 0 && add->ttl_s > add->delay_s && add->retry_s >= 0);
@@ -169,7 +169,7 @@ static void cancel_replication(struct client *client)
 {
     assert(client->job->replication_waiter == &client->replication_waiter);
     client->job->replication_waiter = NULL;
-    node_drop_job(client->job, GONE_UNCOPIED);
+    node_drop_job(client->job, GONE_REPL_TIMEOUT);
     client->job = NULL; /* cleared last so that node_drop_job can log which client was waiting */
 }
 

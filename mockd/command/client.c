@@ -34,7 +34,7 @@ static void tick_client(struct client *client)
         buffer_add_text(&client->out, client->wait->timeout_reply);
     else
         reply_error(&client->out, ERROR_LEAVING);
-    client_stop_waiting(client);
+    client_cancel_wait(client);
     log_end_cause(client->node->log);
 }
 
@@ -92,7 +92,7 @@ void client_init(struct client *client, struct node *node, void (*on_wake)(struc
 static void cancel_blocked_request(struct client *client)
 {
     if (client->wait != NULL)
-        client->wait->abandon(client);
+        client->wait->cancel(client);
     client->wait = NULL;
 }
 
@@ -119,16 +119,16 @@ void client_kill(struct client *client)
     client->on_wake(client);
 }
 
-void client_stop_waiting(struct client *client)
+void client_cancel_wait(struct client *client)
 {
     assert(client->wait != NULL);
-    client->wait->abandon(client);
+    client->wait->cancel(client);
     client_unblock(client);
 }
 
-bool client_waits_for(const struct client *client, struct bytes queue)
+bool client_is_blocked_on(const struct client *client, struct bytes queue)
 {
-    return waiter_waits_for(&client->job_waiter, queue) ||
+    return waiter_is_blocked_on(&client->job_waiter, queue) ||
            (client->job != NULL && bytes_equal(job_queue_name(client->job), queue));
 }
 
@@ -191,7 +191,7 @@ void client_feed_monitors(const struct client *client, const struct bytes *argv,
 }
 
 #ifndef NDEBUG
-void clients_check(const struct node *node)
+void clients_check_invariants(const struct node *node)
 {
     size_t count = 0;
 

@@ -18,7 +18,7 @@ struct wait_kind {
     void (*retry)(struct client *client);
     /* Cleans up a blocked request that will not complete because it timed out, the node is leaving the
      * cluster, or the client was disconnected. */
-    void (*abandon)(struct client *client);
+    void (*cancel)(struct client *client);
 };
 
 /* Per-client state used by the command handlers. Each client is embedded in a session (conn/session.h), which
@@ -75,7 +75,7 @@ static inline bool client_is_frozen(const struct client *client)
 
 /* Returns true if the client cannot run requests because it is blocked or its node is frozen. The on_wake
  * callback is invoked when the client can resume. */
-static inline bool client_is_held(const struct client *client)
+static inline bool client_is_suspended(const struct client *client)
 {
     return client_is_blocked(client) || client_is_frozen(client);
 }
@@ -84,10 +84,10 @@ static inline bool client_is_held(const struct client *client)
 void client_kill(struct client *client);
 
 /* Cancels the blocked request and unblocks the client without sending a reply. */
-void client_stop_waiting(struct client *client);
+void client_cancel_wait(struct client *client);
 
 /* Returns true if the client is blocked in a GETJOB or ADDJOB on `queue`. */
-bool client_waits_for(const struct client *client, struct bytes queue);
+bool client_is_blocked_on(const struct client *client, struct bytes queue);
 
 /* Record `size` bytes of input or output in the node's statistics and reset the client's idle time. */
 void client_count_input(struct client *client, size_t size);
@@ -100,7 +100,7 @@ void client_timeout_changed(struct node *node);
 void client_feed_monitors(const struct client *client, const struct bytes *argv, size_t argc);
 
 /* Asserts the invariants of all clients connected to `node`. */
-void clients_check(const struct node *node);
+void clients_check_invariants(const struct node *node);
 
 /* Blocks the client until client_unblock is called. Pass 0 as `deadline_ms` for no timeout. */
 void client_block(struct client *client, const struct wait_kind *wait, int64_t deadline_ms);

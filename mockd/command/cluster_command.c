@@ -19,7 +19,7 @@ static void cluster_nodes(struct client *client, const struct bytes *argv, size_
     struct buffer text = {0};
 
     for (size_t i = 0; i < node->known_count; i++)
-        nodes_conf_write(&text, node->known[i], peer_announced(node->known[i]));
+        nodes_conf_write(&text, node->known[i], peer_announced_address(node->known[i]));
     reply_bulk(&client->out, buffer_bytes(&text));
     buffer_fini(&text);
 }
@@ -30,7 +30,8 @@ static void cluster_meet(struct client *client, const struct bytes *argv, size_t
 
     if (!bytes_to_integer(argv[3], &port))
         reply_error(&client->out, "ERR Invalid TCP port specified: %.*s", BYTES_ARG(argv[3]));
-    else if (!handshake_with(client->node, argv[2], (int32_t)port)) /* truncate to 32 bits, as Disque does */
+    else if (!handshake_start_with_ip(client->node, argv[2],
+                                      (int32_t)port)) /* truncate to 32 bits, as Disque does */
         reply_error(&client->out, "ERR Invalid node address specified: %.*s:%.*s", BYTES_ARG(argv[2]),
                     BYTES_ARG(argv[3]));
     else
@@ -54,11 +55,11 @@ static void cluster_info(struct client *client, const struct bytes *argv, size_t
 
 static void cluster_leaving(struct client *client, const struct bytes *argv, size_t argc)
 {
-    bool is_yes = argc == 3 && bytes_is_word(argv[2], "yes");
+    bool is_yes = argc == 3 && bytes_is_nocase(argv[2], "yes");
 
     if (argc == 2) {
         reply_status(&client->out, client->node->self->is_leaving ? "yes" : "no");
-    } else if (!is_yes && !bytes_is_word(argv[2], "no")) {
+    } else if (!is_yes && !bytes_is_nocase(argv[2], "no")) {
         reply_error(&client->out, "ERR Wrong argument for CLUSTER LEAVING. Use 'yes' or 'no'");
     } else {
         client->node->self->is_leaving = is_yes;
@@ -86,9 +87,9 @@ static void cluster_forget(struct client *client, const struct bytes *argv, size
 
 static void cluster_reset(struct client *client, const struct bytes *argv, size_t argc)
 {
-    bool is_hard = argc == 3 && bytes_is_word(argv[2], "hard");
+    bool is_hard = argc == 3 && bytes_is_nocase(argv[2], "hard");
 
-    if (argc == 3 && !is_hard && !bytes_is_word(argv[2], "soft")) {
+    if (argc == 3 && !is_hard && !bytes_is_nocase(argv[2], "soft")) {
         reply_error(&client->out, ERROR_SYNTAX);
         return;
     }
@@ -139,7 +140,7 @@ void cmd_hello(struct client *client, const struct bytes *argv, size_t argc)
     reply_text(out, node->self->id.text);
     for (size_t i = 0; i < node->known_count; i++) {
         const struct peer *peer = node->known[i];
-        const struct address *address = peer_announced(peer);
+        const struct address *address = peer_announced_address(peer);
 
         reply_array(out, 4);
         reply_text(out, peer->id.text);

@@ -53,7 +53,7 @@ const struct command *command_find(struct bytes name)
     for (size_t i = 0; i < command_count && name.size > 0; i++)
         /* Compare the first letter, ignoring case, to avoid most full string comparisons. */
         if (((command_table[i].name[0] ^ name.data[0]) & ~0x20) == 0 &&
-            bytes_is_word(name, command_table[i].name))
+            bytes_is_nocase(name, command_table[i].name))
             return &command_table[i];
     return NULL;
 }
@@ -63,8 +63,8 @@ const struct command *command_find_and_count(struct client *client, struct bytes
     const struct node *node = client->node;
     const struct command *command = command_find(name);
 
-    if (command != NULL && node->received != NULL)
-        node->received[command - command_table]++;
+    if (command != NULL && node->command_counts != NULL)
+        node->command_counts[command - command_table]++;
     return command;
 }
 
@@ -76,9 +76,9 @@ static void call(struct client *client, const struct command *command, const str
     client->node->stats.commands++;
 }
 
-bool command_is_from_browser(struct bytes name)
+bool command_is_http(struct bytes name)
 {
-    return bytes_is_word(name, "post") || bytes_is_word(name, "host:");
+    return bytes_is_nocase(name, "post") || bytes_is_nocase(name, "host:");
 }
 
 static void validate_and_call(struct client *client, const struct bytes *argv, size_t argc)
@@ -88,7 +88,7 @@ static void validate_and_call(struct client *client, const struct bytes *argv, s
     struct node *node = client->node;
 
     client->command = command;
-    if (command == NULL && command_is_from_browser(argv[0]))
+    if (command == NULL && command_is_http(argv[0]))
         client->is_closing = true;
     else if (command == NULL)
         reply_error(&client->out, "ERR unknown command '%.*s'", BYTES_ARG(argv[0]));
@@ -97,7 +97,7 @@ static void validate_and_call(struct client *client, const struct bytes *argv, s
     else if (!client->is_authenticated && command->run != cmd_auth &&
              config_text(&node->config, CONFIG_REQUIREPASS).size > 0)
         reply_error(&client->out, "NOAUTH Authentication required.");
-    else if (!memory_make_room(node) && (command->flags & CMD_DENYOOM) != 0)
+    else if (!memory_evict_if_full(node) && (command->flags & CMD_DENYOOM) != 0)
         reply_error(&client->out, "OOM command not allowed when used memory > 'maxmemory'.");
     else
         call(client, command, argv, argc);
@@ -109,7 +109,7 @@ void command_run(struct client *client, const struct bytes *argv, size_t argc)
 
     assert(argc > 0 && !client_is_blocked(client) && !client->is_closing);
     /* QUIT is not in the command table and does not require authentication (§1.2). */
-    if (bytes_is_word(argv[0], "quit")) {
+    if (bytes_is_nocase(argv[0], "quit")) {
         reply_status(&client->out, "OK");
         client->is_closing = true;
     } else {
@@ -141,9 +141,9 @@ void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
         reply_array(out, command_count);
         for (size_t i = 0; i < command_count; i++)
             reply_command_info(out, &command_table[i]);
-    } else if (bytes_is_word(argv[1], "count") && argc == 2) {
+    } else if (bytes_is_nocase(argv[1], "count") && argc == 2) {
         reply_integer(out, (int64_t)command_count);
-    } else if (bytes_is_word(argv[1], "info")) {
+    } else if (bytes_is_nocase(argv[1], "info")) {
         reply_array(out, argc - 2);
         for (size_t i = 2; i < argc; i++) {
             const struct command *command = command_find(argv[i]);
@@ -161,16 +161,16 @@ void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
 const struct bytes *command_queues(const struct bytes *argv, size_t argc, size_t *count)
 {
     const struct command *command = command_find(argv[0]);
-    const char *option = command != NULL ? command->queues : NULL;
+    const char *option = command != NULL ? command->queue_keyword : NULL;
     size_t i = option != NULL ? 1 : argc;
 
-    while (i < argc && option[0] != '\0' && !bytes_is_word(argv[i++], option))
+    while (i < argc && option[0] != '\0' && !bytes_is_nocase(argv[i++], option))
         continue;
     *count = i < argc && command->run != cmd_getjob ? 1 : argc - i;
     return argv + i;
 }
 
-bool command_names_queue(const struct bytes *argv, size_t argc, struct bytes queue)
+bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queue)
 {
     size_t count;
     const struct bytes *queues = command_queues(argv, argc, &count);
@@ -185,7 +185,7 @@ bool command_run_subcommand(const struct subcommand *subcommands, size_t count, 
 {
     for (size_t i = 0; i < count; i++) {
         if (argc >= subcommands[i].argc_min && argc <= subcommands[i].argc_max &&
-            bytes_is_word(argv[1], subcommands[i].name)) {
+            bytes_is_nocase(argv[1], subcommands[i].name)) {
             subcommands[i].run(client, argv, argc);
             return true;
         }

@@ -38,7 +38,7 @@ struct command {
     int arity; /* argument count including the name; -N means at least N, and 0 means any number */
     unsigned flags;
     /* Keyword that precedes the queue names, "" if argv[1] is the queue, or NULL if no queue is named. */
-    const char *queues;
+    const char *queue_keyword;
     command_job_fn *job_fn; /* callback that cmd_each_job invokes for each job ID */
 };
 
@@ -63,7 +63,7 @@ bool command_run_subcommand(const struct subcommand *subcommands, size_t count, 
 
 /* Returns true if `name` is "POST" or "Host:", which indicates an HTTP request. Like Redis, mockd closes such
  * connections so that a malicious web page cannot send commands in the body of a POST request. */
-bool command_is_from_browser(struct bytes name);
+bool command_is_http(struct bytes name);
 
 /* Returns the name of the numeric ADDJOB option at `index`, e.g. "retry", or NULL if out of range. */
 const char *addjob_option_name(size_t index);
@@ -72,7 +72,7 @@ const char *addjob_option_name(size_t index);
 const struct bytes *command_queues(const struct bytes *argv, size_t argc, size_t *count);
 
 /* Returns true if `queue` is one of the request's queue name arguments. */
-bool command_names_queue(const struct bytes *argv, size_t argc, struct bytes queue);
+bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queue);
 
 /* Parses a non-negative timeout in milliseconds. Returns NULL on success, or an error reply. */
 const char *command_parse_timeout(struct bytes text, int64_t *timeout_ms);

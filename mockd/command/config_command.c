@@ -17,7 +17,7 @@ static void config_get(struct client *client, const struct bytes *argv, size_t a
         if (fnmatch(pattern.data, config_parameter_name(name), 0) != 0)
             continue;
         value.size = 0;
-        config_show(config, name, &value);
+        config_format(config, name, &value);
         reply_named_bytes(&client->out, config_parameter_name(name), buffer_bytes(&value));
     }
     reply_array_since(&client->out, start);
@@ -35,10 +35,10 @@ static void config_set_one(struct client *client, const struct bytes *argv, size
         reply_error(&client->out, "ERR Invalid argument '%.*s' for CONFIG SET '%.*s'", BYTES_ARG(argv[3]),
                     BYTES_ARG(argv[2]));
     } else {
-        memory_review(client->node);
+        memory_update_level(client->node);
         client_timeout_changed(client->node);
         heartbeat_wake(client->node);
-        if (aof_review(client->node))
+        if (aof_apply_config(client->node))
             reply_status(&client->out, "OK");
         else
             reply_error(&client->out, "ERR Unable to turn on AOF. Check server logs.");
@@ -56,7 +56,7 @@ static void config_rewrite(struct client *client, const struct bytes *argv, size
     struct node *node = client->node;
     int rc;
 
-    if (!disk_has(node->disk, DISK_CONFIG))
+    if (!disk_file_exists(node->disk, DISK_CONFIG))
         reply_error(&client->out, "ERR The server is running without a config file");
     else if ((rc = config_save(&node->config, node->disk)) != 0)
         reply_error(&client->out, "ERR Rewriting config file: %s", strerror(rc));
@@ -77,7 +77,7 @@ void cmd_config(struct client *client, const struct bytes *argv, size_t argc)
 
     if (command_run_subcommand(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
         return;
-    while (i < ARRAY_LEN(subcommands) && !bytes_is_word(argv[1], subcommands[i].name))
+    while (i < ARRAY_LEN(subcommands) && !bytes_is_nocase(argv[1], subcommands[i].name))
         i++;
     if (i < ARRAY_LEN(subcommands))
         reply_error(&client->out, "ERR Wrong number of arguments for CONFIG %.*s", BYTES_ARG(argv[1]));

@@ -17,7 +17,7 @@ static void debug_flushall(struct client *client, const struct bytes *argv, size
 
 static void on_sleep_expired(struct timer *timer)
 {
-    node_resume(container_of(timer, struct node, sleep_ends));
+    node_resume(container_of(timer, struct node, sleep_timer));
 }
 
 /* Implements DEBUG SLEEP by freezing the node for the given number of seconds. */
@@ -33,8 +33,8 @@ static void debug_sleep(struct client *client, const struct bytes *argv, size_t 
     if (!(seconds >= SLEEP_MIN_S && seconds <= SLEEP_MAX_S))
         return;
     node_stop(node);
-    node->sleep_ends = (struct timer){.fire = on_sleep_expired};
-    clock_arm(node->clock, &node->sleep_ends, clock_now_us(node->clock) + (int64_t)(seconds * 1000000));
+    node->sleep_timer = (struct timer){.fire = on_sleep_expired};
+    clock_arm(node->clock, &node->sleep_timer, clock_now_us(node->clock) + (int64_t)(seconds * 1000000));
 }
 
 void cmd_debug(struct client *client, const struct bytes *argv, size_t argc)

@@ -21,18 +21,18 @@ static const char *parse_getjob_options(struct getjob *get, const struct bytes *
     const char *error = NULL;
 
     for (size_t i = 1; i + 1 < argc && error == NULL; i++) {
-        if (bytes_is_word(argv[i], "from")) {
+        if (bytes_is_nocase(argv[i], "from")) {
             get->queues = argv + i + 1;
             get->queue_count = argc - i - 1;
             return NULL;
         }
-        if (bytes_is_word(argv[i], "nohang"))
+        if (bytes_is_nocase(argv[i], "nohang"))
             get->is_nohang = true;
-        else if (bytes_is_word(argv[i], "withcounters"))
+        else if (bytes_is_nocase(argv[i], "withcounters"))
             get->with_counters = true;
-        else if (bytes_is_word(argv[i], "timeout"))
+        else if (bytes_is_nocase(argv[i], "timeout"))
             error = command_parse_timeout(argv[++i], &get->timeout_ms);
-        else if (!bytes_is_word(argv[i], "count"))
+        else if (!bytes_is_nocase(argv[i], "count"))
             return ERROR_SYNTAX;
         else if (!bytes_to_integer(argv[++i], &get->count) || get->count <= 0)
             error = "ERR COUNT must be a number greater than zero";
@@ -61,7 +61,7 @@ static int64_t fetch_jobs(struct client *client, const struct getjob *get)
             struct job *job = queue_fetch(queue);
 
             if (queue->jobs.count == 0 || job == NULL)
-                federation_need(queue, job == NULL ? NEED_WAITING : NEED_REACHED_ZERO);
+                federation_request_jobs(queue, job == NULL ? NEED_WAITING : NEED_REACHED_ZERO);
             if (job == NULL)
                 continue;
             deliver(client, job, get->with_counters);
@@ -87,13 +87,13 @@ static void reply_with_job(struct waiter *waiter, struct job *job)
 
 static void cancel_getjob(struct client *client)
 {
-    waiter_leave(&client->job_waiter);
+    waiter_unblock(&client->job_waiter);
 }
 
 static void retry_getjob(struct client *client)
 {
     for (size_t i = 0; i < client->job_waiter.wait_count; i++)
-        federation_need(client->job_waiter.waits[i].queue, NEED_WAITING);
+        federation_request_jobs(client->job_waiter.waits[i].queue, NEED_WAITING);
 }
 
 void cmd_getjob(struct client *client, const struct bytes *argv, size_t argc)
@@ -119,7 +119,7 @@ void cmd_getjob(struct client *client, const struct bytes *argv, size_t argc)
         client->with_counters = get.with_counters;
         client->job_waiter.label = client->label;
         client->job_waiter.on_job = reply_with_job;
-        waiter_wait(&client->job_waiter, client->node, get.queues, get.queue_count);
+        waiter_block(&client->job_waiter, client->node, get.queues, get.queue_count);
         client_block(client, &getjob_wait, command_deadline_ms(client, get.timeout_ms));
     }
 }

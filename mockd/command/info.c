@@ -22,7 +22,7 @@ static void info_server(struct buffer *text, const struct node *node)
     buffer_printf(text, "uptime_in_seconds:%" PRId64 "\r\n", uptime_s);
     buffer_printf(text, "uptime_in_days:%" PRId64 "\r\n", uptime_s / 86400);
     buffer_printf(text, "hz:%" PRId64 "\r\n", config_number(&node->config, CONFIG_HZ));
-    path = !disk_has(node->disk, DISK_CONFIG) ? "" : path != NULL ? path : "disque.conf";
+    path = !disk_file_exists(node->disk, DISK_CONFIG) ? "" : path != NULL ? path : "disque.conf";
     buffer_printf(text, "executable:disque-server\r\nconfig_file:%s\r\n", path);
 }
 
@@ -111,7 +111,7 @@ static const struct {
 void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct bytes section = argc > 1 ? argv[1] : bytes_of("default");
-    bool is_all = bytes_is_word(section, "all") || bytes_is_word(section, "default");
+    bool is_all = bytes_is_nocase(section, "all") || bytes_is_nocase(section, "default");
     struct buffer text = {0};
 
     if (argc > 2) {
@@ -119,7 +119,7 @@ void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
         return;
     }
     for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
-        if (!is_all && !bytes_is_word(section, sections[i].name))
+        if (!is_all && !bytes_is_nocase(section, sections[i].name))
             continue;
         buffer_printf(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[i].name);
         sections[i].write(&text, client->node);

@@ -80,7 +80,7 @@ void job_reply_show(struct buffer *out, const struct job *job)
         reply_text(out, "next-requeue-within");
         reply_nil(out);
     }
-    reply_named_clamped(out, "next-awake-within", job_awake_ms(job) - now_ms);
+    reply_named_clamped(out, "next-awake-within", job_wakeup_ms(job) - now_ms);
     reply_named_or_nil(out, "body", !job->is_dummy, job_body(job));
     reply_array_since(out, start);
 }

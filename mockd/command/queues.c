@@ -67,10 +67,10 @@ void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
     for (size_t i = 2; i < argc; i++) {
         unsigned flags = 0;
 
-        is_bcast |= bytes_is_word(argv[i], "bcast");
-        if (bytes_is_word(argv[i], "bcast") || bytes_is_word(argv[i], "state"))
+        is_bcast |= bytes_is_nocase(argv[i], "bcast");
+        if (bytes_is_nocase(argv[i], "bcast") || bytes_is_nocase(argv[i], "state"))
             continue;
-        while (flags <= PAUSED_ALL && !bytes_is_word(argv[i], queue_pause_name(flags)))
+        while (flags <= PAUSED_ALL && !bytes_is_nocase(argv[i], queue_pause_name(flags)))
             flags++;
         if (flags > PAUSED_ALL) {
             reply_error(&client->out, ERROR_SYNTAX);
@@ -83,6 +83,6 @@ void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
         queue_pause(client->node, argv[1], state);
     state = queue_get_pause(client->node, argv[1]);
     if (is_bcast)
-        message_broadcast(client->node, message_about_queue(MSG_PAUSE, argv[1], state));
+        message_broadcast(client->node, message_new_for_queue(MSG_PAUSE, argv[1], state));
     reply_status(&client->out, queue_pause_name(state));
 }

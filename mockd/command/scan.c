@@ -49,18 +49,18 @@ static bool parse_jscan_option(struct scan *scan, const struct bytes *args, cons
 {
     unsigned state = 0;
 
-    if (bytes_is_word(args[0], "queue")) {
+    if (bytes_is_nocase(args[0], "queue")) {
         scan->queue = args[1];
         scan->has_queue = true;
-    } else if (bytes_is_word(args[0], "state")) {
-        while (state < JOB_STATE_COUNT && !bytes_is_word(args[1], job_state_name(state)))
+    } else if (bytes_is_nocase(args[0], "state")) {
+        while (state < JOB_STATE_COUNT && !bytes_is_nocase(args[1], job_state_name(state)))
             state++;
         if (state == JOB_STATE_COUNT)
             *error = "ERR Invalid job state name";
         scan->states |= 1u << state;
-    } else if (bytes_is_word(args[0], "reply")) {
-        scan->reply_all = bytes_is_word(args[1], "all");
-        if (!scan->reply_all && !bytes_is_word(args[1], "id"))
+    } else if (bytes_is_nocase(args[0], "reply")) {
+        scan->reply_all = bytes_is_nocase(args[1], "all");
+        if (!scan->reply_all && !bytes_is_nocase(args[1], "id"))
             *error = "ERR Invalid REPLY type, try ID or ALL";
     } else {
         return false;
@@ -80,12 +80,12 @@ static size_t parse_scan_option(struct scan *scan, const struct bytes *args, siz
                    {"maxlen", &scan->maxlen, true},
                    {"importrate", &scan->importrate, true}};
 
-    if (bytes_is_word(args[0], "busyloop")) {
+    if (bytes_is_nocase(args[0], "busyloop")) {
         scan->is_busyloop = true;
         return 1;
     }
     for (size_t i = 0; i < ARRAY_LEN(numbers) && count > 1; i++) {
-        if (!bytes_is_word(args[0], numbers[i].name) || (numbers[i].is_qscan_only && scan->is_jscan))
+        if (!bytes_is_nocase(args[0], numbers[i].name) || (numbers[i].is_qscan_only && scan->is_jscan))
             continue;
         if (!bytes_to_integer(args[1], numbers[i].value))
             *error = ERROR_NOT_AN_INTEGER;
@@ -128,7 +128,7 @@ static bool append_job_if_match(struct buffer *out, const struct scan *scan, con
 /* Scans from the cursor and replies. Stops after COUNT matches or 10 * COUNT entries, unless COUNT < 0. */
 static void scan_and_reply(struct client *client, const struct scan *scan, struct age_list *list)
 {
-    struct age_node *entry = age_list_from(list, scan->cursor);
+    struct age_node *entry = age_list_seek(list, scan->cursor);
     struct buffer found = {0};
     int64_t visited = 0, matches = 0;
 

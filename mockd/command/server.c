@@ -42,7 +42,7 @@ void cmd_shutdown(struct client *client, const struct bytes *argv, size_t argc)
 {
     if (argc == 1)
         node_exit(client->node, NULL);
-    else if (argc == 2 && bytes_is_word(argv[1], "rewrite-aof"))
+    else if (argc == 2 && bytes_is_nocase(argv[1], "rewrite-aof"))
         cmd_unsupported_subcommand(client, argv, argc);
     else
         reply_error(&client->out, ERROR_SYNTAX);

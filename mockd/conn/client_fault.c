@@ -257,8 +257,8 @@ static bool matches_request(const struct client_fault_rule *rule, const struct s
            (rule->node < 0 || rule->node == client->node->self->address.bus_index) &&
            (rule->connection == 0 || rule->connection == session->connection) &&
            (rule->client[0] == '\0' || matches_client_name(session, rule->client)) &&
-           (rule->queue == NULL || (argc > 0 ? command_names_queue(argv, argc, bytes_of(rule->queue))
-                                             : client_waits_for(client, bytes_of(rule->queue))));
+           (rule->queue == NULL || (argc > 0 ? command_uses_queue(argv, argc, bytes_of(rule->queue))
+                                             : client_is_blocked_on(client, bytes_of(rule->queue))));
 }
 
 /* Returns true if the request triggers the fault. A matching request decrements `after` if it is nonzero. */
@@ -273,10 +273,11 @@ static bool should_trigger(struct client_fault *fault, const struct session *ses
         rule->after--;
         return false;
     }
-    return rule->chance == PROBABILITY_ONE || rng_below(&fault->rng, PROBABILITY_ONE) < rule->chance;
+    return rule->probability == PROBABILITY_ONE ||
+           rng_below(&fault->rng, PROBABILITY_ONE) < rule->probability;
 }
 
-void client_fault_name_here(const char *step, const char *node, struct buffer *out)
+void client_fault_expand_step(const char *step, const char *node, struct buffer *out)
 {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
 
@@ -298,7 +299,7 @@ static void inject_fault(struct client_faults *faults, struct client_fault *faul
 
     assert(session->client_fault == NULL);
     snprintf(action, sizeof(action), "%s%s",
-             fault->rule.runs && !fault->rule.action->sends_reply ? "execute-then " : "",
+             fault->rule.run_command && !fault->rule.action->sends_reply ? "execute-then " : "",
              fault->rule.action->name);
     snprintf(by, sizeof(by), "fault %" PRIu64, fault->entry->number);
     log_event(session->client.node->log, EVENT_HIT, .node = session->client.node->name,
@@ -311,7 +312,7 @@ static void inject_fault(struct client_faults *faults, struct client_fault *faul
     if (fault->rule.action != &client_fault_step)
         return;
     session_report_change(session, SESSION_FAULTED);
-    client_fault_name_here(fault->rule.bytes.data, session->client.node->name, &step);
+    client_fault_expand_step(fault->rule.bytes.data, session->client.node->name, &step);
     fault->rule.run_step(faults->ctx, step.data);
     buffer_fini(&step);
 }
@@ -345,7 +346,7 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
     if (rule->queue != NULL)
         fault->rule.queue = arena_copy(&fault->arena, bytes_of(rule->queue)).data;
     fault->rng = rng_stream(faults->seed, "client fault", faults->count++);
-    fault->entry = activity_add(faults->activity, name, text, rule->is_needed ? ACTIVE_NEVER_HIT : NULL,
+    fault->entry = activity_add(faults->activity, name, text, rule->must_hit ? ACTIVITY_NEVER_HIT : NULL,
                                 fault, end_fault);
     list_init(&fault->sessions);
     list_prepend(&faults->list, &fault->in_list);
@@ -372,7 +373,7 @@ const char *client_fault_text(const struct client_fault *fault)
 
 bool client_fault_runs_command(const struct client_fault *fault)
 {
-    return fault->rule.runs || fault->rule.action->sends_reply;
+    return fault->rule.run_command || fault->rule.action->sends_reply;
 }
 
 void client_fault_finish(struct session *session)

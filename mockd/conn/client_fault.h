@@ -46,13 +46,13 @@ struct client_fault_rule {
     uint64_t connection;           /* session->connection to match, or 0 for any connection */
 
     /* Limits on which matching requests trigger the fault. */
-    uint32_t chance; /* trigger probability, out of PROBABILITY_ONE */
-    uint64_t after;  /* number of matching requests to skip first */
-    uint64_t times;  /* maximum number of hits, or UINT64_MAX for no limit */
-    bool is_needed;  /* the test fails if the fault is never hit */
+    uint32_t probability; /* trigger probability, out of PROBABILITY_ONE */
+    uint64_t after;       /* number of matching requests to skip first */
+    uint64_t times;       /* maximum number of hits, or UINT64_MAX for no limit */
+    bool must_hit;        /* the test fails if the fault is never hit */
 
     const struct client_fault_action *action;
-    bool runs;                      /* run the command even if the action discards its reply */
+    bool run_command;               /* run the command even if the action discards its reply */
     struct bytes bytes;             /* replacement reply, or NUL-terminated step text */
     client_fault_step_fn *run_step; /* used only by the client_fault_step action */
     uint64_t count;
@@ -89,7 +89,7 @@ void client_fault_check_request(struct client_faults *faults, struct session *se
 const char *client_fault_text(const struct client_fault *fault);
 
 /* Appends `step` to `out`, replacing each occurrence of the word `here` with the name `node`. */
-void client_fault_name_here(const char *step, const char *node, struct buffer *out);
+void client_fault_expand_step(const char *step, const char *node, struct buffer *out);
 
 /* Returns true if the command is executed despite the fault. */
 bool client_fault_runs_command(const struct client_fault *fault);

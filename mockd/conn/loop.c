@@ -154,7 +154,7 @@ static void move_clock(struct loop *loop, int64_t now_us)
     clock_move(loop->clock, now_us);
 }
 
-void loop_keep_time(struct loop *loop, int64_t real_us)
+void loop_sync_clock(struct loop *loop, int64_t real_us)
 {
     int64_t now_us, next_us = clock_next_us(loop->clock);
 
@@ -192,7 +192,7 @@ static void catch_up(struct loop *loop, int64_t now_us)
 {
     struct list_node arrived;
 
-    list_take(&arrived, &loop->woken);
+    list_move_all(&arrived, &loop->woken);
     loop->is_catching_up = true;
     while (clock_next_us(loop->clock) <= now_us) {
         move_clock(loop, clock_next_us(loop->clock));
@@ -201,7 +201,7 @@ static void catch_up(struct loop *loop, int64_t now_us)
         while (serve_pass(loop, true) > 0);
     }
     loop->is_catching_up = false;
-    list_take(&loop->woken, &arrived);
+    list_move_all(&loop->woken, &arrived);
     move_clock(loop, now_us);
 }
 
@@ -255,7 +255,7 @@ void loop_serve_instant(struct loop *loop)
 
 void loop_start_task(struct loop *loop, struct task *task)
 {
-    if (task->run(task) != TASK_OVER)
+    if (task->run(task) != TASK_DONE)
         list_append(&loop->tasks, &task->in_loop);
 }
 
@@ -265,16 +265,16 @@ static int64_t run_tasks(struct loop *loop)
     int64_t next_us = CLOCK_NEVER;
     struct list_node tasks;
 
-    list_take(&tasks, &loop->tasks);
+    list_move_all(&tasks, &loop->tasks);
     while (!list_is_empty(&tasks)) {
         struct task *task = container_of(tasks.next, struct task, in_loop);
         int64_t next_at_us;
 
         list_remove(&task->in_loop);
         next_at_us = task->run(task);
-        if (next_at_us != TASK_OVER)
+        if (next_at_us != TASK_DONE)
             list_append(&loop->tasks, &task->in_loop);
-        if (next_at_us != TASK_WAITS && next_at_us < next_us)
+        if (next_at_us != TASK_WAITING && next_at_us < next_us)
             next_us = next_at_us;
     }
     return next_us;

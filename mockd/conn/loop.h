@@ -89,10 +89,10 @@ void loop_serve_instant(struct loop *loop);
 
 /* Advances a real-time clock to `real_us`, but stops just before the next timer, because a replay fires
  * timers before anything else at the same instant. Call this before any work done outside loop_serve_at. */
-void loop_keep_time(struct loop *loop, int64_t real_us);
+void loop_sync_clock(struct loop *loop, int64_t real_us);
 
-enum { TASK_WAITS = 0 };
-#define TASK_OVER CLOCK_NEVER
+enum { TASK_WAITING = 0 };
+#define TASK_DONE CLOCK_NEVER
 
 /* A long-running operation that loop_serve_at drives to completion, such as a step that waits for clients. */
 struct task {

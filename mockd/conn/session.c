@@ -238,7 +238,7 @@ static bool defer_to_inbox(struct session *session)
 
     if (node == NULL || !node->inbox.is_behind)
         return false;
-    session_report_change(session, SESSION_IN_LINE);
+    session_report_change(session, SESSION_DEFERRED);
     inbox_add(&node->inbox, &session->input);
     return true;
 }
@@ -275,7 +275,7 @@ void session_end_input(struct session *session)
     loop_wake(session->loop, session);
 }
 
-void session_lose(struct session *session)
+void session_report_lost(struct session *session)
 {
     if (session->end != SESSION_RESET)
         session->end = SESSION_LOST;
@@ -306,7 +306,7 @@ bool session_is_waiting(const struct session *session)
     bool is_delayed = session->throttle != NULL && !session->throttle->ends_with_input;
     bool has_work = session_unread(session) > 0 || unsent(session) > 0;
 
-    return client_is_blocked(client) || is_delayed || (has_work && client_is_held(client));
+    return client_is_blocked(client) || is_delayed || (has_work && client_is_suspended(client));
 }
 
 bool session_is_backed_up(const struct session *session)
@@ -314,7 +314,7 @@ bool session_is_backed_up(const struct session *session)
     return unsent(session) > SESSION_UNSENT_MAX;
 }
 
-bool session_takes_input(const struct session *session)
+bool session_accepts_input(const struct session *session)
 {
     return !session_is_backed_up(session) && session->unread.size < SESSION_WAITING_MAX;
 }
@@ -330,7 +330,7 @@ static void finish_reply(struct session *session)
     if (session->client_fault != NULL && client_is_blocked(client) &&
         !client_fault_runs_command(session->client_fault)) {
         log_begin_cause(client->node->log, client->label, bytes_of("fault"), 0);
-        client_stop_waiting(client); /* the fault was added while the request was blocked */
+        client_cancel_wait(client); /* the fault was added while the request was blocked */
         log_end_cause(client->node->log);
     }
     if (session->client_fault != NULL && session->throttle == NULL && !client_is_blocked(client))
@@ -402,8 +402,8 @@ static bool run_buffered_requests(struct session *session)
     finish_reply(session); /* a blocked client may have received its reply */
     output_limit = client->out.size + (session->loop->single_request_mode ? 1 /* one reply */ : YIELD_BYTES);
     while (!session_is_backed_up(session) && client->out.size < output_limit) {
-        if (client->is_closing || client->is_killed || client_is_held(client) || session->throttle != NULL ||
-            session->end != SESSION_ACTIVE)
+        if (client->is_closing || client->is_killed || client_is_suspended(client) ||
+            session->throttle != NULL || session->end != SESSION_ACTIVE)
             return false;
         result = resp_next(&session->reader, &argv, &argc);
         if (result == RESP_MORE)

@@ -36,11 +36,11 @@ enum session_end {
 };
 
 enum session_change {
-    SESSION_OPENED,  /* a socket connected; other sessions open with their first request */
-    SESSION_IN_LINE, /* the node is stopped, so further client input is deferred */
-    SESSION_READ,    /* the node has processed all deferred input */
-    SESSION_FAULTED, /* session->client_fault is being applied to the reply or running its step */
-    SESSION_SENT,    /* all pending output has been sent to the client */
+    SESSION_OPENED,   /* a socket connected; other sessions open with their first request */
+    SESSION_DEFERRED, /* the node is stopped, so further client input is deferred */
+    SESSION_READ,     /* the node has processed all deferred input */
+    SESSION_FAULTED,  /* session->client_fault is being applied to the reply or running its step */
+    SESSION_SENT,     /* all pending output has been sent to the client */
     SESSION_CLOSED,
 };
 
@@ -116,7 +116,7 @@ void session_feed(struct session *session, const void *bytes, size_t size);
 void session_end_input(struct session *session);
 
 /* Reports a broken connection, which closes the session and discards its output. */
-void session_lose(struct session *session);
+void session_report_lost(struct session *session);
 
 /* Discards the session's output and closes it so that the client receives ECONNRESET. */
 void session_reset(struct session *session);
@@ -139,7 +139,7 @@ bool session_is_waiting(const struct session *session);
 bool session_is_backed_up(const struct session *session);
 
 /* Returns true if the transport may read more input from the client. */
-bool session_takes_input(const struct session *session);
+bool session_accepts_input(const struct session *session);
 
 /* Executes buffered requests, sends the replies and closes the session if it has finished. Yields after a
  * bounded amount of output so that other sessions are not starved. May free the session. */

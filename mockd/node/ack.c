@@ -108,7 +108,7 @@ bool ack_fast(struct node *node, const struct job_id *id)
 
     if (job == NULL) {
         node_event(node, GONE_FASTACK, id);
-        message_broadcast(node, message_about_job(MSG_DELJOB, id, 0, 0));
+        message_broadcast(node, message_new_for_job(MSG_DELJOB, id, 0, 0));
         return false;
     }
     /* If the job is still being replicated, node_drop_job sends the DELJOB. */
@@ -122,7 +122,7 @@ bool ack_fast(struct node *node, const struct job_id *id)
  * can arrive, and the message is sent even if the flush fails. */
 static void send_gotack(struct node *node, struct peer *to, const struct job_id *id, bool is_known)
 {
-    message_send(node, to, message_about_job(MSG_GOTACK, id, 0, is_known));
+    message_send(node, to, message_new_for_job(MSG_GOTACK, id, 0, is_known));
 }
 
 void ack_on_setack(struct node *node, struct peer *sender, const struct message *message)
@@ -190,5 +190,5 @@ void ack_on_deljob(struct node *node, struct peer *sender, const struct message 
     struct job *job = node_find_job(node, &message->job_id);
 
     if (job != NULL)
-        node_drop_job(job, GONE_TOLD);
+        node_drop_job(job, GONE_BY_PEER);
 }

@@ -66,11 +66,11 @@ void aof_flush(struct node *node)
         node_exit(node, write_error);
 }
 
-bool aof_review(struct node *node)
+bool aof_apply_config(struct node *node)
 {
     bool enable = config_number(&node->config, CONFIG_APPENDONLY) != 0;
 
-    if (enable && !node->aof.is_on && (!disk_claim(node->disk, DISK_JOBS) || rewrite_file(node) != 0)) {
+    if (enable && !node->aof.is_on && (!disk_lock(node->disk, DISK_JOBS) || rewrite_file(node) != 0)) {
         node->config.numbers[CONFIG_APPENDONLY] = 0;
         return false;
     }
@@ -101,21 +101,21 @@ static bool load_job(struct node *node, struct bytes record)
 static int replay_next_command(struct node *node, struct bytes *file)
 {
     struct token size, name, arg;
-    int rc = file->data[0] == '*' ? token_take(file, &size) : -1;
+    int rc = file->data[0] == '*' ? token_parse(file, &size) : -1;
     struct job *job;
 
     if (rc > 0 && size.number != COMMAND_ARGC)
         return -1;
-    if (rc <= 0 || (rc = token_take(file, &name)) <= 0 || (rc = token_take(file, &arg)) <= 0)
+    if (rc <= 0 || (rc = token_parse(file, &name)) <= 0 || (rc = token_parse(file, &arg)) <= 0)
         return rc;
     if (name.type != '$' || arg.type != '$')
         return -1;
-    if (bytes_is_word(name.text, "loadjob"))
+    if (bytes_is_nocase(name.text, "loadjob"))
         return load_job(node, arg.text) ? 1 : -1;
-    if (!bytes_is_word(name.text, "deljob") || arg.text.size != JOB_ID_SIZE)
+    if (!bytes_is_nocase(name.text, "deljob") || arg.text.size != JOB_ID_SIZE)
         return -1;
     if ((job = map_get(&node->jobs, arg.text)) != NULL)
-        node_drop_job(job, GONE_TOLD);
+        node_drop_job(job, GONE_BY_PEER);
     return 1;
 }
 
@@ -123,12 +123,12 @@ const char *aof_start(struct node *node)
 {
     struct bytes rest = disk_bytes(node->disk, DISK_JOBS);
     size_t size = rest.size, valid_size = 0;
-    struct rng jitter = node->jitter;
+    struct rng jitter = node->jitter_rng;
     int rc = 1;
 
     if (config_number(&node->config, CONFIG_APPENDONLY) == 0)
         return NULL;
-    if (!disk_claim(node->disk, DISK_JOBS))
+    if (!disk_lock(node->disk, DISK_JOBS))
         return "another server uses its append-only file";
     while (rest.size > 0 && (rc = replay_next_command(node, &rest)) > 0)
         valid_size = size - rest.size;
@@ -138,7 +138,7 @@ const char *aof_start(struct node *node)
         disk_truncate(node->disk, DISK_JOBS, valid_size);
     /* Reschedule with the saved RNG state so that deleted jobs, which recordings omit, cannot affect
      * timing. */
-    node->jitter = jitter;
+    node->jitter_rng = jitter;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE) {
             job_schedule_replica(job);

@@ -24,7 +24,7 @@ void aof_flush(struct node *node);
 
 /* Applies a change to the appendonly setting. If the AOF cannot be locked or written, resets the setting to
  * "no" and returns false. */
-bool aof_review(struct node *node);
+bool aof_apply_config(struct node *node);
 
 /* Replays the AOF at startup if appendonly is enabled, restoring the jobs as replicas. A truncated final
  * command is discarded. Returns NULL on success, or an error message if the node cannot start. */

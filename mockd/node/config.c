@@ -68,7 +68,7 @@ static bool parse_size(struct bytes text, int64_t *bytes)
     if (digits == 0 || !bytes_to_integer((struct bytes){text.data, digits}, bytes))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(units); i++)
-        if (bytes_is_word(bytes_after(text, digits), units[i].name))
+        if (bytes_is_nocase(bytes_after(text, digits), units[i].name))
             return !__builtin_mul_overflow(*bytes, units[i].bytes, bytes);
     return false;
 }
@@ -90,7 +90,7 @@ static bool set_value(struct config *config, enum config_name name, struct bytes
     }
     if (parameter->values[0] != NULL) {
         while (number < VALUES_MAX && parameter->values[number] != NULL &&
-               !bytes_is_word(value, parameter->values[number]))
+               !bytes_is_nocase(value, parameter->values[number]))
             number++;
         if (number == VALUES_MAX || parameter->values[number] == NULL)
             return false;
@@ -121,7 +121,7 @@ void config_fini(struct config *config)
 int config_find(struct bytes word)
 {
     for (int name = 0; name < CONFIG_COUNT; name++)
-        if (bytes_is_word(word, parameters[name].word))
+        if (bytes_is_nocase(word, parameters[name].word))
             return name;
     return -1;
 }
@@ -132,7 +132,7 @@ enum config_result config_set(struct config *config, struct bytes word, struct b
 
     if (name < 0 || parameters[name].is_fixed)
         return CONFIG_UNSUPPORTED;
-    return set_value(config, (enum config_name)name, value) ? CONFIG_DONE : CONFIG_INVALID;
+    return set_value(config, (enum config_name)name, value) ? CONFIG_OK : CONFIG_INVALID;
 }
 
 bool config_accepts(struct bytes lines)
@@ -141,7 +141,7 @@ bool config_accepts(struct bytes lines)
     bool is_valid;
 
     config_init(&config);
-    is_valid = config_read(&config, lines).data == NULL;
+    is_valid = config_parse(&config, lines).data == NULL;
     for (enum config_name name = 0; name < CONFIG_COUNT; name++)
         is_valid &= !parameters[name].is_fixed || config_is_default(&config, name);
     config_fini(&config);
@@ -161,7 +161,7 @@ bool config_is_default(const struct config *config, enum config_name name)
            (parameter->text == NULL || bytes_is(config_text(config, name), parameter->text));
 }
 
-void config_show(const struct config *config, enum config_name name, struct buffer *out)
+void config_format(const struct config *config, enum config_name name, struct buffer *out)
 {
     const struct parameter *parameter = &parameters[name];
 
@@ -201,7 +201,7 @@ static bool is_ignored(struct bytes word)
                                         "watchdog-period"};
 
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (bytes_is_word(word, words[i]))
+        if (bytes_is_nocase(word, words[i]))
             return true;
     return false;
 }
@@ -222,18 +222,18 @@ static int parse_line(struct bytes text, struct buffer *value, bool *is_valid)
     if (!bytes_has_prefix(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
         name = result == LINE_WORD ? config_find(word) : -1;
         /* Reject "yes", because ignoring it would lose the jobs that this setting is meant to restore. */
-        must_be_off = result == LINE_WORD && bytes_is_word(word, "aof-enqueue-jobs-once");
+        must_be_off = result == LINE_WORD && bytes_is_nocase(word, "aof-enqueue-jobs-once");
         *is_valid = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
         for (result = line_next_word(&line, &word), *is_valid &= result == LINE_WORD; result == LINE_WORD;
              result = line_next_word(&line, &word))
             buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
-        *is_valid &= result == LINE_END && (!must_be_off || bytes_is_word(buffer_bytes(value), "no"));
+        *is_valid &= result == LINE_END && (!must_be_off || bytes_is_nocase(buffer_bytes(value), "no"));
     }
     free(copy);
     return name;
 }
 
-struct bytes config_read(struct config *config, struct bytes text)
+struct bytes config_parse(struct config *config, struct bytes text)
 {
     struct buffer value = {0};
     struct bytes line = {0};
@@ -260,7 +260,7 @@ int config_save(const struct config *config, struct disk *disk)
     bool is_valid;
     int rc;
 
-    assert(disk_has(disk, DISK_CONFIG));
+    assert(disk_file_exists(disk, DISK_CONFIG));
     while (old.size > 0) {
         struct bytes line = bytes_cut(&old, '\n');
 
@@ -271,7 +271,7 @@ int config_save(const struct config *config, struct disk *disk)
         if (config_is_default(config, name))
             continue;
         value.size = 0;
-        config_show(config, name, &value);
+        config_format(config, name, &value);
         buffer_printf(&text, "%s ", parameters[name].word);
         buffer_add_quoted(&text, buffer_bytes(&value), SIZE_MAX);
         buffer_add_text(&text, "\n");

@@ -38,7 +38,7 @@ struct config {
 };
 
 enum config_result {
-    CONFIG_DONE,
+    CONFIG_OK,
     CONFIG_UNSUPPORTED, /* unknown or read-only parameter */
     CONFIG_INVALID,
 };
@@ -72,10 +72,10 @@ const char *config_parameter_name(enum config_name name);
 bool config_is_default(const struct config *config, enum config_name name);
 
 /* Appends the parameter's value to `out`, formatted as for CONFIG GET. */
-void config_show(const struct config *config, enum config_name name, struct buffer *out);
+void config_format(const struct config *config, enum config_name name, struct buffer *out);
 
 /* Parses a configuration file up to the first invalid line. Returns that line, or {NULL, 0} on success. */
-struct bytes config_read(struct config *config, struct bytes text);
+struct bytes config_parse(struct config *config, struct bytes text);
 
 /* Implements CONFIG REWRITE. The configuration file must exist. Returns 0 or an errno value. */
 int config_save(const struct config *config, struct disk *disk);

@@ -7,17 +7,17 @@ void disk_fini(struct disk *disk)
 {
     for (enum disk_file file = 0; file < DISK_FILE_COUNT; file++) {
         buffer_fini(&disk->files[file].bytes);
-        if (disk->files[file].place != NULL)
-            disk->files[file].place->free(disk->files[file].place);
+        if (disk->files[file].backend != NULL)
+            disk->files[file].backend->free(disk->files[file].backend);
     }
 }
 
 const char *disk_path(const struct disk *disk, enum disk_file file)
 {
-    return disk->files[file].place != NULL ? disk->files[file].place->path : NULL;
+    return disk->files[file].backend != NULL ? disk->files[file].backend->path : NULL;
 }
 
-bool disk_has(const struct disk *disk, enum disk_file file)
+bool disk_file_exists(const struct disk *disk, enum disk_file file)
 {
     return disk->files[file].exists;
 }
@@ -30,7 +30,7 @@ struct buffer *disk_buffer(struct disk *disk, enum disk_file file)
 
 void disk_truncate(struct disk *disk, enum disk_file file, size_t size)
 {
-    struct disk_backend *backend = disk->files[file].place;
+    struct disk_backend *backend = disk->files[file].backend;
 
     assert(size <= disk->files[file].bytes.size);
     disk->files[file].bytes.size = size;
@@ -46,7 +46,7 @@ void disk_delete(struct disk *disk, enum disk_file file)
 
 int disk_flush(struct disk *disk, enum disk_file file)
 {
-    struct disk_backend *backend = disk->files[file].place;
+    struct disk_backend *backend = disk->files[file].backend;
     struct bytes bytes = disk_bytes(disk, file);
 
     assert(backend == NULL || backend->fd < 0 || backend->size <= bytes.size);
@@ -57,16 +57,16 @@ int disk_flush(struct disk *disk, enum disk_file file)
     return backend->append(backend, bytes_after(bytes, backend->size));
 }
 
-bool disk_claim(struct disk *disk, enum disk_file file)
+bool disk_lock(struct disk *disk, enum disk_file file)
 {
-    struct disk_backend *backend = disk->files[file].place;
+    struct disk_backend *backend = disk->files[file].backend;
 
-    return backend == NULL || backend->claim(backend);
+    return backend == NULL || backend->lock(backend);
 }
 
 int disk_replace(struct disk *disk, enum disk_file file, struct bytes bytes)
 {
-    struct disk_backend *backend = disk->files[file].place;
+    struct disk_backend *backend = disk->files[file].backend;
     int rc = backend != NULL ? backend->replace(backend, bytes) : 0;
 
     if (rc != 0)

@@ -22,14 +22,14 @@ struct disk_backend {
     int (*append)(struct disk_backend *backend, struct bytes bytes);
     int (*replace)(struct disk_backend *backend, struct bytes bytes);
     void (*truncate)(struct disk_backend *backend, size_t size);
-    bool (*claim)(struct disk_backend *backend);
+    bool (*lock)(struct disk_backend *backend);
     void (*free)(struct disk_backend *backend);
 };
 
 struct stored_file {
     bool exists;
     struct buffer bytes;
-    struct disk_backend *place; /* owned; NULL if the file exists only in memory */
+    struct disk_backend *backend; /* owned; NULL if the file exists only in memory */
 };
 
 struct disk {
@@ -41,7 +41,7 @@ void disk_fini(struct disk *disk);
 /* Returns the file's path on the host, or NULL if the file exists only in memory. */
 const char *disk_path(const struct disk *disk, enum disk_file file);
 
-bool disk_has(const struct disk *disk, enum disk_file file);
+bool disk_file_exists(const struct disk *disk, enum disk_file file);
 
 /* Returns the file's contents, which remain valid until the file is modified. */
 static inline struct bytes disk_bytes(const struct disk *disk, enum disk_file file)
@@ -57,7 +57,7 @@ int disk_flush(struct disk *disk, enum disk_file file);
 
 /* Locks the host file until this process exits, creating the file if necessary. Returns false if another
  * server holds the lock. */
-bool disk_claim(struct disk *disk, enum disk_file file);
+bool disk_lock(struct disk *disk, enum disk_file file);
 
 void disk_truncate(struct disk *disk, enum disk_file file, size_t size);
 

@@ -5,10 +5,10 @@
 /* Job lifecycle events, which a node reports to its on_event callback. An event is raised either directly by
  * job_event or by a function that takes it as a reason, such as node_drop_job. */
 enum node_event {
-    COPIES_TAKEN_BACK, /* job dropped during replication; process.c requires this to be first */
-    ADDED_BY_CLIENT,   /* created by ADDJOB; the reported ID points into a struct job */
-    ADDJOB_REPLIED,    /* ADDJOB returned the job ID to the client */
-    ADDED_COPY,
+    REPLICATION_ABORTED, /* job dropped during replication; process.c requires this to be first */
+    ADDED_BY_CLIENT,     /* created by ADDJOB; the reported ID points into a struct job */
+    ADDJOB_REPLIED,      /* ADDJOB returned the job ID to the client */
+    ADDED_REPLICA,
     ADDED_FROM_FILE,
     ADDED_IMPORT, /* imported from another node via YOURJOBS */
     ADDED_DUMMY_ACK,
@@ -20,13 +20,13 @@ enum node_event {
     ACKED_BY_CLIENT, /* ACKJOB received, possibly for an unknown job */
     GONE_ACKED,      /* all holders, if any, confirmed the ACK */
     GONE_FASTACK,
-    GONE_DELJOB,    /* deleted by a client's DELJOB command */
-    GONE_TOLD,      /* deleted by a peer or during AOF replay */
-    GONE_TO_OTHERS, /* handed off to other nodes */
-    GONE_UNCOPIED,  /* ADDJOB timed out before replication completed */
+    GONE_DELJOB,       /* deleted by a client's DELJOB command */
+    GONE_BY_PEER,      /* deleted by a peer or during AOF replay */
+    GONE_HANDED_OFF,   /* handed off to other nodes */
+    GONE_REPL_TIMEOUT, /* ADDJOB timed out before replication completed */
     GONE_TTL,
     GONE_EVICTED,
-    GONE_FORGOTTEN, /* discarded when the node was flushed or exited */
+    GONE_DISCARDED, /* discarded when the node was flushed or exited */
     EVENT_COUNT
 };
 

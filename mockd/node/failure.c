@@ -28,10 +28,10 @@ void failure_clear(struct peer *peer)
         set_health(peer, false, false);
 }
 
-static struct report *find_report(const struct peer *peer, const struct peer *by)
+static struct fail_report *find_report(const struct peer *peer, const struct peer *by)
 {
     for (size_t i = 0; i < peer->report_count; i++)
-        if (peer->reports[i].by == by)
+        if (peer->reports[i].reporter == by)
             return &peer->reports[i];
     return NULL;
 }
@@ -42,7 +42,7 @@ void failure_report(struct peer *peer, const struct peer *by)
 {
     int64_t now_ms = node_now_ms(peer->node);
     int64_t oldest_ms = now_ms - REPORT_TIMEOUTS * node_timeout_ms(peer->node);
-    struct report *report = find_report(peer, by);
+    struct fail_report *report = find_report(peer, by);
     struct message *message;
     size_t kept = 0;
 
@@ -50,10 +50,10 @@ void failure_report(struct peer *peer, const struct peer *by)
         peer->reports = xrealloc(peer->reports, (peer->report_count + 1) * sizeof(*peer->reports));
         report = &peer->reports[peer->report_count++];
     }
-    *report = (struct report){by, now_ms};
+    *report = (struct fail_report){by, now_ms};
     for (size_t i = 0; i < peer->report_count; i++)
         if (peer->reports[i].at_ms >= oldest_ms &&
-            peer_find(peer->node, peer->reports[i].by->id.text) == peer->reports[i].by)
+            peer_find(peer->node, peer->reports[i].reporter->id.text) == peer->reports[i].reporter)
             peer->reports[kept++] = peer->reports[i];
     peer->report_count = kept;
     if (!peer->is_suspected || kept + 1 < membership_size(peer->node) / 2 + 1)
@@ -66,7 +66,7 @@ void failure_report(struct peer *peer, const struct peer *by)
 
 void failure_withdraw(struct peer *peer, const struct peer *by)
 {
-    struct report *report = find_report(peer, by);
+    struct fail_report *report = find_report(peer, by);
 
     if (report != NULL)
         *report = peer->reports[--peer->report_count];
@@ -75,7 +75,7 @@ void failure_withdraw(struct peer *peer, const struct peer *by)
 /* Handles FAIL by marking the peer as failed, even if it is reachable. Its next PONG clears the flag. */
 void failure_on_fail(struct node *node, struct peer *sender, const struct message *message)
 {
-    struct peer *peer = peer_find_met(node, message->node_id.text);
+    struct peer *peer = peer_find_established(node, message->node_id.text);
 
     if (peer != NULL && peer != node->self && !peer->is_failed)
         set_health(peer, false, true);

@@ -85,12 +85,12 @@ static void request_from_sources(struct queue *queue, int64_t now_ms, uint32_t r
     count = count < REQUEST_JOBS_MIN ? REQUEST_JOBS_MIN : count > REQUEST_JOBS_MAX ? REQUEST_JOBS_MAX : count;
     for (size_t i = 0; i < imports->source_count; i++)
         message_send(node, node->peers[imports->sources[i].index],
-                     message_about_queue(MSG_NEEDJOBS, queue_name(queue), count));
+                     message_new_for_queue(MSG_NEEDJOBS, queue_name(queue), count));
     imports->request_at_ms = now_ms;
     imports->requests++;
 }
 
-void federation_need(struct queue *queue, enum federation_reason reason)
+void federation_request_jobs(struct queue *queue, enum federation_reason reason)
 {
     struct imports *imports = &queue->imports;
     int64_t now_ms = node_now_ms(queue->node);
@@ -105,7 +105,7 @@ void federation_need(struct queue *queue, enum federation_reason reason)
     imports->source_count = kept;
     if (has_backoff_elapsed(now_ms, imports->broadcast_at_ms, BROADCAST_MIN_MS, imports->broadcasts,
                             BROADCAST_MAX_MS)) {
-        message_broadcast(queue->node, message_about_queue(MSG_NEEDJOBS, queue_name(queue), 1));
+        message_broadcast(queue->node, message_new_for_queue(MSG_NEEDJOBS, queue_name(queue), 1));
         imports->broadcast_at_ms = now_ms;
         imports->broadcasts++;
     }
@@ -133,7 +133,7 @@ void federation_on_needjobs(struct node *node, struct peer *sender, const struct
          remaining--) {
         wire_add_job(reply, job);
         if (job->retry_s == 0)
-            node_drop_job(job, GONE_TO_OTHERS);
+            node_drop_job(job, GONE_HANDED_OFF);
     }
     message_send(node, sender, reply);
 }

@@ -34,7 +34,7 @@ enum federation_reason {
 };
 
 /* Requests jobs from other nodes by sending NEEDJOBS, subject to exponential backoff (§10.1). */
-void federation_need(struct queue *queue, enum federation_reason reason);
+void federation_request_jobs(struct queue *queue, enum federation_reason reason);
 
 /* Returns the queue's recent import rate in jobs per second (§10.3). */
 uint32_t federation_import_rate(const struct queue *queue);

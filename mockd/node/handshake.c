@@ -8,7 +8,7 @@
 
 enum { HANDSHAKE_MIN_MS = 1000 };
 
-bool handshake_with(struct node *node, struct bytes host, int64_t port)
+bool handshake_start_with_ip(struct node *node, struct bytes host, int64_t port)
 {
     struct address address;
 
@@ -28,16 +28,16 @@ void handshake_start(struct node *node, struct address address)
     heartbeat_wake(node);
 }
 
-bool handshake_has_room(const struct node *node)
+bool handshake_is_below_limit(const struct node *node)
 {
     return node->known_count - membership_size(node) < HANDSHAKES_MAX;
 }
 
 void handshake_accept(struct node *node, int bus_index)
 {
-    struct address address = address_on_bus(node->bus, bus_index);
+    struct address address = address_from_bus_index(node->bus, bus_index);
 
-    if (!handshake_has_room(node))
+    if (!handshake_is_below_limit(node))
         return;
     peer_add(node, NULL, &address);
     heartbeat_wake(node);
@@ -58,28 +58,29 @@ bool handshake_complete(struct peer *peer, struct peer *sender, const struct nod
 
     assert(peer->is_in_handshake);
     if (sender == NULL && is_printable_id(id)) {
-        peer_end_handshake(peer, id);
+        peer_complete_handshake(peer, id);
         peer_log(peer, "known");
         membership_changed(node);
         return true;
     }
     if (sender != NULL && sender->address.bus_index != peer->address.bus_index)
-        peer_move(sender, peer->address);
+        peer_set_address(sender, peer->address);
     peer_remove(peer);
     return false;
 }
 
-int64_t handshake_ends_ms(const struct peer *peer)
+int64_t handshake_deadline_ms(const struct peer *peer)
 {
     int64_t timeout_ms = node_timeout_ms(peer->node);
 
     assert(peer->is_in_handshake);
-    return peer->made_at_ms + (timeout_ms > HANDSHAKE_MIN_MS ? timeout_ms : HANDSHAKE_MIN_MS) + 1;
+    return peer->created_at_ms + (timeout_ms > HANDSHAKE_MIN_MS ? timeout_ms : HANDSHAKE_MIN_MS) + 1;
 }
 
 void handshake_expire(struct node *node)
 {
     for (size_t i = node->known_count; i > 0; i--)
-        if (node->known[i - 1]->is_in_handshake && handshake_ends_ms(node->known[i - 1]) <= node_now_ms(node))
+        if (node->known[i - 1]->is_in_handshake &&
+            handshake_deadline_ms(node->known[i - 1]) <= node_now_ms(node))
             peer_remove(node->known[i - 1]);
 }

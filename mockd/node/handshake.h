@@ -13,13 +13,13 @@ enum { HANDSHAKES_MAX = 500 };
 
 /* Starts a handshake with the node at host:port, unless one is already in progress. Returns false if `host`
  * is not an IP address or `port` is invalid. */
-bool handshake_with(struct node *node, struct bytes host, int64_t port);
+bool handshake_start_with_ip(struct node *node, struct bytes host, int64_t port);
 
 /* Starts a handshake with a known-valid address, whose host may be a name, unless one is in progress. */
 void handshake_start(struct node *node, struct address address);
 
 /* Returns true if fewer than HANDSHAKES_MAX handshakes are in progress. */
-bool handshake_has_room(const struct node *node);
+bool handshake_is_below_limit(const struct node *node);
 
 /* Starts a handshake in response to a MEET from `bus_index`, unless the handshake limit is reached. */
 void handshake_accept(struct node *node, int bus_index);
@@ -29,7 +29,7 @@ void handshake_accept(struct node *node, int bus_index);
 bool handshake_complete(struct peer *peer, struct peer *sender, const struct node_id *id);
 
 /* Returns the time at which the handshake with `peer` times out. */
-int64_t handshake_ends_ms(const struct peer *peer);
+int64_t handshake_deadline_ms(const struct peer *peer);
 
 /* Aborts all handshakes that have timed out. */
 void handshake_expire(struct node *node);

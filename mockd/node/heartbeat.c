@@ -46,7 +46,7 @@ static struct message *heartbeat_new(struct node *node, enum message_type type)
     node->gossip_number++;
     for (size_t draws = wanted * GOSSIP_DRAWS; draws > 0 && candidates > 0 && message->gossip_count < wanted;
          draws--) {
-        struct peer *peer = node->known[rng_below(&node->gossip, node->known_count)];
+        struct peer *peer = node->known[rng_below(&node->gossip_rng, node->known_count)];
 
         if (peer == node->self || (draws > wanted * 2 + 1 && !peer_is_failing(peer)))
             continue;
@@ -64,23 +64,23 @@ static struct message *heartbeat_new(struct node *node, enum message_type type)
  * unbounded connections. Addresses from other processes have no bus_index and must be validated. */
 static void meet_address(struct node *node, const struct address *address)
 {
-    if (!handshake_has_room(node))
+    if (!handshake_is_below_limit(node))
         return;
     if (address->bus_index >= 0)
         handshake_start(node, *address);
     else
-        handshake_with(node, bytes_of(address->host), address->port);
+        handshake_start_with_ip(node, bytes_of(address->host), address->port);
 }
 
 static void process_gossip(struct peer *sender, const struct gossip *gossip)
 {
     struct node *node = sender->node;
-    struct peer *peer = peer_find_met(node, gossip->id.text);
+    struct peer *peer = peer_find_established(node, gossip->id.text);
 
     if (peer == node->self || (peer == NULL && (gossip->flags & GOSSIP_NO_ADDRESS) != 0))
         return;
     if (peer == NULL) {
-        if (!membership_is_barred(node, &gossip->id))
+        if (!membership_is_banned(node, &gossip->id))
             meet_address(node, &gossip->address);
         return;
     }
@@ -131,7 +131,7 @@ static void ping_random_node(struct node *node)
     struct peer *oldest = NULL;
 
     for (int i = 0; i < PING_SAMPLE; i++) {
-        struct peer *peer = node->known[rng_below(&node->gossip, node->known_count)];
+        struct peer *peer = node->known[rng_below(&node->gossip_rng, node->known_count)];
 
         if (!bus_is_open(&peer->channel) || peer->ping_sent_at_ms != 0 || peer->is_in_handshake)
             continue;
@@ -189,7 +189,7 @@ static int64_t due_at_ms(const struct peer *peer)
     if (needs_channel(peer))
         return 0;
     if (peer->is_in_handshake)
-        return handshake_ends_ms(peer);
+        return handshake_deadline_ms(peer);
     if (!bus_is_open(&peer->channel))
         return INT64_MAX / 1000;
     if (peer->ping_sent_at_ms == 0)
@@ -210,7 +210,7 @@ void heartbeat_on_timer(struct timer *timer)
         ping_random_node(node);
     for (size_t i = 0; i < node->known_count; i++)
         check_peer(node->known[i]);
-    membership_review(node);
+    membership_refresh(node);
     if (node->known_count == 1)
         return;
     for (size_t i = 0; i < node->known_count; i++) {
@@ -225,7 +225,7 @@ void heartbeat_start(struct node *node)
 {
     if (node->known_count == 1)
         return;
-    membership_review(node);
+    membership_refresh(node);
     clock_arm(node->clock, &node->heartbeat, clock_now_us(node->clock) + FIRST_TICK_US);
 }
 
@@ -234,9 +234,9 @@ static void learn_own_address(struct node *node, const struct message *message)
 {
     if (message->type != MSG_MEET && node->self->address.host[0] != '\0')
         return;
-    node->self->address = address_on_bus(node->bus, message->base.to);
-    if (message->reached[0] != '\0')
-        memcpy(node->self->address.host, message->reached, HOST_SIZE);
+    node->self->address = address_from_bus_index(node->bus, message->base.to);
+    if (message->local_host[0] != '\0')
+        memcpy(node->self->address.host, message->local_host, HOST_SIZE);
 }
 
 /* Verifies the sender of a heartbeat received on the outbound channel to `peer`, completing any pending
@@ -259,8 +259,9 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
 {
     assert(message_is_heartbeat(message));
     /* `peer` is NULL unless the message arrived on one of this node's outbound channels. */
-    struct peer *peer =
-        message->base.is_back ? container_of(message->base.connection->channel, struct peer, channel) : NULL;
+    struct peer *peer = message->base.is_reverse
+                            ? container_of(message->base.connection->channel, struct peer, channel)
+                            : NULL;
 
     if (message->type != MSG_PONG) {
         /* Reply with PONG even if the sender is unknown. */
@@ -279,7 +280,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
     if (sender == NULL)
         return;
     if (peer == NULL && message->type == MSG_PING && sender->address.bus_index != message->base.from)
-        peer_move(sender, address_on_bus(node->bus, message->base.from));
+        peer_set_address(sender, address_from_bus_index(node->bus, message->base.from));
     /* Ignore the flag in a MEET that this node sent to itself, because it may predate CLUSTER LEAVING. */
     if (sender != node->self && sender->is_leaving != message->sender_is_leaving) {
         sender->is_leaving = message->sender_is_leaving;

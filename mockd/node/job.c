@@ -77,7 +77,7 @@ void job_set_state(struct job *job, enum job_state to)
     job_log(job, job_state_name(to));
 }
 
-int64_t job_awake_ms(const struct job *job)
+int64_t job_wakeup_ms(const struct job *job)
 {
     int64_t expire_ms = ((int64_t)job->etime_s + 1) * 1000;
     int64_t wakeup_ms = expire_ms;
@@ -91,14 +91,14 @@ int64_t job_awake_ms(const struct job *job)
 
 void job_rearm(struct job *job)
 {
-    clock_arm(job_node(job)->clock, &job->timer, node_clock_us(job_node(job), job_awake_ms(job)));
+    clock_arm(job_node(job)->clock, &job->timer, node_clock_us(job_node(job), job_wakeup_ms(job)));
 }
 
 int64_t job_jitter_ms(const struct job *job)
 {
     struct node *node = job_node(job);
 
-    return node->no_jitter ? 0 : (int64_t)rng_below(&node->jitter, 500) - 250;
+    return node->no_jitter ? 0 : (int64_t)rng_below(&node->jitter_rng, 500) - 250;
 }
 
 void job_on_timer(struct timer *timer)
@@ -123,7 +123,7 @@ void job_on_timer(struct timer *timer)
 
 bool node_keeps_new_jobs(const struct node *node)
 {
-    return !node->self->is_leaving && node->memory_level == MEMORY_FINE;
+    return !node->self->is_leaving && node->memory_level == MEMORY_OK;
 }
 
 struct job *node_find_job(const struct node *node, const struct job_id *id)
@@ -150,10 +150,10 @@ void node_add_job(struct job *job, enum node_event reason)
               .ttl_s = job->etime_s - node_now_s(node),
               .queue = job->queue_size > 0 ? job_queue_name(job) : (struct bytes){0});
     job_rearm(job);
-    memory_count(node, job_bytes(job));
+    memory_account(node, job_bytes(job));
 }
 
-void job_end_waiting(struct job *job, bool succeeded)
+void job_notify_waiter(struct job *job, bool succeeded)
 {
     struct replication_waiter *waiter = job->replication_waiter;
 
@@ -173,14 +173,14 @@ void node_drop_job(struct job *job, enum node_event reason)
     if (job->state == JOB_QUEUED) {
         queue_remove(job);
     } else if (job->state == JOB_WAIT_REPL) {
-        job_event(job, COPIES_TAKEN_BACK);
+        job_event(job, REPLICATION_ABORTED);
         message_send_to_holders(job, MSG_DELJOB, 0);
-        job_end_waiting(job, false);
+        job_notify_waiter(job, false);
     }
     job_log(job, "gone");
     clock_disarm(node->clock, &job->timer);
     map_remove(&node->jobs, job);
     age_list_remove(&node->jobs_by_age, &job->by_age);
-    memory_count(node, -job_bytes(job));
+    memory_account(node, -job_bytes(job));
     job_free(job);
 }

@@ -98,13 +98,13 @@ static inline bool job_may_be_queued(const struct job *job)
 }
 
 /* Converts a DELAY or RETRY to milliseconds. As in Disque, values from 4294968 s overflow 32 bits (S-04). */
-static inline int64_t job_span_ms(uint32_t span_s)
+static inline int64_t job_seconds_to_ms(uint32_t span_s)
 {
     return (uint32_t)(span_s * 1000u);
 }
 
 /* Returns the time of the job's next timer event, such as a requeue or expiration (§9.1). */
-int64_t job_awake_ms(const struct job *job);
+int64_t job_wakeup_ms(const struct job *job);
 
 /* Returns a random offset of -250 to 249 ms to desynchronize node timers, or 0 if jitter is disabled. */
 int64_t job_jitter_ms(const struct job *job);
@@ -117,7 +117,7 @@ void job_on_timer(struct timer *timer);
 
 /* Notifies the client blocked in ADDJOB, if any, that replication succeeded or failed. The callback is
  * reply_to_addjob in command/addjob.c. */
-void job_end_waiting(struct job *job, bool succeeded);
+void job_notify_waiter(struct job *job, bool succeeded);
 
 /* ---- Job table ----
  *

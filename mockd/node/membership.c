@@ -15,16 +15,16 @@ enum { PRIORITY_GOOD = 1, PRIORITY_DISCONNECTED = 5, PRIORITY_SUSPECTED = 10, PR
 
 void membership_join(struct node *node, const struct node *other)
 {
-    struct address address = address_on_bus(node->bus, other->self->address.bus_index);
+    struct address address = address_from_bus_index(node->bus, other->self->address.bus_index);
     struct peer *peer = peer_find(node, other->self->id.text);
     int64_t period_ms = node_timeout_ms(node) / 2, age_ms;
 
     assert(node != other);
     if (peer != NULL)
-        peer_move(peer, address);
+        peer_set_address(peer, address);
     else
         peer = peer_add(node, &other->self->id, &address);
-    node->self->address = address_on_bus(node->bus, node->self->address.bus_index);
+    node->self->address = address_from_bus_index(node->bus, node->self->address.bus_index);
     /* Stagger the last-PONG times across half a node timeout. Otherwise all nodes would ping each other on
      * the same tick, which means a million PINGs in a 1,000-node cluster. */
     age_ms = (int64_t)(peer->index / PINGS_PER_TICK) * TICK_US / 1000;
@@ -35,10 +35,10 @@ void membership_join(struct node *node, const struct node *other)
     membership_changed(node);
 }
 
-bool membership_is_barred(const struct node *node, const struct node_id *id)
+bool membership_is_banned(const struct node *node, const struct node_id *id)
 {
     for (size_t i = 0; i < node->peer_count; i++)
-        if (node_now_ms(node) < node->peers[i]->barred_until_ms &&
+        if (node_now_ms(node) < node->peers[i]->banned_until_ms &&
             memcmp(node->peers[i]->id.text, id->text, NODE_ID_SIZE) == 0)
             return true;
     return false;
@@ -50,12 +50,12 @@ static void remove_peer(struct peer *peer)
 
     peer_remove(peer);
     node->is_reachable_stale = true;
-    membership_review(node);
+    membership_refresh(node);
 }
 
 void membership_forget(struct node *node, struct peer *peer)
 {
-    peer->barred_until_ms = node_now_ms(node) + BAN_DURATION_MS;
+    peer->banned_until_ms = node_now_ms(node) + BAN_DURATION_MS;
     peer_log(peer, "forgotten");
     remove_peer(peer);
 }
@@ -69,7 +69,7 @@ void membership_reset(struct node *node, bool is_hard)
             remove_peer(node->known[i - 1]);
     if (!is_hard)
         return;
-    id = node_id_new_salted(&node->identity, node->salt);
+    id = node_id_new_salted(&node->node_id_rng, node->salt);
     peer_set_id(node->self, &id);
 }
 
@@ -93,7 +93,7 @@ bool membership_is_reachable(const struct peer *peer)
     return peer != peer->node->self && !peer->is_in_handshake && !peer->is_leaving && !peer_is_failing(peer);
 }
 
-void membership_review(struct node *node)
+void membership_refresh(struct node *node)
 {
     if (!node->is_reachable_stale)
         return;
@@ -114,7 +114,7 @@ struct peer **membership_shuffle(struct node *node, size_t *count)
 
     *count = node->reachable_count;
     for (size_t i = *count; i > 1; i--) {
-        size_t other = (size_t)rng_below(&node->picks, i);
+        size_t other = (size_t)rng_below(&node->peer_rng, i);
         struct peer *swap = peers[other];
 
         peers[other] = peers[i - 1];

@@ -13,7 +13,7 @@ void membership_join(struct node *node, const struct node *other);
 void membership_forget(struct node *node, struct peer *peer);
 
 /* Returns true if the node ID is temporarily banned from gossip because of a recent CLUSTER FORGET. */
-bool membership_is_barred(const struct node *node, const struct node_id *id);
+bool membership_is_banned(const struct node *node, const struct node_id *id);
 
 /* Implements CLUSTER RESET: forgets all peers. A hard reset also assigns the node a new ID. */
 void membership_reset(struct node *node, bool is_hard);
@@ -25,7 +25,7 @@ size_t membership_size(const struct node *node);
 void membership_changed(struct node *node);
 
 /* Rebuilds the list of reachable nodes and saves nodes.conf. Does nothing unless the list is stale. */
-void membership_review(struct node *node);
+void membership_refresh(struct node *node);
 
 /* Returns true if the peer is eligible to receive replicas (§7.4). */
 bool membership_is_reachable(const struct peer *peer);

@@ -10,31 +10,31 @@ enum { LOW_PERCENT = 75, FULL_PERCENT = 95 };
 
 enum { MISSES_MAX = 11 }; /* eviction stops after this many consecutive non-evictable jobs */
 
-void memory_review(struct node *node)
+void memory_update_level(struct node *node)
 {
     int64_t max_bytes = config_number(&node->config, CONFIG_MAXMEMORY);
     double used_percent = max_bytes > 0 ? (double)node->memory_bytes * 100 / (double)max_bytes : 100;
     enum memory_level level = used_percent > FULL_PERCENT  ? MEMORY_FULL
-                              : used_percent > LOW_PERCENT ? MEMORY_TIGHT
-                                                           : MEMORY_FINE;
+                              : used_percent > LOW_PERCENT ? MEMORY_LOW
+                                                           : MEMORY_OK;
 
     if (level == node->memory_level)
         return;
     node->memory_level = level;
-    queues_review(node);
+    queues_rearm_idle_timers(node);
 }
 
-void memory_count(struct node *node, int64_t bytes)
+void memory_account(struct node *node, int64_t bytes)
 {
     node->memory_bytes += bytes;
     assert(node->memory_bytes >= 0);
     if (node->memory_bytes > node->memory_peak_bytes)
         node->memory_peak_bytes = node->memory_bytes;
-    memory_review(node);
+    memory_update_level(node);
 }
 
 /* Evicts acknowledged jobs and delivered at-most-once jobs, oldest first (Disque picks at random). */
-bool memory_make_room(struct node *node)
+bool memory_evict_if_full(struct node *node)
 {
     struct age_node *next;
 

@@ -20,19 +20,19 @@ enum {
 
 /* Memory pressure level, based on the percentage of maxmemory in use. */
 enum memory_level {
-    MEMORY_FINE,
-    MEMORY_TIGHT, /* above 75%: replicas are rejected, and ADDJOB stores jobs on other nodes only */
-    MEMORY_FULL,  /* above 95%: jobs are evicted, and commands that allocate memory are rejected */
+    MEMORY_OK,
+    MEMORY_LOW,  /* above 75%: replicas are rejected, and ADDJOB stores jobs on other nodes only */
+    MEMORY_FULL, /* above 95%: jobs are evicted, and commands that allocate memory are rejected */
 };
 
 /* Adds `bytes` to the node's memory usage. Pass a negative value when memory is freed. */
-void memory_count(struct node *node, int64_t bytes);
+void memory_account(struct node *node, int64_t bytes);
 
 /* Recomputes node->memory_level. Call this after changing maxmemory. */
-void memory_review(struct node *node);
+void memory_update_level(struct node *node);
 
 /* Evicts jobs if memory is full. Called before each command. Returns false if memory is still full, in which
  * case commands that allocate are rejected. Always returns true if maxmemory is 0 (S-20). */
-bool memory_make_room(struct node *node);
+bool memory_evict_if_full(struct node *node);
 
 #endif

@@ -26,7 +26,7 @@ const char *message_name(enum message_type type)
 int message_find(struct bytes name)
 {
     for (int type = 0; type < MSG_TYPE_COUNT; type++)
-        if (bytes_is_word(name, names[type]))
+        if (bytes_is_nocase(name, names[type]))
             return type;
     return -1;
 }
@@ -50,8 +50,8 @@ struct message *message_new(enum message_type type)
     return message;
 }
 
-struct message *message_about_job(enum message_type type, const struct job_id *id, unsigned flags,
-                                  uint32_t number)
+struct message *message_new_for_job(enum message_type type, const struct job_id *id, unsigned flags,
+                                    uint32_t number)
 {
     struct message *message = message_new(type);
 
@@ -62,7 +62,7 @@ struct message *message_about_job(enum message_type type, const struct job_id *i
     return message;
 }
 
-struct message *message_about_queue(enum message_type type, struct bytes queue, uint32_t number)
+struct message *message_new_for_queue(enum message_type type, struct bytes queue, uint32_t number)
 {
     struct message *message = message_new(type);
 
@@ -121,7 +121,7 @@ static void prepare_outgoing(struct node *node, int to, struct message *message)
     log_outgoing(node->log, node->name, bus_name(node->bus, to), message);
 }
 
-void message_receive(struct message *message, struct connection *connection, const char *local_host)
+void message_receive_remote(struct message *message, struct connection *connection, const char *local_host)
 {
     const struct bus *bus = connection->bus;
     bool is_reply = connection->to >= bus->node_count;
@@ -129,7 +129,7 @@ void message_receive(struct message *message, struct connection *connection, con
     int to = is_reply ? connection->from : connection->to;
 
     if (message_is_heartbeat(message))
-        snprintf(message->reached, sizeof(message->reached), "%s", local_host);
+        snprintf(message->local_host, sizeof(message->local_host), "%s", local_host);
     log_outgoing(bus->log, bus_name(bus, from), bus_name(bus, to), message);
     bus_send(connection, &message->base, is_reply);
 }
@@ -160,7 +160,7 @@ void message_send(struct node *node, struct peer *to, struct message *message)
     message_free(base);
 }
 
-void message_arrive(void *receiver, struct bus_message *base)
+void message_dispatch(void *receiver, struct bus_message *base)
 {
     static message_fn *const handlers[] = {
 #define HANDLER(type, name, handle) [type] = handle,
@@ -169,7 +169,7 @@ void message_arrive(void *receiver, struct bus_message *base)
     };
     struct node *node = receiver;
     struct message *message = container_of(base, struct message, base);
-    struct peer *sender = peer_find_met(node, message->sender.text);
+    struct peer *sender = peer_find_established(node, message->sender.text);
 
     node->messages_received++;
     if (message->type == MSG_IGNORED) {
@@ -198,7 +198,7 @@ void message_send_to_holders(struct job *job, enum message_type type, unsigned f
 
     NODE_SET_FOR_EACH (index, &job->holders)
         if (node->peers[index] != node->self)
-            message_send(node, node->peers[index], message_about_job(type, &job->id, flags, 0));
+            message_send(node, node->peers[index], message_new_for_job(type, &job->id, flags, 0));
 }
 
 void message_send_setack(struct job *job, struct peer *to)
@@ -206,7 +206,7 @@ void message_send_setack(struct job *job, struct peer *to)
     uint32_t holder_count = (uint32_t)node_set_size(&job->holders);
 
     assert(job->state == JOB_ACKED);
-    message_send(job_node(job), to, message_about_job(MSG_SETACK, &job->id, 0, holder_count));
+    message_send(job_node(job), to, message_new_for_job(MSG_SETACK, &job->id, 0, holder_count));
 }
 
 void message_broadcast(struct node *node, struct message *message)

@@ -65,9 +65,9 @@ struct message {
     bool sender_is_leaving;
     uint16_t sender_port; /* sender's client port */
     union {
-        struct job_id job_id;    /* job that a single-job message refers to */
-        struct node_id node_id;  /* FAIL: ID of the failed node */
-        char reached[HOST_SIZE]; /* heartbeats: receiver's local address if the sender is remote, or "" */
+        struct job_id job_id;       /* job that a single-job message refers to */
+        struct node_id node_id;     /* FAIL: ID of the failed node */
+        char local_host[HOST_SIZE]; /* heartbeats: receiver's local address if the sender is remote, or "" */
     };
     /* ENQUEUE: delay in seconds
      * SETACK: number of holders known to the sender
@@ -88,9 +88,9 @@ const char *message_name(enum message_type type);
 int message_find(struct bytes name);
 
 struct message *message_new(enum message_type type);
-struct message *message_about_job(enum message_type type, const struct job_id *id, unsigned flags,
-                                  uint32_t number);
-struct message *message_about_queue(enum message_type type, struct bytes queue, uint32_t number);
+struct message *message_new_for_job(enum message_type type, const struct job_id *id, unsigned flags,
+                                    uint32_t number);
+struct message *message_new_for_queue(enum message_type type, struct bytes queue, uint32_t number);
 
 static inline bool message_is_heartbeat(const struct message *message)
 {
@@ -106,7 +106,7 @@ struct message *message_clone(const struct message *message);
 void message_send(struct node *node, struct peer *to, struct message *message);
 
 /* Dispatches an incoming message to its handler in MESSAGES. This is the node's bus_deliver_fn. */
-void message_arrive(void *receiver, struct bus_message *base);
+void message_dispatch(void *receiver, struct bus_message *base);
 
 /* Sends a reply on the connection on which `received` arrived. */
 void message_reply(struct node *node, const struct message *received, struct message *message);
@@ -125,7 +125,7 @@ typedef void message_fn(struct node *node, struct peer *sender, const struct mes
 
 /* Logs a message received from a remote node on `connection` and passes ownership of it to the bus.
  * `local_host` is the connection's local address. */
-void message_receive(struct message *message, struct connection *connection, const char *local_host);
+void message_receive_remote(struct message *message, struct connection *connection, const char *local_host);
 
 /* Logs a message's arrival. For remote destinations, call this when sending, as arrival is not observable. */
 void message_log_arrival(const struct message *message, struct log *log);

@@ -32,14 +32,14 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
     node->name = bus_name(node->bus, bus_index);
     node->run = run;
     node->start_at_us = clock_now_us(node->clock);
-    node->identity = rng_stream(seed, "node id", number);
-    id = node_id_new_salted(&node->identity, node->salt);
+    node->node_id_rng = rng_stream(seed, "node id", number);
+    id = node_id_new_salted(&node->node_id_rng, node->salt);
     node->run_id = node_id_new(&run_ids);
-    node->ids = rng_stream(seed, "job ids", number);
-    node->jitter = rng_stream(seed, "jitter", number);
-    node->picks = rng_stream(seed, "picks", number);
-    node->gossip = rng_stream(seed, "gossip", number);
-    node->names = rng_stream(seed, "handshakes", number);
+    node->job_id_rng = rng_stream(seed, "job ids", number);
+    node->jitter_rng = rng_stream(seed, "jitter", number);
+    node->peer_rng = rng_stream(seed, "picks", number);
+    node->gossip_rng = rng_stream(seed, "gossip", number);
+    node->handshake_rng = rng_stream(seed, "handshakes", number);
     config_init(&node->config);
     map_init(&node->jobs, job_key, offsetof(struct job, by_id));
     map_init(&node->queues, queue_key, offsetof(struct queue, by_name));
@@ -47,23 +47,23 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
     age_list_init(&node->queues_by_age);
     age_list_init(&node->clients);
     list_init(&node->signalled);
-    memory_count(node, MEMORY_NODE_BYTES);
+    memory_account(node, MEMORY_NODE_BYTES);
     node->self = peer_add(node, &id, &address);
     node->heartbeat = (struct timer){.fire = heartbeat_on_timer, .group = &node->group};
-    bus_attach(node->bus, bus_index, message_arrive, node);
+    bus_attach(node->bus, bus_index, message_dispatch, node);
     inbox_init(&node->inbox);
-    node->reads.group = &node->group;
+    node->inbox_timer.group = &node->group;
     node->bus->nodes[bus_index].inbox = &node->inbox;
     return node;
 }
 
 const char *node_load(struct node *node)
 {
-    bool is_new = !disk_has(node->disk, DISK_NODES_CONF);
-    const char *overrides = node->config_words != NULL ? node->config_words : "";
+    bool is_new = !disk_file_exists(node->disk, DISK_NODES_CONF);
+    const char *overrides = node->config_overrides != NULL ? node->config_overrides : "";
 
-    if (config_read(&node->config, disk_bytes(node->disk, DISK_CONFIG)).data != NULL ||
-        config_read(&node->config, bytes_of(overrides)).data != NULL)
+    if (config_parse(&node->config, disk_bytes(node->disk, DISK_CONFIG)).data != NULL ||
+        config_parse(&node->config, bytes_of(overrides)).data != NULL)
         return "invalid configuration file";
     /* Ignore the port in the configuration file, because the cluster assigns each node's port. */
     node->config.numbers[CONFIG_PORT] = node->self->address.port;
@@ -75,7 +75,7 @@ const char *node_load(struct node *node)
     if (disk_path(node->disk, DISK_NODES_CONF) != NULL && nodes_conf_save(node) != 0 && is_new)
         return "cannot write nodes.conf";
     heartbeat_start(node);
-    memory_review(node);
+    memory_update_level(node);
     return aof_start(node);
 }
 
@@ -87,7 +87,7 @@ void node_stop(struct node *node)
 
 static void read_inbox(struct timer *timer)
 {
-    struct node *node = container_of(timer, struct node, reads);
+    struct node *node = container_of(timer, struct node, inbox_timer);
 
     if (inbox_read(&node->inbox))
         clock_arm(node->clock, timer, clock_now_us(node->clock));
@@ -97,7 +97,7 @@ static void read_inbox(struct timer *timer)
  * received a reply from those timers can run first. */
 static void on_resumed(struct timer *timer)
 {
-    const struct node *node = container_of(timer, struct node, reads);
+    const struct node *node = container_of(timer, struct node, inbox_timer);
 
     timer->fire = read_inbox;
     clock_arm(node->clock, timer, clock_now_us(node->clock));
@@ -106,8 +106,8 @@ static void on_resumed(struct timer *timer)
 void node_resume(struct node *node)
 {
     timer_group_resume(&node->group, node->clock);
-    node->reads.fire = on_resumed;
-    clock_arm(node->clock, &node->reads, clock_now_us(node->clock));
+    node->inbox_timer.fire = on_resumed;
+    clock_arm(node->clock, &node->inbox_timer, clock_now_us(node->clock));
 }
 
 void node_exit(struct node *node, const char *error)
@@ -125,13 +125,13 @@ void node_free(struct node *node)
         return;
     assert(age_list_first(&node->clients) == NULL);
     clock_disarm(node->clock, &node->client_tick);
-    clock_disarm(node->clock, &node->sleep_ends);
-    clock_disarm(node->clock, &node->reads);
+    clock_disarm(node->clock, &node->sleep_timer);
+    clock_disarm(node->clock, &node->inbox_timer);
     queues_free(node);
     while ((first = age_list_first(&node->jobs_by_age)) != NULL) {
         struct job *job = container_of(first, struct job, by_age);
 
-        job_event(job, GONE_FORGOTTEN);
+        job_event(job, GONE_DISCARDED);
         age_list_remove(&node->jobs_by_age, first);
         clock_disarm(node->clock, &job->timer);
         job_free(job);
@@ -152,7 +152,7 @@ void node_skew(struct node *node, int64_t skew_us)
     node->skew_us = skew_us;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         job_rearm(job);
-    queues_review(node);
+    queues_rearm_idle_timers(node);
     heartbeat_wake(node);
 }
 
@@ -161,7 +161,7 @@ void node_flush(struct node *node)
     struct age_node *first;
 
     while ((first = age_list_first(&node->jobs_by_age)) != NULL)
-        node_drop_job(container_of(first, struct job, by_age), GONE_FORGOTTEN);
+        node_drop_job(container_of(first, struct job, by_age), GONE_DISCARDED);
     waiters_flush(node);
 }
 

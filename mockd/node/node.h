@@ -38,12 +38,12 @@ struct node {
     struct bus *bus;
     struct log *log;
     struct disk *disk;
-    const char *config_words; /* lines applied after the configuration file, or NULL */
-    node_exit_fn *on_exit;    /* may be NULL */
+    const char *config_overrides; /* lines applied after the configuration file, or NULL */
+    node_exit_fn *on_exit;        /* may be NULL */
     node_event_fn *on_event;
     enum node_event events_end;      /* exclusive upper bound of the events passed to on_event */
     void *ctx;                       /* user data passed to on_event and on_exit */
-    uint64_t *received;              /* one counter per command_table entry, or NULL */
+    uint64_t *command_counts;        /* one counter per command_table entry, or NULL */
     const struct address *announced; /* client-facing address of each local node */
     int64_t skew_us;                 /* offset of the node's wall clock from the cluster clock */
     bool no_jitter;
@@ -52,15 +52,15 @@ struct node {
     const char *name; /* display name, such as "A" or "B" */
     uint64_t run;     /* number of times this node was started before */
     struct aof aof;
-    int64_t start_at_us;   /* start time, from which ticks are counted */
-    struct rng identity;   /* generator for node IDs */
-    struct node_id run_id; /* run ID reported by INFO; changes on every restart */
-    struct rng ids;        /* generator for job IDs */
-    struct rng jitter;
-    struct rng picks;       /* generator for random peer selection */
-    uint64_t gossip_number; /* number of heartbeats sent with gossip */
-    struct rng gossip;      /* generator for PING targets and gossip entries */
-    struct rng names;       /* generator for temporary handshake IDs */
+    int64_t start_at_us;    /* start time, from which ticks are counted */
+    struct rng node_id_rng; /* generator for node IDs */
+    struct node_id run_id;  /* run ID reported by INFO; changes on every restart */
+    struct rng job_id_rng;  /* generator for job IDs */
+    struct rng jitter_rng;
+    struct rng peer_rng;      /* generator for random peer selection */
+    uint64_t gossip_number;   /* number of heartbeats sent with gossip */
+    struct rng gossip_rng;    /* generator for PING targets and gossip entries */
+    struct rng handshake_rng; /* generator for temporary handshake IDs */
 
     struct peer *self;   /* this node's own entry, always peers[0] */
     struct peer **peers; /* all current and forgotten peers, indexed by peer->index */
@@ -76,7 +76,7 @@ struct node {
 
     struct config config;
     enum memory_level memory_level;
-    int64_t memory_bytes; /* simulated memory usage; see memory_count */
+    int64_t memory_bytes; /* simulated memory usage; see memory_account */
     int64_t memory_peak_bytes;
 
     struct map jobs;
@@ -96,9 +96,9 @@ struct node {
     size_t monitor_count;     /* number of clients in MONITOR mode */
     struct timer_group group; /* all of the node's timers; paused while the node is suspended */
     struct inbox inbox;       /* input that arrived while the node was suspended */
-    struct timer reads;       /* drains the inbox after the node resumes */
+    struct timer inbox_timer; /* drains the inbox after the node resumes */
     bool is_frozen;           /* true if suspended by SIGSTOP rather than by DEBUG SLEEP */
-    struct timer sleep_ends;  /* fires when DEBUG SLEEP ends */
+    struct timer sleep_timer; /* fires when DEBUG SLEEP ends */
     struct node_stats stats;
 };
 

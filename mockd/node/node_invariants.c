@@ -19,7 +19,7 @@ static bool has_valid_indexes(const struct node *node, const struct node_set *se
 
 static void check_job(const struct node *node, const struct job *job)
 {
-    int64_t wakeup_us = node_clock_us(node, job_awake_ms(job));
+    int64_t wakeup_us = node_clock_us(node, job_wakeup_ms(job));
 
     assert(job_node(job) == node);
     assert(node_find_job(node, &job->id) == job); /* job IDs must be unique */

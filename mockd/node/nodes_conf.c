@@ -88,16 +88,16 @@ static bool parse_node_line(struct node *node, struct bytes line, bool *has_self
     if (id.size != NODE_ID_SIZE || !parse_address(node->bus, host_port, &address))
         return false;
     memcpy(name.text, id.data, NODE_ID_SIZE);
-    if (bytes_have_word(flag_list, ',', "myself")) {
+    if (bytes_list_contains(flag_list, ',', "myself")) {
         *has_self = true;
         peer_set_id(node->self, &name);
         memcpy(node->self->address.host, address.host, HOST_SIZE);
-        node->self->is_leaving = bytes_have_word(flag_list, ',', "leaving");
+        node->self->is_leaving = bytes_list_contains(flag_list, ',', "leaving");
         return true;
     }
     peer = peer_add(node, &name, &address);
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        *(bool *)((char *)peer + flags[i].offset) = bytes_have_word(flag_list, ',', flags[i].name);
+        *(bool *)((char *)peer + flags[i].offset) = bytes_list_contains(flag_list, ',', flags[i].name);
     peer->ping_sent_at_ms = parse_timestamp(node, bytes_cut(&line, ' '));
     peer->pong_received_at_ms = parse_timestamp(node, bytes_cut(&line, ' '));
     return true;

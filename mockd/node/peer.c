@@ -81,11 +81,11 @@ struct peer *peer_add(struct node *node, const struct node_id *id, const struct 
     struct peer *peer = xcalloc(1, sizeof(*peer));
 
     peer->node = node;
-    peer->id = id != NULL ? *id : node_id_new(&node->names);
+    peer->id = id != NULL ? *id : node_id_new(&node->handshake_rng);
     peer->is_in_handshake = id == NULL;
     peer->index = PEER_NO_INDEX;
     peer->address = *address;
-    peer->made_at_ms = node_now_ms(node);
+    peer->created_at_ms = node_now_ms(node);
     peer->channel.on_lost = on_channel_lost;
     insert_known(peer);
     if (id != NULL)
@@ -100,7 +100,7 @@ void peer_set_id(struct peer *peer, const struct node_id *id)
     insert_known(peer);
 }
 
-void peer_end_handshake(struct peer *peer, const struct node_id *id)
+void peer_complete_handshake(struct peer *peer, const struct node_id *id)
 {
     assert(peer->is_in_handshake);
     peer_set_id(peer, id);
@@ -150,7 +150,7 @@ struct peer *peer_find(const struct node *node, const char *id)
                                                                                              : NULL;
 }
 
-struct peer *peer_find_met(const struct node *node, const char *id)
+struct peer *peer_find_established(const struct node *node, const char *id)
 {
     struct peer *peer = peer_find(node, id);
 
@@ -165,7 +165,7 @@ void peer_connect(struct peer *peer)
     peer->connected_at_ms = node_now_ms(node);
 }
 
-struct address address_on_bus(const struct bus *bus, int bus_index)
+struct address address_from_bus_index(const struct bus *bus, int bus_index)
 {
     struct address address = {.bus_index = bus_index, .port = bus->nodes[bus_index].port};
     const char *host = bus->nodes[bus_index].host;
@@ -197,7 +197,7 @@ bool address_equal(const struct address *a, const struct address *b)
 }
 
 /* Whitespace would corrupt nodes.conf. A single colon means HOST:PORT, because IPv6 needs at least two. */
-bool address_is_host(struct bytes text)
+bool address_is_valid_host(struct bytes text)
 {
     const char *colon = memchr(text.data, ':', text.size);
 
@@ -208,7 +208,7 @@ bool address_is_host(struct bytes text)
            (colon == NULL || colon != memrchr(text.data, ':', text.size));
 }
 
-const struct address *peer_announced(const struct peer *peer)
+const struct address *peer_announced_address(const struct peer *peer)
 {
     int index = peer->address.bus_index;
 
@@ -217,7 +217,7 @@ const struct address *peer_announced(const struct peer *peer)
     return &peer->node->announced[index];
 }
 
-void peer_move(struct peer *peer, struct address address)
+void peer_set_address(struct peer *peer, struct address address)
 {
     if (peer == peer->node->self)
         return;

@@ -20,8 +20,8 @@ struct address {
 };
 
 /* A report from one node that another node appears to have failed. */
-struct report {
-    const struct peer *by;
+struct fail_report {
+    const struct peer *reporter;
     int64_t at_ms;
 };
 
@@ -38,15 +38,15 @@ struct peer {
     bool has_no_address;         /* true if a node with a different ID replied at this address */
     size_t index;                /* index in node->peers and node sets; PEER_NO_INDEX during the handshake */
     struct address address;      /* for node->self, the host is empty until a peer connects (§5.10) */
-    int64_t made_at_ms;          /* time when the handshake started */
+    int64_t created_at_ms;       /* time when the handshake started */
     int64_t connected_at_ms;     /* time when the channel was opened */
     int64_t ping_sent_at_ms;     /* send time of the outstanding PING, or 0 if there is none */
     int64_t pong_received_at_ms; /* arrival time of the last PONG, or 0 if none has arrived */
-    int64_t barred_until_ms;     /* gossip about a forgotten peer is ignored until this time */
+    int64_t banned_until_ms;     /* gossip about a forgotten peer is ignored until this time */
     uint64_t gossip_number;      /* number of the last heartbeat that gossiped about this peer */
     /* Outgoing connection to the peer. Only PONG replies are received on this connection. */
     struct channel channel;
-    struct report *reports;
+    struct fail_report *reports;
     size_t report_count;
 };
 
@@ -62,7 +62,7 @@ static inline bool peer_is_failing(const struct peer *peer)
 struct peer *peer_add(struct node *node, const struct node_id *id, const struct address *address);
 
 /* Completes the handshake by recording the peer's real ID and assigning it an index. */
-void peer_end_handshake(struct peer *peer, const struct node_id *id);
+void peer_complete_handshake(struct peer *peer, const struct node_id *id);
 
 void peer_set_id(struct peer *peer, const struct node_id *id);
 
@@ -79,17 +79,17 @@ void peers_free(struct node *node);
 struct peer *peer_find(const struct node *node, const char *id);
 
 /* Like peer_find, but ignores peers that are still in a handshake, because their IDs are placeholders. */
-struct peer *peer_find_met(const struct node *node, const char *id);
+struct peer *peer_find_established(const struct node *node, const char *id);
 
 /* Opens the channel to the peer. The channel must not already be open. */
 void peer_connect(struct peer *peer);
 
 /* Changes the peer's address and closes its channel, so that the next tick reconnects. Does nothing for
  * node->self, because a node may receive its own messages through a relay. */
-void peer_move(struct peer *peer, struct address address);
+void peer_set_address(struct peer *peer, struct address address);
 
 /* Returns the address of the node with the given bus index. */
-struct address address_on_bus(const struct bus *bus, int bus_index);
+struct address address_from_bus_index(const struct bus *bus, int bus_index);
 
 /* Parses an IP address and port, and sets bus_index to -1. Returns false if either value is invalid. */
 bool address_parse(struct address *address, struct bytes host, int64_t port);
@@ -97,10 +97,10 @@ bool address_parse(struct address *address, struct bytes host, int64_t port);
 bool address_equal(const struct address *a, const struct address *b);
 
 /* Returns true if `text` is a host name or IP address, without a port, that can be advertised to clients. */
-bool address_is_host(struct bytes text);
+bool address_is_valid_host(struct bytes text);
 
 /* Returns the address advertised to clients: the one set by the `announce` step, or the real address. */
-const struct address *peer_announced(const struct peer *peer);
+const struct address *peer_announced_address(const struct peer *peer);
 
 /* Logs a change in the peer's state as "NODE node PEER KEYWORD". */
 void peer_log(const struct peer *peer, const char *keyword);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* Idle time in seconds after which an unused queue is dropped, indexed by memory level (§5.8). */
-static const int idle_s[] = {[MEMORY_FINE] = 300, [MEMORY_TIGHT] = 10, [MEMORY_FULL] = 2};
+static const int idle_s[] = {[MEMORY_OK] = 300, [MEMORY_LOW] = 10, [MEMORY_FULL] = 2};
 
 struct job *queue_job(const struct queue *queue, size_t index)
 {
@@ -40,7 +40,7 @@ static void queue_free(struct queue *queue)
     map_remove(&node->queues, queue);
     age_list_remove(&node->queues_by_age, &queue->by_age);
     list_remove(&queue->signal);
-    memory_count(node, -queue_bytes(queue));
+    memory_account(node, -queue_bytes(queue));
     free(queue->imports.sources);
     free(queue->jobs.slots);
     free(queue);
@@ -115,7 +115,7 @@ struct queue *queue_find_or_create(struct node *node, struct bytes name)
     queue->imports.current_start_at_ms = queue->imports.previous_start_at_ms = queue->ctime_ms;
     log_event(node->log, EVENT_QUEUE, .node = node->name, .word = "made", .queue = queue_name(queue));
     touch_queue(queue);
-    memory_count(node, queue_bytes(queue));
+    memory_account(node, queue_bytes(queue));
     return queue;
 }
 
@@ -166,7 +166,7 @@ struct job *queue_fetch(struct queue *queue)
     return job;
 }
 
-void queues_review(struct node *node)
+void queues_rearm_idle_timers(struct node *node)
 {
     AGE_LIST_FOR_EACH (struct queue, queue, &node->queues_by_age, by_age) {
         clock_disarm(node->clock, &queue->idle);
@@ -184,7 +184,7 @@ void queues_free(struct node *node)
 
 /* ---- Blocked clients ---- */
 
-void waiter_wait(struct waiter *waiter, struct node *node, const struct bytes *names, size_t count)
+void waiter_block(struct waiter *waiter, struct node *node, const struct bytes *names, size_t count)
 {
     assert(waiter->wait_count == 0 && waiter->on_job != NULL);
     if (waiter->capacity < count) {
@@ -206,7 +206,7 @@ void waiter_wait(struct waiter *waiter, struct node *node, const struct bytes *n
     }
 }
 
-bool waiter_waits_for(const struct waiter *waiter, struct bytes name)
+bool waiter_is_blocked_on(const struct waiter *waiter, struct bytes name)
 {
     for (size_t i = 0; i < waiter->wait_count; i++)
         if (bytes_equal(queue_name(waiter->waits[i].queue), name))
@@ -214,7 +214,7 @@ bool waiter_waits_for(const struct waiter *waiter, struct bytes name)
     return false;
 }
 
-void waiter_leave(struct waiter *waiter)
+void waiter_unblock(struct waiter *waiter)
 {
     for (size_t i = 0; i < waiter->wait_count; i++) {
         struct queue *queue = waiter->waits[i].queue;
@@ -229,7 +229,7 @@ void waiter_leave(struct waiter *waiter)
 
 void waiter_fini(struct waiter *waiter)
 {
-    waiter_leave(waiter);
+    waiter_unblock(waiter);
     free(waiter->waits);
     waiter->waits = NULL;
     waiter->capacity = 0;
@@ -250,8 +250,8 @@ static void serve_queue(struct queue *queue)
         if (job == NULL)
             return;
         if (queue->jobs.count == 0)
-            federation_need(queue, NEED_REACHED_ZERO);
-        waiter_leave(first); /* cannot drop this queue, because its atime was just updated */
+            federation_request_jobs(queue, NEED_REACHED_ZERO);
+        waiter_unblock(first); /* cannot drop this queue, because its atime was just updated */
         first->on_job(first, job);
     }
 }
@@ -276,7 +276,7 @@ void waiters_flush(struct node *node)
         if (queue->waiting_count > 0) {
             struct waiter *waiter = container_of(queue->waits.next, struct queue_wait, in_list)->waiter;
 
-            waiter_leave(waiter);
+            waiter_unblock(waiter);
             waiter->on_job(waiter, NULL);
         } else {
             queue_drop(queue);

@@ -59,7 +59,7 @@ void queue_drop(struct queue *queue);
 void queue_drop_if_idle(struct queue *queue);
 
 /* Reschedules the idle timers of all queues. Call this when the memory level or the wall clock changes. */
-void queues_review(struct node *node);
+void queues_rearm_idle_timers(struct node *node);
 
 /* Frees all of the node's queues without invoking the on_job callbacks of blocked clients. */
 void queues_free(struct node *node);
@@ -86,13 +86,13 @@ struct queue_wait {
 };
 
 /* Blocks the waiter on the named queues. Duplicate names are ignored. */
-void waiter_wait(struct waiter *waiter, struct node *node, const struct bytes *names, size_t count);
+void waiter_block(struct waiter *waiter, struct node *node, const struct bytes *names, size_t count);
 
 /* Returns true if the waiter is blocked on the named queue. */
-bool waiter_waits_for(const struct waiter *waiter, struct bytes name);
+bool waiter_is_blocked_on(const struct waiter *waiter, struct bytes name);
 
 /* Unblocks the waiter without invoking its on_job callback. */
-void waiter_leave(struct waiter *waiter);
+void waiter_unblock(struct waiter *waiter);
 
 /* Unblocks the waiter and releases its resources. Does not free the struct itself. */
 void waiter_fini(struct waiter *waiter);

@@ -70,11 +70,11 @@ void replication_on_repljob(struct node *node, struct peer *sender, const struct
         job_free(replica);
     } else {
         replica->flags |= JOB_WAS_QUEUED; /* the sender performs the initial enqueue */
-        job_add_replica(replica, ADDED_COPY);
+        job_add_replica(replica, ADDED_REPLICA);
         aof_add(replica);
     }
     if ((message->flags & MSG_NOREPLY) == 0)
-        message_send(node, sender, message_about_job(MSG_GOTJOB, &message->job_id, 0, 0));
+        message_send(node, sender, message_new_for_job(MSG_GOTJOB, &message->job_id, 0, 0));
 }
 
 void replication_on_gotjob(struct node *node, struct peer *sender, const struct message *message)
@@ -95,13 +95,13 @@ bool replication_complete(struct job *job)
 
     assert(job->state == JOB_WAIT_REPL);
     job->nodes_confirmed = (struct node_set){0}; /* prevent job_set_state from freeing the set */
-    job_end_waiting(job, true);
+    job_notify_waiter(job, true);
     job_set_state(job, JOB_ACTIVE);
     if (!is_holder)
         replication_hand_off(job, &confirmed);
     node_set_clear(&confirmed);
     if (!is_holder) {
-        node_drop_job(job, GONE_TO_OTHERS);
+        node_drop_job(job, GONE_HANDED_OFF);
         return false;
     }
     job_start(job);
@@ -116,9 +116,9 @@ void replication_hand_off(struct job *job, const struct node_set *candidates)
     assert(!node_set_has(&job->holders, node->self->index));
     if (node_set_size(candidates) == 0)
         return;
-    for (uint64_t skip = rng_below(&node->picks, node_set_size(candidates)); skip > 0; skip--)
+    for (uint64_t skip = rng_below(&node->peer_rng, node_set_size(candidates)); skip > 0; skip--)
         index = node_set_next(candidates, index + 1);
-    message_send(node, node->peers[index], message_about_job(MSG_ENQUEUE, &job->id, 0, job->delay_s));
+    message_send(node, node->peers[index], message_new_for_job(MSG_ENQUEUE, &job->id, 0, job->delay_s));
 }
 
 void replication_on_enqueue(struct node *node, struct peer *sender, const struct message *message)
@@ -131,7 +131,7 @@ void replication_on_enqueue(struct node *node, struct peer *sender, const struct
     if (message->number == 0) {
         job_enqueue(job, QUEUED_BY_REQUEST);
     } else if (job_may_be_queued(job)) { /* false for a replica with RETRY 0 (S-08) */
-        job->qtime_ms = node_now_ms(node) + job_span_ms(message->number);
+        job->qtime_ms = node_now_ms(node) + job_seconds_to_ms(message->number);
         job_rearm(job);
     }
 }
@@ -140,7 +140,7 @@ void replication_on_enqueue(struct node *node, struct peer *sender, const struct
 
 static int64_t next_qtime_ms(const struct job *job)
 {
-    return node_now_ms(job_node(job)) + job_span_ms(job->retry_s) + job_jitter_ms(job);
+    return node_now_ms(job_node(job)) + job_seconds_to_ms(job->retry_s) + job_jitter_ms(job);
 }
 
 /* Schedules the next requeue and the WILLQUEUE message that precedes it. */
@@ -209,7 +209,7 @@ void job_schedule_replica(struct job *job)
     if (job->retry_s == 0)
         return;
     reset_retry_timer(job);
-    job->qtime_ms += job_span_ms(job->delay_s);
+    job->qtime_ms += job_seconds_to_ms(job->delay_s);
 }
 
 void job_add_replica(struct job *job, enum node_event reason)

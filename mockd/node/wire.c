@@ -177,7 +177,7 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
     codec_job_fields(&(struct wire){.in = parts.fields}, job);
     job->etime_s += (uint32_t)since_s;
     for (size_t at = 0; at < parts.holders.size; at += NODE_ID_SIZE) {
-        const struct peer *peer = peer_find_met(node, parts.holders.data + at);
+        const struct peer *peer = peer_find_established(node, parts.holders.data + at);
 
         if (peer != NULL)
             node_set_add(&job->holders, peer->index);

@@ -13,7 +13,7 @@ enum {
     FIRST_ROW = 256, /* getopt_long returns FIRST_ROW + i for row i */
 };
 
-bool cli_read_text(const char *value, void *field)
+bool cli_parse_string(const char *value, void *field)
 {
     *(const char **)field = value;
     return value[0] != '\0';

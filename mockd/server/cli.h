@@ -47,6 +47,6 @@ bool cli_set(const struct cli *cli, const struct cli_option *option, const char 
 void cli_print_options(const struct cli *cli, FILE *out);
 
 /* Stores `value` in a `const char *` field without copying it. Returns false if `value` is empty. */
-bool cli_read_text(const char *value, void *field);
+bool cli_parse_string(const char *value, void *field);
 
 #endif

@@ -43,11 +43,11 @@ static bool open_log(struct daemon *daemon)
 
     if (daemon->server == NULL)
         return true;
-    path = disque_server_text(daemon->server, CONFIG_LOGFILE);
+    path = disque_server_config_string(daemon->server, CONFIG_LOGFILE);
     if (path != NULL) {
         error = output_open(&output, path, NULL);
         daemon->log = output.file;
-    } else if (!daemon->settings->is_background) {
+    } else if (!daemon->settings->daemonize) {
         daemon->log = stdout;
     }
     return error == NULL || print_error("cannot write %s: %s", path, error);
@@ -117,8 +117,8 @@ static void poll_parent(evutil_socket_t fd, short what, void *ctx)
 {
     struct daemon *daemon = ctx;
     struct loop *loop = daemon->service.loop;
-    bool parent_exited = daemon->settings->is_background ? kill(daemon->parent, 0) != 0 && errno == ESRCH
-                                                         : getppid() != daemon->parent;
+    bool parent_exited = daemon->settings->daemonize ? kill(daemon->parent, 0) != 0 && errno == ESRCH
+                                                     : getppid() != daemon->parent;
 
     if (parent_exited)
         on_shutdown(-1, 0, loop);
@@ -139,14 +139,14 @@ static bool install_shutdown_handlers(struct daemon *daemon)
         signal(SIGHUP, SIG_IGN);
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
-    if (daemon->settings->is_bound_to_parent)
+    if (daemon->settings->exit_with_parent)
         signal(SIGINT, SIG_IGN); /* the parent also receives Ctrl-C and may still query the cluster */
     else
         sigaddset(&signals, SIGINT);
     if (sigaction(SIGHUP, NULL, &action) == 0 && action.sa_handler != SIG_IGN)
         sigaddset(&signals, SIGHUP);
     sigprocmask(SIG_BLOCK, &signals, NULL);
-    if (daemon->settings->is_bound_to_parent)
+    if (daemon->settings->exit_with_parent)
         poll_parent(-1, 0, daemon);
     fd = signalfd(-1, &signals, SFD_CLOEXEC);
     if (fd >= 0)
@@ -215,7 +215,7 @@ static bool report_ready(struct daemon *daemon)
     }
     if (fd > STDERR_FILENO)
         close(fd);
-    if (!written && settings->is_bound_to_parent)
+    if (!written && settings->exit_with_parent)
         return false;
     write_log(daemon, '*', "I'm %s", mockd_node_id(cluster, 0));
     write_log(daemon, '#', "Server started, Disque version 1.0-rc1");
@@ -260,15 +260,15 @@ static bool log_node_errors(const struct daemon *daemon)
 static int run_daemon(const struct settings *settings)
 {
     struct daemon daemon = {.settings = settings, .server = settings->server, .parent = getppid()};
-    int notify_fd = settings->is_background ? daemonize_start() : -1;
+    int notify_fd = settings->daemonize ? daemonize_start() : -1;
     int code = EXIT_FAILURE;
 
-    if (settings->is_background && notify_fd < 0)
+    if (settings->daemonize && notify_fd < 0)
         return code;
     raise_open_file_limit();
     if (open_log(&daemon) && service_start(&daemon.service, settings) && install_shutdown_handlers(&daemon) &&
         write_pidfile(&daemon) && report_ready(&daemon)) {
-        if (settings->is_background)
+        if (settings->daemonize)
             daemonize_finish(notify_fd);
         host_serve(daemon.service.loop);
         code = log_node_errors(&daemon) ? EXIT_SUCCESS : EXIT_FAILURE;
@@ -293,9 +293,9 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);
     settings_init(&settings);
-    if (argc > 0 && disque_server_is(argv[0]))
-        code = disque_server_read(&server, &settings, argv + 1);
-    else if (argc > 0 && !settings_read_options(&settings, argv + 1))
+    if (argc > 0 && is_invoked_as_disque_server(argv[0]))
+        code = disque_server_parse_args(&server, &settings, argv + 1);
+    else if (argc > 0 && !settings_parse_args(&settings, argv + 1))
         code = EXIT_USAGE;
     if (code < 0)
         code = settings_print_info(&settings) ? EXIT_SUCCESS : run_daemon(&settings);

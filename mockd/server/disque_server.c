@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-bool disque_server_is(const char *program)
+bool is_invoked_as_disque_server(const char *program)
 {
     const char *slash = strrchr(program, '/');
 
@@ -47,7 +47,7 @@ static bool is_mockd_option(const char *arg)
 
 static bool parse_args(struct disque_server *server, struct settings *settings, char **args)
 {
-    struct buffer *lines = &server->words;
+    struct buffer *lines = &server->arg_lines;
     int count = 1;
 
     for (; *args != NULL && count > 0; args += count) {
@@ -83,17 +83,17 @@ static bool read_config_file(struct disque_server *server, const char *name)
 
 static bool parse_config(struct disque_server *server)
 {
-    struct bytes bad_line = config_read(&server->config, buffer_bytes(&server->file));
+    struct bytes bad_line = config_parse(&server->config, buffer_bytes(&server->file));
 
     if (bad_line.data == NULL)
-        bad_line = config_read(&server->config, buffer_bytes(&server->words));
+        bad_line = config_parse(&server->config, buffer_bytes(&server->arg_lines));
     if (bad_line.data != NULL)
         fprintf(stderr, "Unsupported parameter or invalid value in the configuration: %.*s\n",
                 BYTES_ARG(bad_line));
     return bad_line.data == NULL;
 }
 
-const char *disque_server_text(const struct disque_server *server, enum config_name name)
+const char *disque_server_config_string(const struct disque_server *server, enum config_name name)
 {
     struct bytes text = config_text(&server->config, name);
 
@@ -103,23 +103,23 @@ const char *disque_server_text(const struct disque_server *server, enum config_n
 /* Applies the Disque configuration to `settings`. Prints an error and returns false on failure. */
 static bool apply_config(const struct disque_server *server, struct settings *settings)
 {
-    const char *hosts = disque_server_text(server, CONFIG_BIND);
-    const char *nodes_conf = disque_server_text(server, CONFIG_CLUSTER_CONFIG_FILE);
-    const char *aof_name = disque_server_text(server, CONFIG_APPENDFILENAME);
-    const char *directory = disque_server_text(server, CONFIG_DIR);
+    const char *hosts = disque_server_config_string(server, CONFIG_BIND);
+    const char *nodes_conf = disque_server_config_string(server, CONFIG_CLUSTER_CONFIG_FILE);
+    const char *aof_name = disque_server_config_string(server, CONFIG_APPENDFILENAME);
+    const char *directory = disque_server_config_string(server, CONFIG_DIR);
 
     settings->server = server;
     settings->listening.hosts = hosts != NULL ? hosts : "0.0.0.0 -::";
     settings->cluster.base_port = (int)config_number(&server->config, CONFIG_PORT);
-    settings->listening.unixsocket = disque_server_text(server, CONFIG_UNIXSOCKET);
+    settings->listening.unixsocket = disque_server_config_string(server, CONFIG_UNIXSOCKET);
     settings->directory = ".";
     if (nodes_conf != NULL)
         settings->nodes_conf_name = nodes_conf;
     if (aof_name != NULL)
-        settings->jobs_name = aof_name;
-    settings->is_background = config_number(&server->config, CONFIG_DAEMONIZE) != 0;
-    if (settings->is_background) /* Disque writes a PID file only when daemonized */
-        settings->pidfile = disque_server_text(server, CONFIG_PIDFILE);
+        settings->aof_name = aof_name;
+    settings->daemonize = config_number(&server->config, CONFIG_DAEMONIZE) != 0;
+    if (settings->daemonize) /* Disque writes a PID file only when daemonized */
+        settings->pidfile = disque_server_config_string(server, CONFIG_PIDFILE);
     if (directory != NULL && chdir(directory) != 0) {
         fprintf(stderr, "Can't chdir to '%s': %s\n", directory, strerror(errno));
         return false;
@@ -127,7 +127,7 @@ static bool apply_config(const struct disque_server *server, struct settings *se
     return settings_finish(settings);
 }
 
-int disque_server_read(struct disque_server *server, struct settings *settings, char **args)
+int disque_server_parse_args(struct disque_server *server, struct settings *settings, char **args)
 {
     *server = (struct disque_server){0};
     config_init(&server->config);
@@ -151,5 +151,5 @@ void disque_server_fini(struct disque_server *server)
     config_fini(&server->config);
     free(server->path);
     buffer_fini(&server->file);
-    buffer_fini(&server->words);
+    buffer_fini(&server->arg_lines);
 }

@@ -11,22 +11,22 @@
 /* The parsed command line and configuration file of disque-server. */
 struct disque_server {
     struct config config;
-    char *path;          /* absolute path of the config file, or NULL if it cannot be rewritten */
-    struct buffer file;  /* contents of the config file */
-    struct buffer words; /* command-line options, converted to config file lines */
+    char *path;              /* absolute path of the config file, or NULL if it cannot be rewritten */
+    struct buffer file;      /* contents of the config file */
+    struct buffer arg_lines; /* command-line options, converted to config file lines */
 };
 
 /* Returns true if the basename of `program` is "disque-server". */
-bool disque_server_is(const char *program);
+bool is_invoked_as_disque_server(const char *program);
 
 /* Parses the NULL-terminated `args`, excluding the program name, and changes to the configured directory.
  * `settings` keeps pointers into `server`. Returns -1 if startup should continue. Otherwise prints the help,
  * the version or an error, and returns the exit status. */
-int disque_server_read(struct disque_server *server, struct settings *settings, char **args);
+int disque_server_parse_args(struct disque_server *server, struct settings *settings, char **args);
 
 void disque_server_fini(struct disque_server *server);
 
 /* Returns the value of a configuration parameter, or NULL if it is empty. `server` owns the string. */
-const char *disque_server_text(const struct disque_server *server, enum config_name name);
+const char *disque_server_config_string(const struct disque_server *server, enum config_name name);
 
 #endif

@@ -230,7 +230,7 @@ static const char *start_virtual_clock(struct host *host, host_set_clock *set_cl
 {
     const struct real_time now = host_time(1);
 
-    if (now.real_us == now.since_1970_us) /* the two clocks are equal only in virtual time */
+    if (now.real_us == now.unix_time_us) /* the two clocks are equal only in virtual time */
         return "set_clock: another cluster on this thread is using the clock; free that cluster first";
     if (next_timer_us(host->base) != INT64_MAX)
         return "set_clock: the event base already has a pending timer";
@@ -283,7 +283,7 @@ void host_enter(struct loop *loop)
     host->idle_iterations = 0;
     if (host->work == NULL)
         return;
-    loop_keep_time(loop, host_real_us());
+    loop_sync_clock(loop, host_real_us());
     event_active(host->work, EV_TIMEOUT, 0);
 }
 

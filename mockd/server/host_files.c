@@ -156,10 +156,10 @@ static void attach_backend(struct stored_file *file, const char *path)
                                          .append = append_to_file,
                                          .replace = replace_file,
                                          .truncate = truncate_file,
-                                         .claim = claim_file,
+                                         .lock = claim_file,
                                          .free = free_backend};
 
-    file->place = xmemdup(&backend, sizeof(backend));
+    file->backend = xmemdup(&backend, sizeof(backend));
 }
 
 int host_file_read_all(int fd, struct buffer *bytes)
@@ -191,11 +191,11 @@ int host_file_load(struct disk *disk, enum disk_file name, const char *path)
         return 0;
     rc = is_regular(fd) ? host_file_read_all(fd, &file->bytes) : EINVAL;
     file->exists = name != DISK_NODES_CONF || file->bytes.size > 0;
-    file->place->size = file->bytes.size;
+    file->backend->size = file->bytes.size;
     if (name == DISK_CONFIG)
         close(fd);
     else
-        file->place->fd = fd;
+        file->backend->fd = fd;
     return rc;
 }
 

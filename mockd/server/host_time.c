@@ -26,7 +26,7 @@ int64_t host_real_us(void)
 struct real_time host_time(double speed)
 {
     return (struct real_time){
-        .speed = speed, .since_1970_us = read_clock_us(CLOCK_REALTIME), .real_us = host_real_us()};
+        .speed = speed, .unix_time_us = read_clock_us(CLOCK_REALTIME), .real_us = host_real_us()};
 }
 
 int64_t host_serve_now(struct loop *loop)

@@ -27,7 +27,7 @@ struct http_server {
     struct list_node responses;
 };
 
-struct http_answer {
+struct http_response {
     struct list_node in_list;
     struct http_server *server;
     struct evhttp_request *request;
@@ -44,7 +44,7 @@ static const char *get_header(struct evhttp_request *request, const char *name)
 
 /* ---- Responses ---- */
 
-static void response_free(struct http_answer *response)
+static void response_free(struct http_response *response)
 {
     list_remove(&response->in_list);
     evbuffer_free(response->pending);
@@ -52,7 +52,7 @@ static void response_free(struct http_answer *response)
     free(response);
 }
 
-static void abort_response(struct http_answer *response)
+static void abort_response(struct http_response *response)
 {
     if (response->on_abort != NULL)
         response->on_abort(response->ctx);
@@ -62,14 +62,14 @@ static void abort_response(struct http_answer *response)
 /* Handles a broken connection. libevent does not free the request in this case, so we must. */
 static void on_closed(struct evhttp_connection *connection, void *ctx)
 {
-    struct http_answer *response = ctx;
+    struct http_response *response = ctx;
 
     evhttp_request_free(response->request);
     abort_response(response);
 }
 
 /* Closes the response's connection, which also makes libevent free the request. */
-static void disconnect(struct http_answer *response)
+static void disconnect(struct http_response *response)
 {
     struct evhttp_connection *connection = evhttp_request_get_connection(response->request);
 
@@ -81,10 +81,10 @@ static void disconnect(struct http_answer *response)
 /* Disconnects the browser with the most unread data if the total exceeds UNREAD_BYTES_MAX. */
 static void enforce_unread_limit(struct http_server *server)
 {
-    struct http_answer *slowest = NULL;
+    struct http_response *slowest = NULL;
     size_t max_unread = 0, sum = 0;
 
-    LIST_FOR_EACH (struct http_answer, response, &server->responses, in_list) {
+    LIST_FOR_EACH (struct http_response, response, &server->responses, in_list) {
         struct evhttp_connection *connection = evhttp_request_get_connection(response->request);
         struct bufferevent *stream = evhttp_connection_get_bufferevent(connection);
         size_t unread = evbuffer_get_length(bufferevent_get_output(stream));
@@ -101,19 +101,19 @@ static void enforce_unread_limit(struct http_server *server)
 
 static void on_flush(evutil_socket_t fd, short what, void *ctx)
 {
-    struct http_answer *response = ctx;
+    struct http_response *response = ctx;
 
     evhttp_send_reply_chunk(response->request, response->pending);
     enforce_unread_limit(response->server);
 }
 
 /* Sends the headers immediately, because libevent cannot detect a disconnect until they have been sent. */
-struct http_answer *http_answer_new(struct http_server *server, void *request, int code, const char *type)
+struct http_response *http_response_new(struct http_server *server, void *request, int code, const char *type)
 {
-    struct http_answer *response = xcalloc(1, sizeof(*response));
+    struct http_response *response = xcalloc(1, sizeof(*response));
     struct evkeyvalq *headers = evhttp_request_get_output_headers(request);
 
-    *response = (struct http_answer){.server = server, .request = request, .pending = evbuffer_new()};
+    *response = (struct http_response){.server = server, .request = request, .pending = evbuffer_new()};
     response->flush_timer = evtimer_new(host_base(server->loop), on_flush, response);
     list_append(&server->responses, &response->in_list);
     evhttp_connection_set_closecb(evhttp_request_get_connection(request), on_closed, response);
@@ -124,14 +124,14 @@ struct http_answer *http_answer_new(struct http_server *server, void *request, i
     return response;
 }
 
-void http_answer_add(struct http_answer *response, struct bytes chunk)
+void http_response_write(struct http_response *response, struct bytes chunk)
 {
     evbuffer_add(response->pending, chunk.data, chunk.size);
     if (!evtimer_pending(response->flush_timer, NULL))
         event_add(response->flush_timer, &(struct timeval){.tv_usec = FLUSH_DELAY_US});
 }
 
-void http_answer_end(struct http_answer *response)
+void http_response_end(struct http_response *response)
 {
     evhttp_connection_set_closecb(evhttp_request_get_connection(response->request), NULL, NULL);
     evhttp_send_reply_chunk(response->request, response->pending);
@@ -139,7 +139,7 @@ void http_answer_end(struct http_answer *response)
     response_free(response);
 }
 
-void http_answer_watch(struct http_answer *response, void (*on_abort)(void *ctx), void *ctx)
+void http_response_set_abort_cb(struct http_response *response, void (*on_abort)(void *ctx), void *ctx)
 {
     response->on_abort = on_abort;
     response->ctx = ctx;
@@ -157,17 +157,17 @@ static void on_request(struct evhttp_request *request, void *ctx)
         .host = get_header(request, "Host"),
         .origin = get_header(request, "Origin"),
         .content_type = get_header(request, "Content-Type"),
-        .posted = {(const char *)evbuffer_pullup(body, -1), evbuffer_get_length(body)},
+        .body = {(const char *)evbuffer_pullup(body, -1), evbuffer_get_length(body)},
     };
 
     host_enter(server->loop);
-    http_answer_request(&server->site, &parsed, server, request);
+    http_dispatch_request(&server->site, &parsed, server, request);
 }
 
 struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
                              char *error, size_t error_size)
 {
-    struct listener *listener = listener_at_port(loop, hosts, port, NULL, error, error_size);
+    struct listener *listener = listener_bind(loop, hosts, port, NULL, error, error_size);
     struct evconnlistener *socket;
     struct http_server *server;
 
@@ -193,7 +193,7 @@ void http_free(struct http_server *server)
 {
     if (server == NULL)
         return;
-    LIST_FOR_EACH_SAFE (struct http_answer, response, &server->responses, in_list)
+    LIST_FOR_EACH_SAFE (struct http_response, response, &server->responses, in_list)
         disconnect(response);
     evhttp_free(server->http);
     free(server);

@@ -10,15 +10,15 @@ struct loop;
 struct http_server;
 
 /* An HTTP response, which may be streamed in multiple chunks. */
-struct http_answer;
+struct http_response;
 
 /* A URL path and its request handler. */
 struct http_resource {
     const char *path;
-    const char *posted; /* content type required for a POST; NULL for a GET resource */
-    const char *type;   /* content type of the response */
+    const char *request_type;  /* content type required for a POST; NULL for a GET resource */
+    const char *response_type; /* content type of the response */
     /* Handles a request. The handler must write and end the response, but may do so after it returns. */
-    void (*on_request)(void *ctx, struct http_answer *response, struct bytes body);
+    void (*on_request)(void *ctx, struct http_response *response, struct bytes body);
 };
 
 /* The resources that a server provides and the host names that it accepts. */
@@ -40,13 +40,13 @@ void http_free(struct http_server *server);
 int http_port(const struct http_server *server);
 
 /* Appends a copy of `chunk` to the response. Data is buffered for 100 ms before it is sent. */
-void http_answer_add(struct http_answer *response, struct bytes chunk);
+void http_response_write(struct http_response *response, struct bytes chunk);
 
 /* Sends any buffered data, then finishes and frees the response. */
-void http_answer_end(struct http_answer *response);
+void http_response_end(struct http_response *response);
 
 /* Registers a callback that runs just before an aborted response is freed. A response is aborted if the
  * browser disconnects, the server is freed, or unread data exceeds 64 MB and this response has the most. */
-void http_answer_watch(struct http_answer *response, void (*on_abort)(void *ctx), void *ctx);
+void http_response_set_abort_cb(struct http_response *response, void (*on_abort)(void *ctx), void *ctx);
 
 #endif

@@ -30,7 +30,8 @@ static bool is_allowed_host(const char *names, const char *host)
 
     host += is_v6;
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(host, is_v6 ? "]" : ":"), host);
-    return strcmp(name, "localhost") == 0 || (names != NULL && bytes_have_word(bytes_of(names), ',', name)) ||
+    return strcmp(name, "localhost") == 0 ||
+           (names != NULL && bytes_list_contains(bytes_of(names), ',', name)) ||
            inet_pton(is_v6 ? AF_INET6 : AF_INET, name, &address) == 1;
 }
 
@@ -50,28 +51,29 @@ static bool is_same_origin(const char *names, const struct http_request *request
 
 static void send_error(struct http_server *server, void *ctx, int code, const char *message)
 {
-    struct http_answer *response = http_answer_new(server, ctx, code, "text/plain; charset=utf-8");
+    struct http_response *response = http_response_new(server, ctx, code, "text/plain; charset=utf-8");
 
-    http_answer_add(response, bytes_of(message));
-    http_answer_end(response);
+    http_response_write(response, bytes_of(message));
+    http_response_end(response);
 }
 
-void http_answer_request(const struct http_site *site, const struct http_request *request,
-                         struct http_server *server, void *ctx)
+void http_dispatch_request(const struct http_site *site, const struct http_request *request,
+                           struct http_server *server, void *ctx)
 {
     const struct http_resource *resource = site->resources;
     const char *type = request->content_type;
 
-    while (resource->path != NULL &&
-           (strcmp(resource->path, request->path) != 0 || request->is_post != (resource->posted != NULL)))
+    while (resource->path != NULL && (strcmp(resource->path, request->path) != 0 ||
+                                      request->is_post != (resource->request_type != NULL)))
         resource++;
     if (!is_same_origin(site->names, request))
         send_error(server, ctx, 403,
                    "host or origin not allowed; use localhost, an IP address or a name in --web-hosts\n");
     else if (resource->path == NULL)
         send_error(server, ctx, 404, "not found\n");
-    else if (resource->posted != NULL && (type == NULL || strcmp(type, resource->posted) != 0))
+    else if (resource->request_type != NULL && (type == NULL || strcmp(type, resource->request_type) != 0))
         send_error(server, ctx, 415, "unsupported content type\n");
     else
-        resource->on_request(site->ctx, http_answer_new(server, ctx, 200, resource->type), request->posted);
+        resource->on_request(site->ctx, http_response_new(server, ctx, 200, resource->response_type),
+                             request->body);
 }

@@ -11,16 +11,16 @@ struct http_request {
     bool is_post;
     const char *path;
     const char *host, *origin, *content_type; /* header values; NULL if absent */
-    struct bytes posted;
+    struct bytes body;
 };
 
 /* Passes the request to the matching resource's handler, or rejects it with a 4xx response. `ctx` is
  * forwarded to http_response_new. */
-void http_answer_request(const struct http_site *site, const struct http_request *request,
-                         struct http_server *server, void *ctx);
+void http_dispatch_request(const struct http_site *site, const struct http_request *request,
+                           struct http_server *server, void *ctx);
 
 /* Starts a response with the given status code and content type. Implemented by http.c and js_host.c. */
-struct http_answer *http_answer_new(struct http_server *server, void *ctx, int code, const char *type);
+struct http_response *http_response_new(struct http_server *server, void *ctx, int code, const char *type);
 
 /* Name and value pairs of the headers sent with every response, terminated by a NULL name. */
 extern const char *const http_headers[][2];

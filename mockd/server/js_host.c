@@ -43,7 +43,7 @@ int js_pid(void);
 
 void host_enter(struct loop *loop)
 {
-    loop_keep_time(loop, host_real_us());
+    loop_sync_clock(loop, host_real_us());
 }
 
 void host_stop(struct loop *loop)
@@ -100,7 +100,7 @@ void listener_free(struct listener *listener)
     free(listener);
 }
 
-bool listener_hears(const struct listener *listener, const char *host)
+bool listener_is_bound_to(const struct listener *listener, const char *host)
 {
     return js_is_bound_to(listener, host);
 }
@@ -141,7 +141,7 @@ static void socket_send(struct session *session)
     if (session_can_send(session) && output.size > 0)
         session_sent(session, js_send(socket->fd, output.data, output.size));
     if (session_can_send(session))
-        js_set_reading(socket->fd, !session->has_input_ended && session_takes_input(session));
+        js_set_reading(socket->fd, !session->has_input_ended && session_accepts_input(session));
 }
 
 static void socket_free(struct session *session)
@@ -169,7 +169,7 @@ EMSCRIPTEN_KEEPALIVE void on_input(struct socket *socket, const char *bytes, siz
 {
     host_enter(socket->session.loop);
     session_feed(&socket->session, bytes, size);
-    if (!session_takes_input(&socket->session))
+    if (!session_accepts_input(&socket->session))
         js_set_reading(socket->fd, false);
 }
 
@@ -182,7 +182,7 @@ EMSCRIPTEN_KEEPALIVE void on_input_end(struct socket *socket)
 EMSCRIPTEN_KEEPALIVE void on_disconnect(struct socket *socket)
 {
     host_enter(socket->session.loop);
-    session_lose(&socket->session);
+    session_report_lost(&socket->session);
 }
 
 /* Called when the socket can accept more output. */
@@ -201,7 +201,7 @@ struct http_server {
     struct list_node responses;
 };
 
-struct http_answer {
+struct http_response {
     struct list_node in_server;
     int request;
     void (*on_gone)(void *ctx);
@@ -216,7 +216,7 @@ static void accept_http_client(struct loop *loop, void *server, int fd)
 struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
                              char *error, size_t error_size)
 {
-    struct listener *listener = listener_at_port(loop, hosts, port, accept_http_client, error, error_size);
+    struct listener *listener = listener_bind(loop, hosts, port, accept_http_client, error, error_size);
     struct http_server *server;
 
     if (listener == NULL)
@@ -233,9 +233,10 @@ int http_port(const struct http_server *server)
     return server->listener->port;
 }
 
-struct http_answer *http_answer_new(struct http_server *server, void *request_id, int code, const char *type)
+struct http_response *http_response_new(struct http_server *server, void *request_id, int code,
+                                        const char *type)
 {
-    struct http_answer *response = xcalloc(1, sizeof(*response));
+    struct http_response *response = xcalloc(1, sizeof(*response));
     struct buffer headers = {0};
 
     response->request = *(int *)request_id;
@@ -248,36 +249,36 @@ struct http_answer *http_answer_new(struct http_server *server, void *request_id
     return response;
 }
 
-void http_answer_add(struct http_answer *response, struct bytes part)
+void http_response_write(struct http_response *response, struct bytes part)
 {
     js_write_response(response->request, part.data, part.size);
 }
 
-void http_answer_end(struct http_answer *response)
+void http_response_end(struct http_response *response)
 {
     list_remove(&response->in_server);
     js_end_response(response->request);
     free(response);
 }
 
-void http_answer_watch(struct http_answer *response, void (*on_gone)(void *ctx), void *ctx)
+void http_response_set_abort_cb(struct http_response *response, void (*on_gone)(void *ctx), void *ctx)
 {
     response->on_gone = on_gone;
     response->ctx = ctx;
 }
 
-static void abort_response(struct http_answer *response)
+static void abort_response(struct http_response *response)
 {
     if (response->on_gone != NULL)
         response->on_gone(response->ctx);
-    http_answer_end(response);
+    http_response_end(response);
 }
 
 void http_free(struct http_server *server)
 {
     if (server == NULL)
         return;
-    LIST_FOR_EACH_SAFE (struct http_answer, response, &server->responses, in_server)
+    LIST_FOR_EACH_SAFE (struct http_response, response, &server->responses, in_server)
         abort_response(response);
     listener_free(server->listener);
     free(server);
@@ -291,13 +292,13 @@ EMSCRIPTEN_KEEPALIVE void on_request(struct http_server *server, int request_id,
     const struct http_request request = {is_post, path, host, origin, content_type, {body, size}};
 
     host_enter(server->loop);
-    http_answer_request(&server->site, &request, server, &request_id);
+    http_dispatch_request(&server->site, &request, server, &request_id);
 }
 
 /* Called when the browser closes the connection before the response is complete. */
 EMSCRIPTEN_KEEPALIVE void on_response_aborted(struct http_server *server, int request)
 {
-    LIST_FOR_EACH_SAFE (struct http_answer, response, &server->responses, in_server)
+    LIST_FOR_EACH_SAFE (struct http_response, response, &server->responses, in_server)
         if (response->request == request)
             abort_response(response);
 }
@@ -320,11 +321,11 @@ static bool parse_options(struct settings *settings, char **args)
     const char *native;
 
     settings->bus = "no";
-    if (!settings_read_options(settings, args))
+    if (!settings_parse_args(settings, args))
         return false;
     native = settings->directory != NULL   ? "--dir"
              : settings->ready_fd >= 0     ? "--ready-fd"
-             : settings->is_background     ? "--daemonize"
+             : settings->daemonize         ? "--daemonize"
              : settings->pidfile != NULL   ? "--pidfile"
              : settings->listening.has_bus ? "--bus yes"
                                            : NULL;
@@ -335,7 +336,7 @@ static bool print_info(const struct settings *settings)
 {
     if (!settings_print_info(settings))
         return false;
-    if (settings->shows_help)
+    if (settings->show_help)
         puts("\nThe native build is required for " NATIVE_OPTIONS
              " --bus yes, and for host names in --bind and --control-bind.");
     fflush(stdout);
@@ -372,7 +373,7 @@ EMSCRIPTEN_KEEPALIVE const char *ready_line(const struct js_host *host)
 
 EMSCRIPTEN_KEEPALIVE bool exits_with_parent(const struct js_host *host)
 {
-    return host->settings.is_bound_to_parent;
+    return host->settings.exit_with_parent;
 }
 
 /* Runs the cluster and returns the delay in milliseconds until the next call. JavaScript must also call this

@@ -190,7 +190,7 @@ void listener_close(struct listener *listener)
 }
 
 /* Uses bind(2) to test whether `host` is a local address, because binding to any other address fails. */
-bool listener_hears(const struct listener *listener, const char *host)
+bool listener_is_bound_to(const struct listener *listener, const char *host)
 {
     struct addrinfo *address;
     struct sockaddr_storage local, probed;

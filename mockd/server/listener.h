@@ -36,8 +36,8 @@ struct listener {
 /* Binds `port` on each of `hosts`, a list of IP addresses or names separated by spaces or commas. A host
  * prefixed with "-" is skipped if it is unavailable on this machine. Port 0 selects a free port. `loop` must
  * outlive the listener. On failure, returns NULL and writes a message to `error`. */
-struct listener *listener_at_port(struct loop *loop, const char *hosts, int port, listener_fn *serve,
-                                  char *error, size_t error_size);
+struct listener *listener_bind(struct loop *loop, const char *hosts, int port, listener_fn *serve,
+                               char *error, size_t error_size);
 
 /* Also listens on a Unix socket, replacing any existing one. Borrows `path`. Returns 0 or an errno value. */
 int listener_add_path(struct listener *listener, const char *path);
@@ -46,7 +46,7 @@ int listener_add_path(struct listener *listener, const char *path);
 struct evconnlistener *listener_detach_socket(struct listener *listener);
 
 /* Returns true if the listener is bound to the local IP address `host`, either directly or by wildcard. */
-bool listener_hears(const struct listener *listener, const char *host);
+bool listener_is_bound_to(const struct listener *listener, const char *host);
 
 /* Starts accepting connections and passes them to `serve` with `ctx`. A NULL `ctx` closes the listener, which
  * keeps the port bound but refuses connections. A new listener is initially closed. */

@@ -51,8 +51,8 @@ static int listen_on_all_hosts(struct listener *listener, const char *hosts, int
 }
 
 /* Retries if `port` is 0, because the port assigned for the first host may be in use on another host. */
-struct listener *listener_at_port(struct loop *loop, const char *hosts, int port, listener_fn *serve,
-                                  char *error, size_t error_size)
+struct listener *listener_bind(struct loop *loop, const char *hosts, int port, listener_fn *serve,
+                               char *error, size_t error_size)
 {
     struct listener *listener = listener_new(loop, serve);
     char host[LISTENER_HOST_SIZE] = "";

@@ -67,7 +67,7 @@ static bool open_port(struct node_ports *listeners, int node, char error[NODE_PO
     for (int i = 0; i < (port == 0 ? BIND_ATTEMPTS_MAX : 1); i++) {
         close_port(entry);
         entry->port =
-            listener_at_port(listeners->loop, hosts, port, serve_node_client, error, NODE_PORTS_ERROR_SIZE);
+            listener_bind(listeners->loop, hosts, port, serve_node_client, error, NODE_PORTS_ERROR_SIZE);
         if (entry->port == NULL)
             return false;
         listeners->ports[node] = entry->port->port;
@@ -76,8 +76,8 @@ static bool open_port(struct node_ports *listeners, int node, char error[NODE_PO
         snprintf(error, NODE_PORTS_ERROR_SIZE, "no free port up to %d; higher ports require --bus no",
                  CLUSTER_PORT_MAX);
         if (entry->port->port <= CLUSTER_PORT_MAX)
-            entry->bus = listener_at_port(listeners->loop, hosts, entry->port->port + BUS_PORT_OFFSET,
-                                          remote_links_accept, error, NODE_PORTS_ERROR_SIZE);
+            entry->bus = listener_bind(listeners->loop, hosts, entry->port->port + BUS_PORT_OFFSET,
+                                       remote_links_accept, error, NODE_PORTS_ERROR_SIZE);
         if (entry->bus != NULL)
             return true;
     }
@@ -123,15 +123,15 @@ static bool is_local_host(void *ctx, const char *host)
 {
     const struct node_ports *listeners = ctx;
 
-    return listener_hears(listeners->nodes[0].port, host);
+    return listener_is_bound_to(listeners->nodes[0].port, host);
 }
 
-void node_ports_describe(struct node_ports *listeners, struct cluster_options *options)
+void node_ports_configure_cluster(struct node_ports *listeners, struct cluster_options *options)
 {
     options->host =
         listeners->config->announced != NULL ? listeners->config->announced : listeners->nodes[0].port->host;
-    options->is_here = is_local_host;
-    options->here_ctx = listeners;
+    options->is_local_host = is_local_host;
+    options->local_host_ctx = listeners;
     options->ports = listeners->ports;
     options->loop = listeners->loop;
     if (listeners->remote_links != NULL) {
@@ -144,7 +144,7 @@ void node_ports_describe(struct node_ports *listeners, struct cluster_options *o
 static bool all_nodes_shut_down(const struct mockd *cluster)
 {
     for (int i = 0; i < cluster->process_count; i++)
-        if (!cluster->processes[i].has_ended)
+        if (!cluster->processes[i].has_exited)
             return false;
     return true;
 }
@@ -168,7 +168,7 @@ static void on_accepting(void *ctx, int index, bool is_accepting)
         listener_open(entry->bus, node);
     if (entry->bus != NULL && node == NULL)
         remote_links_close_unidentified(listeners->remote_links, index);
-    if (listeners->config->ends_loop && all_nodes_shut_down(cluster))
+    if (listeners->config->stop_on_shutdown && all_nodes_shut_down(cluster))
         host_stop(listeners->loop);
 }
 

@@ -12,7 +12,7 @@ struct listen_options {
     const char *hosts;      /* IP addresses or host names to bind; see listener_bind */
     const char *announced;  /* host advertised to clients and peers; NULL for the first of `hosts` */
     const char *unixsocket; /* Unix socket path for clients of the first node, or NULL */
-    bool ends_loop;         /* stop the loop once clients have shut down all nodes */
+    bool stop_on_shutdown;  /* stop the loop once clients have shut down all nodes */
     bool has_bus;           /* accept connections from remote nodes on the client port + 10000 */
 };
 
@@ -34,7 +34,7 @@ void node_ports_free(struct node_ports *listeners);
 bool node_ports_reserve(struct node_ports *listeners, int nodes, char error[NODE_PORTS_ERROR_SIZE]);
 
 /* Fills in the host, ports, bus transport and loop in the options for a new cluster. */
-void node_ports_describe(struct node_ports *listeners, struct cluster_options *options);
+void node_ports_configure_cluster(struct node_ports *listeners, struct cluster_options *options);
 
 /* Starts routing incoming connections to the nodes of `cluster`. After freeing the cluster, either call this
  * function with a new cluster or call node_ports_free. */

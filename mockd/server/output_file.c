@@ -25,7 +25,8 @@ static bool file_matches_kind(const char *path, const struct output_kind *kind)
         return false;
     size = fread(start, 1, sizeof(start) - 1, file);
     fclose(file);
-    return memchr(start, '\0', size) == NULL && bytes_match((struct bytes){start, size}, kind->begins, error);
+    return memchr(start, '\0', size) == NULL &&
+           bytes_match((struct bytes){start, size}, kind->header_pattern, error);
 }
 
 int output_find_stream(const char *path)
@@ -51,7 +52,7 @@ const char *output_check(const char *path, const struct output_kind *kind)
         return NULL;
     if ((status.st_mode & 0222) == 0 || access(path, W_OK) != 0)
         return "file is read-only";
-    return status.st_size == 0 || file_matches_kind(path, kind) ? NULL : kind->refusal;
+    return status.st_size == 0 || file_matches_kind(path, kind) ? NULL : kind->mismatch_error;
 }
 
 /* Duplicates stdout or stderr instead of reopening the same file, which would overwrite earlier output. */

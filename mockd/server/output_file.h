@@ -8,8 +8,8 @@
  * the same kind of output, so that a mistyped argument cannot destroy the user's work. */
 
 struct output_kind {
-    const char *begins;  /* extended regular expression that matches the start of such a file */
-    const char *refusal; /* error for other files, e.g. "file exists and is not an event log" */
+    const char *header_pattern; /* extended regular expression that matches the start of such a file */
+    const char *mismatch_error; /* error for other files, e.g. "file exists and is not an event log" */
 };
 
 extern const struct output_kind output_event_log;

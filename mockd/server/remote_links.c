@@ -54,7 +54,7 @@ static void abort_link(struct remote_link *link)
     if (link->connection == NULL)
         free_link(link);
     else if (link->node < 0)
-        bus_lose(link->connection);
+        bus_report_lost(link->connection);
     else
         bus_close(&link->channel);
 }
@@ -163,7 +163,7 @@ static bool receive_all(struct remote_link *link, struct evbuffer *input)
         message = wire_read((struct bytes){(const char *)evbuffer_pullup(input, (ssize_t)size), size});
         evbuffer_drain(input, size);
         if (link->node < 0 || identify_sender(link, message->sender_port))
-            message_receive(message, link->connection, link->local_host);
+            message_receive_remote(message, link->connection, link->local_host);
         else
             message->base.free(&message->base);
     }
@@ -226,7 +226,7 @@ static void connect_link(void *ctx, struct connection *connection)
     if (fd >= 0 && bufferevent_socket_connect(link->stream, NULL, 0) == 0)
         bufferevent_enable(link->stream, EV_READ | EV_WRITE);
     else
-        bus_lose(connection);
+        bus_report_lost(connection);
 }
 
 void remote_links_accept(struct loop *loop, void *ctx, int fd)
@@ -267,8 +267,8 @@ struct remote_links *remote_links_new(struct loop *loop)
                                               .open = connect_link,
                                               .close = close_link,
                                               .send = send_message,
-                                              .is_behind = has_backlog,
-                                              .end = abort_all_links};
+                                              .has_backlog = has_backlog,
+                                              .shutdown = abort_all_links};
     list_init(&links->links);
     return links;
 }

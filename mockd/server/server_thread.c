@@ -50,12 +50,12 @@ struct mockd_server {
 
 /* ---- Server thread ---- */
 
-/* Runs the request's callback or steps. Returns TASK_OVER, or the time at which to resume the request. */
+/* Runs the request's callback or steps. Returns TASK_DONE, or the time at which to resume the request. */
 static int64_t execute_request(struct mockd *cluster, struct request *request)
 {
     if (request->fn != NULL) {
         request->fn(cluster, request->ctx);
-        return TASK_OVER;
+        return TASK_DONE;
     }
     for (; request->step != NULL; request->step = request->step->next) {
         request->rc = step_run_with_clients(cluster, request->step, request->outcome);
@@ -64,7 +64,7 @@ static int64_t execute_request(struct mockd *cluster, struct request *request)
             break;
         loop_serve_instant(cluster->loop); /* process pending work between steps, as scn does */
     }
-    return request->rc == MOCKD_AGAIN ? request->outcome->again_at_us : TASK_OVER;
+    return request->rc == MOCKD_AGAIN ? request->outcome->again_at_us : TASK_DONE;
 }
 
 static int64_t run_request(struct task *task)
@@ -76,13 +76,13 @@ static int64_t run_request(struct task *task)
     server->is_busy = true;
     again_at_us = execute_request(server->cluster, request);
     server->is_busy = false;
-    if (again_at_us != TASK_OVER)
+    if (again_at_us != TASK_DONE)
         return again_at_us;
     pthread_mutex_lock(&server->mutex);
     request->done = true;
     pthread_cond_broadcast(&server->changed);
     pthread_mutex_unlock(&server->mutex);
-    return TASK_OVER;
+    return TASK_DONE;
 }
 
 static void start_request(evutil_socket_t fd, short what, void *ctx)
@@ -114,7 +114,7 @@ static int run_inline(struct mockd_server *server, struct request *request)
 {
     struct event_base *base = server->options.base;
 
-    if (server->is_busy || server->cluster->log.is_telling)
+    if (server->is_busy || server->cluster->log.in_callback)
         return MOCKD_INVALID;
     host_enter(server->loop);
     loop_start_task(server->loop, &request->task);
@@ -252,7 +252,7 @@ static const char *apply_options(struct mockd_server *server, const struct mockd
     }
     if (server->options.speed == 0)
         server->options.speed = 1;
-    if (!clock_can_have_speed(server->options.speed))
+    if (!clock_is_valid_speed(server->options.speed))
         return "speed must be from 0.001 to 1000";
     return mockd_options_check(cluster);
 }
@@ -299,7 +299,7 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     if (config.options.clock == MOCKD_WALL)
         config.time = host_time(server->options.speed);
     config.time.is_exact = server->options.set_clock != NULL;
-    node_ports_describe(server->listeners, &config);
+    node_ports_configure_cluster(server->listeners, &config);
     server->cluster = cluster_new(&config);
     node_ports_open(server->listeners, server->cluster);
     if (server->options.base != NULL)

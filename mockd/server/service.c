@@ -90,7 +90,7 @@ static bool load_disks(struct service *service)
         buffer_printf(&directory, count > 1 ? "%s/%s" : "%s", settings->directory, name);
         ok = make_directory(directory.data) && load_config(settings, disk, directory.data) &&
              load_file(disk, DISK_NODES_CONF, directory.data, settings->nodes_conf_name) &&
-             load_file(disk, DISK_JOBS, directory.data, settings->jobs_name);
+             load_file(disk, DISK_JOBS, directory.data, settings->aof_name);
         buffer_fini(&directory);
         service->has_preexisting_jobs |= disk_bytes(disk, DISK_JOBS).size > 0;
         service->has_preexisting_nodes_conf |= disk_bytes(disk, DISK_NODES_CONF).size > 0;
@@ -109,11 +109,11 @@ static void configure_storage(struct service *service, struct cluster_options *c
 
     if (server != NULL) {
         service->config_words.size = 0;
-        buffer_printf(&service->config_words, "%s\n%s\ndir ", buffer_bytes(&server->words).data,
+        buffer_printf(&service->config_words, "%s\n%s\ndir ", buffer_bytes(&server->arg_lines).data,
                       cluster_options->options.config != NULL ? cluster_options->options.config : "");
         /* Use the absolute path, because `scn sweep` checks it with CONFIG GET dir. */
         buffer_add_quoted(&service->config_words, bytes_of(directory != NULL ? directory : "."), SIZE_MAX);
-        cluster_options->config_words = service->config_words.data;
+        cluster_options->config_overrides = service->config_words.data;
         cluster_options->options.config = server->file.data;
     }
     free(directory);
@@ -143,13 +143,13 @@ static void init_cluster(struct service *service, const struct mockd_options *op
     }
     if (options->seed == settings->cluster.seed)
         cluster_options.salt = service->salt;
-    if (service->log.file != NULL || settings->takes_steps) {
+    if (service->log.file != NULL || settings->control_enabled) {
         cluster_options.options.on_event = on_event;
         cluster_options.options.event_ctx = service;
     }
     configure_storage(service, &cluster_options);
-    node_ports_describe(service->listeners, &cluster_options);
-    cluster_begin(service->cluster, &cluster_options);
+    node_ports_configure_cluster(service->listeners, &cluster_options);
+    cluster_init(service->cluster, &cluster_options);
 }
 
 /* Returns a nonzero random value that does not depend on the seed. Falls back to the process ID. */
@@ -196,7 +196,7 @@ static bool start_cluster(struct service *service)
     if (!open_log(service))
         return false;
     /* Salt the IDs, because remote nodes that join the cluster may use the same default seed. */
-    if (settings->listening.has_bus && !settings->is_seed_given)
+    if (settings->listening.has_bus && !settings->has_explicit_seed)
         service->salt = generate_salt();
     service->cluster = xcalloc(1, sizeof(*service->cluster));
     init_cluster(service, &settings->cluster);
@@ -296,7 +296,7 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
     }
     service->replace_count++;
     mockd_end_log(service->cluster);
-    cluster_end(service->cluster);
+    cluster_fini(service->cluster);
     /* Delete the old cluster's files, but keep an append-only file that has jobs from a previous process. */
     for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++) {
         disk_delete(&service->disks[i], DISK_NODES_CONF);
@@ -348,14 +348,13 @@ static bool start_control(struct service *service)
     const struct settings *settings = service->settings;
     char error[NODE_PORTS_ERROR_SIZE];
 
-    if (!settings->takes_steps)
+    if (!settings->control_enabled)
         return true;
     service->control_host = (struct control_host){service, replace_cluster, save_as};
     service->control = control_new(service->cluster, &settings->cluster, &service->control_host);
     if (settings->control_port >= 0) {
-        service->control_port =
-            listener_at_port(service->loop, settings->control_hosts, settings->control_port,
-                             accept_control_client, error, sizeof(error));
+        service->control_port = listener_bind(service->loop, settings->control_hosts, settings->control_port,
+                                              accept_control_client, error, sizeof(error));
         if (service->control_port == NULL)
             return print_error("--control: %s", error);
         listener_open(service->control_port, service->control);

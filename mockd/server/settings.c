@@ -52,17 +52,17 @@ static bool parse_fd(const char *text, void *field)
 /* Checks only that the host list is not empty. The listener validates each host when it binds. */
 static bool parse_host_list(const char *text, void *field)
 {
-    return cli_read_text(text, field) && text[strspn(text, ", ")] != '\0';
+    return cli_parse_string(text, field) && text[strspn(text, ", ")] != '\0';
 }
 
 static bool parse_host(const char *text, void *field)
 {
-    return cli_read_text(text, field) && address_is_host(bytes_of(text));
+    return cli_parse_string(text, field) && address_is_valid_host(bytes_of(text));
 }
 
 static bool parse_yes_no(const char *text, void *field)
 {
-    return cli_read_text(text, field) && (strcmp(text, "yes") == 0 || strcmp(text, "no") == 0);
+    return cli_parse_string(text, field) && (strcmp(text, "yes") == 0 || strcmp(text, "no") == 0);
 }
 
 static bool parse_speed(const char *text, void *field)
@@ -71,7 +71,7 @@ static bool parse_speed(const char *text, void *field)
     double speed = strtod(text, &end);
 
     *(double *)field = speed;
-    return *end == '\0' && clock_can_have_speed(speed);
+    return *end == '\0' && clock_is_valid_speed(speed);
 }
 
 /* Parses a cluster option with the same parser as the control port's `new` command. */
@@ -123,19 +123,19 @@ static const struct cli_option option_table[] = {
     {"--control",          "PORT",             "a number from 0 to 65535",    "control port for injecting faults and running checks with redis-cli, or 0 to pick a free port", parse_port, FIELD(control_port)},
     {"--web",              "PORT",             "a number from 0 to 65535",    "port for the web UI, or 0 to pick a free port", parse_port, FIELD(web_port)},
     {"--control-bind",     "ADDR",             "IP addresses or host names",  "addresses for the unauthenticated control port and web UI (default 127.0.0.1 and ::1)", parse_host_list, FIELD(control_hosts)},
-    {"--web-hosts",        "NAME",             "host names",                  "comma-separated list of additional host names that the web UI accepts", cli_read_text, FIELD(web_hosts)},
+    {"--web-hosts",        "NAME",             "host names",                  "comma-separated list of additional host names that the web UI accepts", cli_parse_string, FIELD(web_hosts)},
     {"--clock",            "wall|manual|auto", "wall, manual or auto",        "follow real time, advance only on request, or skip ahead while clients are blocked (default wall)", parse_clock, FIELD(cluster)},
     {"--speed",            "X",                "a number from 0.001 to 1000", "run the clock at X times real time (default 1)", parse_speed, FIELD(speed)},
     {"--idle-timeout",     "TIME",             "a duration such as 50ms",     "how long clients must be idle before --clock auto skips ahead to a job's redelivery (default 5s)", parse_idle_timeout, FIELD(cluster)},
-    {"--dir",              "DIR",              "a path",                      "store node files in DIR, or in DIR/NAME with multiple nodes (default: in memory)", cli_read_text, FIELD(directory)},
-    {"--log",              "FILE",             "a path",                      "write the event log to FILE", cli_read_text, FIELD(log_path)},
-    {"--record",           "FILE",             "a path",                      "record the session to FILE as an scn scenario; each `new` starts a new numbered file", cli_read_text, FIELD(record_path)},
+    {"--dir",              "DIR",              "a path",                      "store node files in DIR, or in DIR/NAME with multiple nodes (default: in memory)", cli_parse_string, FIELD(directory)},
+    {"--log",              "FILE",             "a path",                      "write the event log to FILE", cli_parse_string, FIELD(log_path)},
+    {"--record",           "FILE",             "a path",                      "record the session to FILE as an scn scenario; each `new` starts a new numbered file", cli_parse_string, FIELD(record_path)},
     {"--ready-fd",         "FD",               "an open file descriptor",     "write the startup JSON to FD, then close FD", parse_fd, FIELD(ready_fd)},
-    {"--daemonize",        NULL,               NULL,                          "run in the background once the nodes are ready", NULL, FIELD(is_background)},
-    {"--pidfile",          "FILE",             "a path",                      "write the process ID to FILE", cli_read_text, FIELD(pidfile)},
-    {"--exit-with-parent", NULL,               NULL,                          "exit when the parent process exits", NULL, FIELD(is_bound_to_parent)},
-    {"--help",             NULL,               NULL,                          "print this help and exit", NULL, FIELD(shows_help)},
-    {"--version",          NULL,               NULL,                          "print the version and exit", NULL, FIELD(shows_version)},
+    {"--daemonize",        NULL,               NULL,                          "run in the background once the nodes are ready", NULL, FIELD(daemonize)},
+    {"--pidfile",          "FILE",             "a path",                      "write the process ID to FILE", cli_parse_string, FIELD(pidfile)},
+    {"--exit-with-parent", NULL,               NULL,                          "exit when the parent process exits", NULL, FIELD(exit_with_parent)},
+    {"--help",             NULL,               NULL,                          "print this help and exit", NULL, FIELD(show_help)},
+    {"--version",          NULL,               NULL,                          "print the version and exit", NULL, FIELD(show_version)},
     {0},
 };
 /* clang-format on */
@@ -144,16 +144,16 @@ static const struct cli cli = {"mockd", option_table, CLI_NO_OPERANDS};
 
 bool settings_print_info(const struct settings *settings)
 {
-    if (settings->shows_help) {
+    if (settings->show_help) {
         puts("Usage: mockd [OPTION]...\n"
              "Run a simulated Disque cluster until SIGTERM, SIGINT or SIGHUP is received.\n"
              "Once the nodes are ready, mockd prints their addresses as one line of JSON.\n"
              "When invoked as disque-server, it accepts Disque's options.\n");
         cli_print_options(&cli, stdout);
-    } else if (settings->shows_version) {
+    } else if (settings->show_version) {
         puts("mockd " MOCKD_VERSION ", emulating Disque 1.0-rc1");
     }
-    return settings->shows_help || settings->shows_version;
+    return settings->show_help || settings->show_version;
 }
 
 bool settings_is_option(const char *arg)
@@ -177,10 +177,10 @@ void settings_init(struct settings *settings)
 {
     *settings = (struct settings){
         .cluster = {.nodes = 1, .base_port = 7711},
-        .listening = {.hosts = LOCALHOST, .ends_loop = true},
+        .listening = {.hosts = LOCALHOST, .stop_on_shutdown = true},
         .control_hosts = LOCALHOST,
         .nodes_conf_name = "nodes.conf",
-        .jobs_name = "disque.aof",
+        .aof_name = "disque.aof",
         .control_port = -1,
         .web_port = -1,
         .ready_fd = -1,
@@ -192,14 +192,14 @@ bool settings_finish(struct settings *settings)
     struct mockd_options *cluster = &settings->cluster;
     const char *error = mockd_options_check(cluster);
 
-    settings->takes_steps = settings->control_port >= 0 || settings->web_port >= 0;
-    cluster->check_delivery = settings->takes_steps;
-    cluster->record = settings->takes_steps || settings->record_path != NULL;
+    settings->control_enabled = settings->control_port >= 0 || settings->web_port >= 0;
+    cluster->check_delivery = settings->control_enabled;
+    cluster->record = settings->control_enabled || settings->record_path != NULL;
     settings->listening.has_bus =
         settings->bus != NULL ? strcmp(settings->bus, "yes") == 0 : cluster->clock == MOCKD_WALL;
-    settings->is_seed_given = cluster->seed != 0;
+    settings->has_explicit_seed = cluster->seed != 0;
     /* disque-server seeds from its port by default, so that servers on one host get different node IDs. */
-    if (!settings->is_seed_given)
+    if (!settings->has_explicit_seed)
         cluster->seed = settings->server != NULL && cluster->base_port > 0 ? (uint64_t)cluster->base_port : 1;
     if (error == NULL && settings->listening.has_bus &&
         cluster->base_port + cluster->nodes - 1 > CLUSTER_PORT_MAX)
@@ -208,14 +208,14 @@ bool settings_finish(struct settings *settings)
         return print_error("--nodes %d --port %d: %s", cluster->nodes, cluster->base_port, error);
     if (settings->speed != 0 && cluster->clock != MOCKD_WALL)
         return print_error("--speed requires --clock wall");
-    if (cluster->clock == MOCKD_MANUAL && !settings->takes_steps)
+    if (cluster->clock == MOCKD_MANUAL && !settings->control_enabled)
         return print_error("--clock manual requires --control or --web to advance the clock");
     if (settings->listening.has_bus && cluster->clock != MOCKD_WALL)
         return print_error("--bus yes requires --clock wall, because remote nodes run in real time");
     return true;
 }
 
-bool settings_read_options(struct settings *settings, char **args)
+bool settings_parse_args(struct settings *settings, char **args)
 {
     return cli_parse(&cli, settings, args, stderr) == 0 && settings_finish(settings);
 }

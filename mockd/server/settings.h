@@ -10,9 +10,9 @@ struct disque_server;
 /* Daemon settings. Strings are borrowed from argv or from a struct disque_server. */
 struct settings {
     struct mockd_options cluster;
-    bool is_seed_given;
+    bool has_explicit_seed;
     struct listen_options listening;
-    bool takes_steps;      /* true if the control port or the web UI is enabled */
+    bool control_enabled;  /* true if the control port or the web UI is enabled */
     int control_port;      /* 0 picks a free port; -1 disables the control port */
     int web_port;          /* 0 picks a free port; -1 disables the web UI */
     const char *web_hosts; /* comma-separated extra host names for the web UI, or NULL */
@@ -21,15 +21,15 @@ struct settings {
     const char *directory; /* directory for node files, or NULL to keep them in memory */
     const char *log_path;  /* path of the event log, or NULL */
     const char *nodes_conf_name;
-    const char *jobs_name;
+    const char *aof_name;
     const char *record_path; /* path of the recording saved on exit, or NULL */
     int ready_fd;            /* descriptor for the startup JSON, or -1 for stdout */
-    bool is_background;
+    bool daemonize;
     const char *pidfile;       /* path of the PID file, or NULL */
     const char *control_hosts; /* bind addresses of the control port and web UI */
-    bool is_bound_to_parent;   /* exit when the parent process exits */
-    bool shows_help;
-    bool shows_version;
+    bool exit_with_parent;     /* exit when the parent process exits */
+    bool show_help;
+    bool show_version;
     const struct disque_server *server; /* NULL unless invoked as disque-server */
 };
 
@@ -41,7 +41,7 @@ void settings_init(struct settings *settings);
 
 /* Parses and validates the NULL-terminated `args`, excluding the program name. Prints an error and returns
  * false on failure. */
-bool settings_read_options(struct settings *settings, char **args);
+bool settings_parse_args(struct settings *settings, char **args);
 
 /* Prints the help or the version if requested. Returns true if it printed either. */
 bool settings_print_info(const struct settings *settings);

@@ -52,13 +52,13 @@ static void on_readable(evutil_socket_t fd, short what, void *ctx)
     host_set_quickack(socket->session.loop, fd);
     if (size > 0) {
         session_feed(&socket->session, bytes, (size_t)size);
-        set_reading(socket, session_takes_input(&socket->session));
+        set_reading(socket, session_accepts_input(&socket->session));
     } else if (size == 0) {
         set_reading(socket, false);
         session_end_input(&socket->session);
     } else if (!is_transient_error(errno)) {
         set_reading(socket, false);
-        session_lose(&socket->session);
+        session_report_lost(&socket->session);
     }
 }
 
@@ -86,7 +86,7 @@ static void socket_send(struct session *session)
             event_add(socket->writable, NULL);
     }
     if (session_can_send(session))
-        set_reading(socket, !session->has_input_ended && session_takes_input(session));
+        set_reading(socket, !session->has_input_ended && session_accepts_input(session));
 }
 
 /* Closes the socket. Unless a reset is intended, unread input is drained first, because otherwise the kernel

@@ -12,21 +12,21 @@
 /* A browser tab that is subscribed to the cluster's events. */
 struct viewer {
     struct list_node in_list;
-    struct http_answer *response;
+    struct http_response *response;
 };
 
 /* A step that was submitted from the web UI and is waiting for its reply. */
 struct web_step {
     struct task task;
-    struct http_answer *response;
+    struct http_response *response;
     struct mockd_conn *conn; /* connection to the control port */
     struct buffer reply;     /* reply bytes received so far */
 };
 
-static void send_page(void *service, struct http_answer *response, struct bytes body)
+static void send_page(void *service, struct http_response *response, struct bytes body)
 {
-    http_answer_add(response, (struct bytes){(const char *)page_html, page_size});
-    http_answer_end(response);
+    http_response_write(response, (struct bytes){(const char *)page_html, page_size});
+    http_response_end(response);
 }
 
 /* ---- Events ---- */
@@ -40,7 +40,7 @@ static void viewer_free(void *ctx)
 }
 
 /* Sends the most recent events and subscribes the browser to future ones. */
-static void send_events(void *ctx, struct http_answer *response, struct bytes body)
+static void send_events(void *ctx, struct http_response *response, struct bytes body)
 {
     struct service *service = ctx;
     const struct log *log = &service->cluster->log;
@@ -49,9 +49,9 @@ static void send_events(void *ctx, struct http_answer *response, struct bytes bo
 
     viewer->response = response;
     list_append(&service->viewers, &viewer->in_list);
-    http_answer_watch(response, viewer_free, viewer);
-    log_print_whole(log, CLUSTER_EVENTS_MAX, '\n', &lines);
-    http_answer_add(response, buffer_bytes(&lines));
+    http_response_set_abort_cb(response, viewer_free, viewer);
+    log_print_with_header(log, CLUSTER_EVENTS_MAX, '\n', &lines);
+    http_response_write(response, buffer_bytes(&lines));
     buffer_fini(&lines);
 }
 
@@ -60,10 +60,10 @@ void web_publish(struct service *service, const char *event)
 {
     LIST_FOR_EACH_SAFE (struct viewer, viewer, &service->viewers, in_list) {
         if (event != NULL) {
-            http_answer_add(viewer->response, bytes_of(event));
-            http_answer_add(viewer->response, bytes_of("\n"));
+            http_response_write(viewer->response, bytes_of(event));
+            http_response_write(viewer->response, bytes_of("\n"));
         } else {
-            http_answer_end(viewer->response);
+            http_response_end(viewer->response);
             viewer_free(viewer);
         }
     }
@@ -91,20 +91,20 @@ static int64_t web_step_run(struct task *task)
     while ((size = mockd_recv(step->conn, bytes, sizeof(bytes))) > 0)
         buffer_add(&step->reply, bytes, (size_t)size);
     if (size == MOCKD_AGAIN && (step->reply.size == 0 || reply_size(buffer_bytes(&step->reply)) == 0))
-        return TASK_WAITS; /* the reply is still incomplete */
+        return TASK_WAITING; /* the reply is still incomplete */
     if (step->reply.size > 0)
         reply_print(buffer_bytes(&step->reply), NULL, &text);
     else
         buffer_add_text(&text, "closed");
-    http_answer_add(step->response, buffer_bytes(&text));
-    http_answer_end(step->response);
+    http_response_write(step->response, buffer_bytes(&text));
+    http_response_end(step->response);
     buffer_fini(&text);
     web_step_free(step);
-    return TASK_OVER;
+    return TASK_DONE;
 }
 
 /* Runs the step in the request body and responds with its reply, formatted in scenario syntax. */
-static void run_step(void *ctx, struct http_answer *response, struct bytes body)
+static void run_step(void *ctx, struct http_response *response, struct bytes body)
 {
     struct service *service = ctx;
     struct web_step *step = xcalloc(1, sizeof(*step));
@@ -113,7 +113,7 @@ static void run_step(void *ctx, struct http_answer *response, struct bytes body)
     *step = (struct web_step){
         .task.run = web_step_run, .response = response, .conn = control_connect(service->control)};
     list_init(&step->task.in_loop);
-    http_answer_watch(response, web_step_free, step);
+    http_response_set_abort_cb(response, web_step_free, step);
     reply_bulks(&request, &body, 1);
     mockd_send(step->conn, request.data, request.size);
     buffer_fini(&request);

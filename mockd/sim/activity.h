@@ -30,7 +30,7 @@ struct activity {
     struct list_node in_list;
 };
 
-#define ACTIVE_NEVER_HIT "it was never hit"
+#define ACTIVITY_NEVER_HIT "it was never hit"
 
 void activity_list_fini(struct activity_list *activity);
 

@@ -73,7 +73,7 @@ static void unref_connection(struct connection *connection)
 /* Returns the end of the connection that receives the message. */
 static struct bus_end *receiving_end(const struct bus_message *message)
 {
-    return &message->connection->ends[message->is_back ? BACK : FORWARD];
+    return &message->connection->ends[message->is_reverse ? BACK : FORWARD];
 }
 
 static void unlink_message(struct bus_message *message)
@@ -97,7 +97,7 @@ void bus_free(struct bus *bus)
     LIST_FOR_EACH_SAFE (struct bus_message, message, &bus->messages, on_bus)
         drop_message(message);
     if (bus->transport != NULL)
-        bus->transport->end(bus->transport->ctx);
+        bus->transport->shutdown(bus->transport->ctx);
     for (int i = 0; i < bus->node_count + bus->remote_count; i++) {
         free(bus->nodes[i].name);
         if (is_remote(bus, i))
@@ -157,7 +157,7 @@ static void enqueue_message(struct connection *connection, struct bus_message *m
     assert(message->free != NULL);
     message->from = is_reverse ? connection->to : connection->from;
     message->to = is_reverse ? connection->from : connection->to;
-    message->is_back = is_reverse;
+    message->is_reverse = is_reverse;
     message->connection = connection;
     message->bus = connection->bus;
     message->due_us = CLOCK_NEVER;
@@ -173,10 +173,10 @@ static void enqueue_message(struct connection *connection, struct bus_message *m
 static void transmit_message(struct bus_message *message)
 {
     const struct bus_faults *faults = &message->bus->faults;
-    struct verdict verdict = {.is_lost = message->to < 0};
+    struct message_verdict verdict = {.is_lost = message->to < 0};
 
-    if (faults->strike != NULL && can_have_fault(message))
-        verdict = faults->strike(faults->ctx, message, normal_delay_us(message));
+    if (faults->apply != NULL && can_have_fault(message))
+        verdict = faults->apply(faults->ctx, message, normal_delay_us(message));
     if (verdict.is_lost) {
         drop_message(message);
         return;
@@ -214,14 +214,14 @@ static void deliver_message(struct bus_message *message)
     struct bus *bus = message->bus;
     const struct bus_node *receiver = &bus->nodes[message->to];
 
-    assert(!message->is_back || channel != NULL);
+    assert(!message->is_reverse || channel != NULL);
     unlink_message(message);
     if (message->kind == BUS_SIGNAL) {
         message->free(message);
         bus_close(channel);
         if (channel->on_lost != NULL)
             channel->on_lost(channel);
-    } else if (!message->is_back && connection->state != CONNECTION_OPEN) {
+    } else if (!message->is_reverse && connection->state != CONNECTION_OPEN) {
         bus_log_message(message, "lost", "closed");
         send_lost_signal(connection);
         message->free(message);
@@ -302,7 +302,7 @@ static bool has_arrived(const struct bus_message *message)
     return message->held_by == NULL && message->timer.at_us <= clock_now_us(message->bus->clock);
 }
 
-void bus_review(struct bus *bus)
+void bus_update_holds(struct bus *bus)
 {
     LIST_FOR_EACH_SAFE (struct connection, connection, &bus->waiting, in_list)
         if (!is_connection_held(connection))
@@ -330,7 +330,7 @@ void bus_review(struct bus *bus)
 }
 
 /* Reschedules every in-flight message, because removing one delay can unblock the messages behind it. */
-void bus_end_delay(struct bus *bus, const void *cause)
+void bus_cancel_delay(struct bus *bus, const void *cause)
 {
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
         int64_t earliest_us = clock_now_us(bus->clock) + normal_delay_us(message);
@@ -440,7 +440,7 @@ void bus_close(struct channel *channel)
     channel->connection = NULL;
     connection->channel = NULL;
     LIST_FOR_EACH_SAFE (struct bus_message, message, &connection->messages, on_connection) {
-        if (connection->state == CONNECTION_OPEN && !message->is_back)
+        if (connection->state == CONNECTION_OPEN && !message->is_reverse)
             continue;
         bus_log_message(message, "lost", "closed");
         drop_message(message);
@@ -448,7 +448,7 @@ void bus_close(struct channel *channel)
     unref_connection(connection);
 }
 
-void bus_lose(struct connection *connection)
+void bus_report_lost(struct connection *connection)
 {
     assert(connection->link != NULL);
     connection->state = CONNECTION_LOST;
@@ -460,13 +460,13 @@ bool bus_has_backlog(const struct channel *channel)
     const struct connection *connection = channel->connection;
 
     return connection != NULL && connection->link != NULL &&
-           connection->bus->transport->is_behind(connection);
+           connection->bus->transport->has_backlog(connection);
 }
 
 void bus_reply(const struct bus_message *received, struct bus_message *message)
 {
     if (received->connection->channel != NULL) {
-        bus_send(received->connection, message, !received->is_back);
+        bus_send(received->connection, message, !received->is_reverse);
         return;
     }
     message->bus = received->bus;

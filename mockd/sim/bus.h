@@ -34,7 +34,7 @@ struct bus_message {
 
     /* The bus sets the remaining fields. */
     struct connection *connection;
-    bool is_back;        /* true if sent toward the node that opened the channel */
+    bool is_reverse;     /* true if sent toward the node that opened the channel */
     const void *held_by; /* fault holding the message, or NULL */
     int64_t due_us;      /* earliest arrival time; CLOCK_NEVER if held since it was sent */
     struct message_delay late;
@@ -89,7 +89,7 @@ struct connection {
 typedef void bus_deliver_fn(void *receiver, struct bus_message *message);
 
 /* The combined effect of link faults on a message that is not held. */
-struct verdict {
+struct message_verdict {
     bool is_lost;
     struct message_delay late;
 };
@@ -104,7 +104,7 @@ struct bus_faults {
 
     /* Decides whether the message is lost or delayed, and records the fault hits. Called once per message, as
      * soon as no fault holds it. `delay_us` is the normal bus delay. */
-    struct verdict (*strike)(void *ctx, const struct bus_message *message, int64_t delay_us);
+    struct message_verdict (*apply)(void *ctx, const struct bus_message *message, int64_t delay_us);
 };
 
 /* Callbacks for exchanging messages with remote nodes. */
@@ -121,10 +121,10 @@ struct bus_transport {
     void (*send)(struct connection *connection, struct bus_message *message);
 
     /* Returns true if earlier messages are still waiting for the remote node to read them. */
-    bool (*is_behind)(const struct connection *connection);
+    bool (*has_backlog)(const struct connection *connection);
 
     /* Closes all channels opened by remote nodes. Called just before the bus is freed. */
-    void (*end)(void *ctx);
+    void (*shutdown)(void *ctx);
 };
 
 struct bus_node {
@@ -160,14 +160,14 @@ struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us,
                     const struct bus_transport *transport);
 
 /* Reports that the transport lost its connection to a remote node. The channel's on_lost is called later. */
-void bus_lose(struct connection *connection);
+void bus_report_lost(struct connection *connection);
 
 /* Frees the bus and all undelivered messages. All channels must already be closed. */
 void bus_free(struct bus *bus);
 
 /* Re-evaluates which messages are held after the faults change. In-flight messages that a fault now blocks
  * are held, and messages that are no longer blocked are released in order. */
-void bus_review(struct bus *bus);
+void bus_update_holds(struct bus *bus);
 
 /* Returns the node's name, HOST:PORT for a remote node, or "?" if `index` is negative. */
 const char *bus_name(const struct bus *bus, int index);
@@ -221,7 +221,7 @@ bool bus_has_backlog(const struct channel *channel);
 void bus_reply(const struct bus_message *received, struct bus_message *message);
 
 /* Cancels the message delays caused by the fault `cause`, or by all faults if `cause` is NULL. */
-void bus_end_delay(struct bus *bus, const void *cause);
+void bus_cancel_delay(struct bus *bus, const void *cause);
 
 /* Writes "A->B WHAT #NUMBER by CAUSE" to the event log if the message is numbered. `cause` may be NULL. */
 void bus_log_message(const struct bus_message *message, const char *what, const char *cause);

@@ -126,13 +126,13 @@ void clock_move(struct clock *clock, int64_t now_us)
 
 void clock_follow(struct clock *clock, int64_t now_us, int64_t real_us, double speed)
 {
-    assert(clock_can_have_speed(speed));
+    assert(clock_is_valid_speed(speed));
     clock->base_us = now_us;
     clock->base_real_us = real_us;
     clock->speed = speed;
 }
 
-bool clock_can_have_speed(double speed)
+bool clock_is_valid_speed(double speed)
 {
     return speed >= 0.001 && speed <= 1000;
 }

@@ -62,10 +62,10 @@ struct clock {
 
 /* Parameters for a clock that follows real time. A zero-initialized struct selects virtual time. */
 struct real_time {
-    double speed;          /* multiple of real-time speed */
-    int64_t since_1970_us; /* current wall-clock time, in microseconds since the Unix epoch */
-    int64_t real_us;       /* current real time, from an arbitrary origin (see clock_read) */
-    bool is_exact;         /* initial value of clock.is_exact */
+    double speed;         /* multiple of real-time speed */
+    int64_t unix_time_us; /* current wall-clock time, in microseconds since the Unix epoch */
+    int64_t real_us;      /* current real time, from an arbitrary origin (see clock_read) */
+    bool is_exact;        /* initial value of clock.is_exact */
 };
 
 struct clock *clock_new(int64_t start_us);
@@ -83,7 +83,7 @@ void clock_move(struct clock *clock, int64_t now_us);
 /* Makes the clock follow real time, which the caller supplies in microseconds from an arbitrary origin. From
  * then on, cluster time is `now_us` plus `speed` times the real time elapsed since `real_us`. */
 void clock_follow(struct clock *clock, int64_t now_us, int64_t real_us, double speed);
-bool clock_can_have_speed(double speed);
+bool clock_is_valid_speed(double speed);
 
 /* Returns true if the clock follows real time. A virtual clock advances only through clock_move. */
 bool clock_is_real(const struct clock *clock);

@@ -51,9 +51,9 @@ static void end_rule(void *owner)
     struct rule *rule = owner;
     struct bus *bus = rule->faults->bus;
 
-    bus_end_delay(bus, rule);
+    bus_cancel_delay(bus, rule);
     free_rule(rule);
-    bus_review(bus);
+    bus_update_holds(bus);
 }
 
 void link_faults_free(struct link_faults *faults)
@@ -153,11 +153,11 @@ static const void *find_holder(void *ctx, const struct bus_message *message)
 
 /* Applies the drop, loss and delay rules to a message, counting and logging each hit. A drop rule is removed
  * once its count is exhausted. */
-static struct verdict apply_rules(void *ctx, const struct bus_message *message, int64_t delay_us)
+static struct message_verdict apply_rules(void *ctx, const struct bus_message *message, int64_t delay_us)
 {
     static const enum link_effect losses[] = {LINK_DROP, LINK_LOSS};
     struct link_faults *faults = ctx;
-    struct verdict verdict = {0};
+    struct message_verdict verdict = {0};
     struct rule *rule;
     int64_t range_us, late_us;
 
@@ -166,7 +166,7 @@ static struct verdict apply_rules(void *ctx, const struct bus_message *message, 
             continue;
         if (losses[i] == LINK_DROP && --rule->spec.left == 0)
             free_rule(rule);
-        return (struct verdict){.is_lost = true};
+        return (struct message_verdict){.is_lost = true};
     }
     if ((rule = try_trigger(faults, LINK_DELAY, message)) != NULL) {
         late_us = rule->spec.delay_min_us - delay_us;
@@ -191,17 +191,17 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
     if (spec->groups != NULL)
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
     rule->entry =
-        activity_add(faults->activity, name, text, must_hit ? ACTIVE_NEVER_HIT : NULL, rule, end_rule);
+        activity_add(faults->activity, name, text, must_hit ? ACTIVITY_NEVER_HIT : NULL, rule, end_rule);
     if (spec->effects & LINK_EFFECT(PARTITION))
         list_append(&faults->rules, &rule->in_list);
     else
         list_prepend(&faults->rules, &rule->in_list);
     faults->bus->faults =
-        (struct bus_faults){.ctx = faults, .find_holder = find_holder, .strike = apply_rules};
-    bus_review(faults->bus);
+        (struct bus_faults){.ctx = faults, .find_holder = find_holder, .apply = apply_rules};
+    bus_update_holds(faults->bus);
 }
 
-bool link_is_cut(const struct link_faults *faults, int from, int to)
+bool link_is_blocked(const struct link_faults *faults, int from, int to)
 {
     const struct bus_message any = {.from = from, .to = to, .kind = BUS_SIGNAL};
     const struct rule *loss = find_rule(faults, LINK_LOSS, &any);
@@ -210,7 +210,7 @@ bool link_is_cut(const struct link_faults *faults, int from, int to)
            (loss != NULL && loss->spec.loss == PROBABILITY_ONE);
 }
 
-bool link_faults_had_none(const struct link_faults *faults, int64_t since_us)
+bool link_faults_inactive_since(const struct link_faults *faults, int64_t since_us)
 {
     return list_is_empty(&faults->rules) && faults->ended_at_us < since_us;
 }
@@ -231,7 +231,7 @@ void link_fault_release(struct link_faults *faults, const struct link_rule *link
               endpoints_overlap(held->to, link->from))))
             free_rule(rule);
     }
-    bus_review(faults->bus);
+    bus_update_holds(faults->bus);
 }
 
 void link_fault_heal(struct link_faults *faults)
@@ -239,6 +239,6 @@ void link_fault_heal(struct link_faults *faults)
     LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list)
         free_rule(rule);
     faults->bus->faults = (struct bus_faults){0};
-    bus_end_delay(faults->bus, NULL);
-    bus_review(faults->bus);
+    bus_cancel_delay(faults->bus, NULL);
+    bus_update_holds(faults->bus);
 }

@@ -54,9 +54,9 @@ void link_fault_release(struct link_faults *faults, const struct link_rule *link
 void link_fault_heal(struct link_faults *faults);
 
 /* Returns true if faults block every message from node `from` to node `to`. */
-bool link_is_cut(const struct link_faults *faults, int from, int to);
+bool link_is_blocked(const struct link_faults *faults, int from, int to);
 
 /* Returns true if no link fault has been active since `since_us`. */
-bool link_faults_had_none(const struct link_faults *faults, int64_t since_us);
+bool link_faults_inactive_since(const struct link_faults *faults, int64_t since_us);
 
 #endif

@@ -113,7 +113,7 @@ void log_print(const struct log *log, size_t count, char end, struct buffer *out
     }
 }
 
-void log_print_whole(const struct log *log, size_t count, char end, struct buffer *out)
+void log_print_with_header(const struct log *log, size_t count, char end, struct buffer *out)
 {
     size_t known = log->events.size / sizeof(struct event);
     uint64_t older = log->count - (count < known ? count : known);
@@ -206,7 +206,7 @@ void log_add(struct log *log, const struct event *event)
     const struct event *events = log_events(log, &count);
     struct buffer text = {0}, named = {0};
 
-    assert(log_is_on(log) && !log->is_telling);
+    assert(log_is_on(log) && !log->in_callback);
     copy.at_us = clock_now_us(log->clock);
     if (copy.kind == EVENT_JOB && log->cause_count > 0) {
         const struct event_cause *cause = &log->causes[log->cause_count - 1];
@@ -244,9 +244,9 @@ void log_add(struct log *log, const struct event *event)
     }
     if (log->count++ == 0)
         log->first = xmemdup(log->line.data, log->line.size);
-    log->is_telling = true;
+    log->in_callback = true;
     log->on_event(log->ctx, log->line.data);
-    log->is_telling = false;
+    log->in_callback = false;
 }
 
 /* ---- Event causes ---- */

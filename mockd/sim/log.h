@@ -73,7 +73,7 @@ struct log {
     void *ctx;
     const int *ports; /* node ports if assigned by the OS, otherwise NULL */
     int port_count;
-    bool is_telling;                           /* true during on_event, which must not modify the cluster */
+    bool in_callback;                          /* true during on_event, which must not modify the cluster */
     uint64_t messages;                         /* number of the most recently logged message */
     uint64_t count;                            /* total number of events logged */
     char *first;                               /* formatted line of the first event */
@@ -101,7 +101,7 @@ void log_print(const struct log *log, size_t count, char end, struct buffer *out
 
 /* Like log_print, but always starts with the log's first event, which records the number of nodes. If later
  * events are omitted, a comment line reports how many. */
-void log_print_whole(const struct log *log, size_t count, char end, struct buffer *out);
+void log_print_with_header(const struct log *log, size_t count, char end, struct buffer *out);
 
 /* Internal functions behind the macros below. OS-assigned ports vary between runs, so log_add replaces them
  * with placeholders such as $A.port. */

@@ -11,11 +11,11 @@
 
 int args_split(const char *line, struct arena *arena, const char *const **argv, struct mockd_outcome *outcome)
 {
-    struct cursor cursor = {.at = line, .end = line + strlen(line), .arena = arena, .has_comment = true};
+    struct cursor cursor = {.at = line, .end = line + strlen(line), .arena = arena, .allow_comments = true};
     struct words words = {0};
 
     *outcome = (struct mockd_outcome){0};
-    if (!words_take_step(&words, &cursor)) {
+    if (!words_parse_step(&words, &cursor)) {
         snprintf(outcome->text, sizeof(outcome->text), "%s", cursor.error);
         return -1;
     }
@@ -65,7 +65,7 @@ bool args_unknown(const struct args *args, const char *what, const char *(*usage
     struct bytes word = peek_bytes(args);
 
     args_expected(args, what);
-    error_add_similar(args->outcome->text, sizeof(args->outcome->text), bytes_cut(&word, '='), usage);
+    error_add_suggestion(args->outcome->text, sizeof(args->outcome->text), bytes_cut(&word, '='), usage);
     return false;
 }
 
@@ -189,7 +189,7 @@ bool args_parse_address(struct args *args, struct address *address)
     struct bytes host;
     int64_t port;
 
-    if (!split_address(peek_bytes(args), &host, &port) || !address_is_host(host) || port < 1 ||
+    if (!split_address(peek_bytes(args), &host, &port) || !address_is_valid_host(host) || port < 1 ||
         port > UINT16_MAX)
         return args_expected(args, "an address such as 127.0.0.1:32768");
     *address = (struct address){.port = (int)port};

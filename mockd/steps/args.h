@@ -58,7 +58,8 @@ bool args_expect_end(const struct args *args);
 /* Reports the error `expected WHAT, got "ARG"` for the next argument and returns false. */
 bool args_expected(const struct args *args, const char *what);
 
-/* Reports an error like args_expected, and suggests a similar name from `usage` (see error_add_similar). */
+/* Reports an error like args_expected, and suggests a similar name from `usage` (see error_add_suggestion).
+ */
 bool args_unknown(const struct args *args, const char *what, const char *(*usage)(int index));
 
 /* Moves the cursor back by one argument so that an error can refer to that argument. Returns `args`. */

@@ -96,7 +96,7 @@ static bool parse_job_id(struct bytes reply, struct job_id *id)
     struct token token;
 
     for (int i = 0; i < 4; i++)
-        if (token_take(&reply, &token) <= 0)
+        if (token_parse(&reply, &token) <= 0)
             return false;
     return job_id_parse(token.text, id);
 }
@@ -298,6 +298,6 @@ bool step_background_parse(struct args *args, struct mockd_step *step)
              : args_accept_key(args, "count") ? args_parse_number(args, &config->count)
              : is_consumer                    ? parse_consumer_option(args, config)
                                               : parse_producer_option(args, config, &options);
-    config->options = arena_take(args->arena, &options).data;
+    config->options = arena_move_buffer(args->arena, &options).data;
     return ok && (config->queue != NULL || args_expected(args, "queue=QUEUE"));
 }

@@ -69,8 +69,8 @@ static int run_check_delivery(struct mockd *cluster, struct mockd_step *step, st
         if (report.found[i] < allowed[i].min || report.found[i] > allowed[i].max)
             return fail_delivery(&report, i, &allowed[i], outcome);
     buffer_printf(&summary, "%" PRIu64 " added, %" PRIu64 " delivered", report.added, report.delivered);
-    if (report.maybe > 0)
-        buffer_printf(&summary, ", %" PRIu64 " maybe added", report.maybe);
+    if (report.maybe_added > 0)
+        buffer_printf(&summary, ", %" PRIu64 " maybe added", report.maybe_added);
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         if (report.found[i] > 0)
             buffer_printf(&summary, ", %s=%" PRIu64, findings[i].name, report.found[i]);
@@ -89,7 +89,7 @@ static bool parse_check_why(struct args *args, const char **diagnosis)
     if (args->argc - args->index != 3)
         return args_expected(args, "JOB KIND DIAGNOSIS, as shown at the end of the event log");
     buffer_printf(&text, "%s %s: %s", words[1], words[0], words[2]);
-    *diagnosis = arena_take(args->arena, &text).data;
+    *diagnosis = arena_move_buffer(args->arena, &text).data;
     args->index = args->argc;
     return true;
 }
@@ -119,7 +119,7 @@ static int run_check_why(struct mockd *cluster, struct mockd_step *step, struct 
 
 static int run_check_finished(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    const char *reason, *unfinished = cluster_unfinished(cluster, &reason);
+    const char *reason, *unfinished = cluster_find_unfinished_step(cluster, &reason);
 
     if (unfinished == NULL)
         return 0;

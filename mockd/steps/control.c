@@ -76,7 +76,7 @@ static int64_t run_request(struct task *task)
     reply_outcome(&request->client->out, rc, &outcome);
     client_unblock(request->client);
     free_request(request);
-    return TASK_OVER;
+    return TASK_DONE;
 }
 
 static void abandon_request(struct client *client)
@@ -91,7 +91,7 @@ static void start_steps(struct control *control, struct client *client, struct m
     *request = (struct pending_request){.task.run = run_request,
                                         .control = control,
                                         .client = client,
-                                        .wait.abandon = abandon_request,
+                                        .wait.cancel = abandon_request,
                                         .steps = steps,
                                         .step = steps};
     list_init(&request->task.in_loop);
@@ -180,7 +180,7 @@ static bool cmd_new(struct control *control, struct client *client, struct args 
         control->config = config;
     }
     control->options = options;
-    list_take(&dropped, &control->pending);
+    list_move_all(&dropped, &control->pending);
     if (steps != NULL)
         start_steps(control, client, steps);
     else
@@ -323,26 +323,26 @@ static bool handle_redis_command(struct client *client, const struct bytes *argv
         {"select", "0", "+OK\r\n"},  {"command", NULL, "*0\r\n"},      {"quit", NULL, "+OK\r\n"},
     };
 
-    if (bytes_is_word(argv[0], "hello")) {
+    if (bytes_is_nocase(argv[0], "hello")) {
         reply_to_hello(&client->out, argv, argc);
         return true;
     }
-    if (bytes_is_word(argv[0], "info")) { /* some client libraries poll INFO until `loading` is 0 */
+    if (bytes_is_nocase(argv[0], "info")) { /* some client libraries poll INFO until `loading` is 0 */
         reply_text(&client->out, "# Server\r\nmockd_version:" MOCKD_VERSION "\r\nloading:0\r\n");
         return true;
     }
-    if (bytes_is_word(argv[0], "ping") && argc > 1) {
+    if (bytes_is_nocase(argv[0], "ping") && argc > 1) {
         reply_bulk(&client->out, argv[1]);
         return true;
     }
     for (size_t i = 0; i < ARRAY_LEN(redis_commands); i++) {
         const char *subcommand = redis_commands[i].subcommand;
 
-        if (!bytes_is_word(argv[0], redis_commands[i].name) ||
-            (subcommand != NULL && (argc < 2 || !bytes_is_word(argv[1], subcommand))))
+        if (!bytes_is_nocase(argv[0], redis_commands[i].name) ||
+            (subcommand != NULL && (argc < 2 || !bytes_is_nocase(argv[1], subcommand))))
             continue;
         buffer_add_text(&client->out, redis_commands[i].reply);
-        client->is_closing = bytes_is_word(argv[0], "quit");
+        client->is_closing = bytes_is_nocase(argv[0], "quit");
         return true;
     }
     return false;
@@ -350,7 +350,7 @@ static bool handle_redis_command(struct client *client, const struct bytes *argv
 
 static void control_on_request(void *ctx, struct client *client, const struct bytes *argv, size_t argc)
 {
-    if (command_is_from_browser(argv[0]))
+    if (command_is_http(argv[0]))
         client->is_closing = true;
     else if (!handle_redis_command(client, argv, argc))
         dispatch_request(ctx, client, argv, argc);

@@ -55,7 +55,7 @@ static bool node_matches(const struct expect_step *expected, int node)
 
 static uint64_t *received_counter(const struct mockd *cluster, const struct expect_step *expected, int node)
 {
-    return &cluster->processes[node].received[expected->command - command_table];
+    return &cluster->processes[node].command_counts[expected->command - command_table];
 }
 
 /* Counts the matching requests in the recording. If `consume` is set, excludes them from future counts. */
@@ -63,7 +63,7 @@ static uint64_t count_recorded(struct mockd *cluster, const struct expect_step *
 {
     uint64_t count = 0;
 
-    recording_find_words(cluster->recording);
+    recording_parse_requests(cluster->recording);
     LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list) {
         if (event->kind != RECORDED_REQUEST || event->is_expected ||
             !node_matches(expected, event->conn->node) || !request_matches(expected, event))

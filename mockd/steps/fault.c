@@ -67,9 +67,9 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
         return true;
     }
     /* A probabilistic or optional fault is not required to trigger during the run. */
-    rule->is_needed = false;
+    rule->must_hit = false;
     if (next != NULL && isdigit((unsigned char)next[0]))
-        return args_parse_probability(args, &rule->chance);
+        return args_parse_probability(args, &rule->probability);
     return args_accept(args, "optional") ||
            args_expected(args,
                          "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
@@ -78,14 +78,14 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
 /* Parses the conditions between the scope and the colon. They may appear in any order. */
 static bool parse_conditions(struct args *args, struct client_fault_rule *rule)
 {
-    rule->chance = PROBABILITY_ONE;
-    rule->is_needed = true;
+    rule->probability = PROBABILITY_ONE;
+    rule->must_hit = true;
     while (!args_accept(args, ":"))
         if (!parse_condition(args, rule))
             return false;
     if (rule->times == 0)
-        rule->times = rule->chance < PROBABILITY_ONE ? UINT64_MAX : 1;
-    return rule->queue == NULL || rule->command == NULL || rule->command->queues != NULL ||
+        rule->times = rule->probability < PROBABILITY_ONE ? UINT64_MAX : 1;
+    return rule->queue == NULL || rule->command == NULL || rule->command->queue_keyword != NULL ||
            args_fail(args_unget(args), "cannot use queue=: %s has no queue argument", rule->command->name);
 }
 
@@ -106,9 +106,9 @@ static bool parse_reply(struct args *args, struct client_fault_rule *rule)
     cursor.end = text + strlen(text);
     if (is_error)
         reply_error(&reply, "%s", text + 1);
-    else if (pattern_take(&pattern, &cursor))
-        pattern_reply(&pattern, &cursor, &reply);
-    rule->bytes = arena_take(args->arena, &reply);
+    else if (pattern_parse(&pattern, &cursor))
+        pattern_to_reply(&pattern, &cursor, &reply);
+    rule->bytes = arena_move_buffer(args->arena, &reply);
     if (cursor.error_at != NULL)
         args->outcome->offset = (int)(cursor.error_at - text);
     return args_advance_if(args, cursor.error_at == NULL) || args_fail(args, "%s", cursor.error);
@@ -136,7 +136,7 @@ static bool parse_step_action(struct args *args, struct client_fault_rule *rule)
 
     rule->bytes = bytes_of(step_join(args->argc - args->index, args->argv + args->index, args->arena));
     rule->run_step = schedule_action_step;
-    client_fault_name_here(rule->bytes.data, "A", &expanded);
+    client_fault_expand_step(rule->bytes.data, "A", &expanded);
     is_valid = step_parse_deferred(args, expanded.data);
     buffer_fini(&expanded);
     return is_valid;
@@ -164,7 +164,7 @@ bool step_fault_parse(struct args *args, struct mockd_step *step)
 
     if (!parse_scope(args, rule) || !parse_conditions(args, rule))
         return false;
-    rule->runs = args_accept(args, "execute-then");
+    rule->run_command = args_accept(args, "execute-then");
     rule->action = client_fault_action_find(args_peek(args) != NULL ? args_peek(args) : "");
     if (rule->action != NULL)
         args_next(args);

@@ -35,8 +35,8 @@ static const struct node_action {
     bool argument;    /* passed to `apply` as is_crash, is_frozen, is_refusing or is_ignoring */
     const char *undo; /* step that reverses the action when `for D` expires, or NULL */
 } node_actions[] = {
-    {"crash", process_end, true, "restart"},
-    {"stop", process_end, false, "restart"},
+    {"crash", process_stop, true, "restart"},
+    {"stop", process_stop, false, "restart"},
     {"freeze", process_set_frozen, true, "thaw"},
     {"thaw", process_set_frozen, false, NULL},
     {"refuse", refuse_connections, false, "accept"},

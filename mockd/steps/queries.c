@@ -98,8 +98,8 @@ bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *ar
         return false;
     if (save_write(cluster, &text) == 0)
         text.size = 0;
-    reply_line_ends(out, buffer_bytes(&text), count,
-                    "# ... lines omitted; use `save FILE` for the full transcript");
+    reply_lines_truncated(out, buffer_bytes(&text), count,
+                          "# ... lines omitted; use `save FILE` for the full transcript");
     buffer_fini(&text);
     return true;
 }
@@ -113,7 +113,7 @@ bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args
         reply_nil_array(out);
         return true;
     }
-    recording_find_words(cluster->recording);
+    recording_parse_requests(cluster->recording);
     LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list) {
         if (event->kind != RECORDED_REQUEST)
             continue;

@@ -142,9 +142,9 @@ static bool accepts_any_reply(const struct recorded_event *request)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-        if (bytes_is_word(request->words[0], commands[i][0]) &&
+        if (bytes_is_nocase(request->words[0], commands[i][0]) &&
             (commands[i][1] == NULL ||
-             (request->word_count > 1 && bytes_is_word(request->words[1], commands[i][1]))))
+             (request->word_count > 1 && bytes_is_nocase(request->words[1], commands[i][1]))))
             return true;
     return false;
 }
@@ -174,7 +174,7 @@ static void advance_oldest_request(struct recorded_conn *conn)
         next = NULL;
     while (next != NULL) {
         next = container_of(next->in_list.next, struct recorded_event, in_list);
-        if (next->conn == conn && next->words != NULL && !next->is_left_out)
+        if (next->conn == conn && next->words != NULL && !next->is_omitted)
             break;
     }
     conn->oldest = next;
@@ -220,7 +220,7 @@ static struct recorded_event *find_result(const struct writer *writer, const str
     for (const struct list_node *node = request->in_list.next; node != end; node = node->next) {
         struct recorded_event *event = container_of(node, struct recorded_event, in_list);
 
-        if (event->is_left_out)
+        if (event->is_omitted)
             continue;
         if (event->kind < RECORDED_REPLY)
             return NULL;
@@ -242,7 +242,7 @@ static void add_request(struct writer *writer, struct recorded_event *request)
 
         buffer_add_text(&writer->line, " ");
         if (word.size > 0 && is_password(request->words, i))
-            name_password(&writer->passwords, word, &writer->line);
+            password_print_placeholder(&writer->passwords, word, &writer->line);
         else
             word_print(word, &writer->line);
     }
@@ -262,7 +262,7 @@ static void add_request(struct writer *writer, struct recorded_event *request)
         return;
     }
     add_result(writer, result, true);
-    result->is_left_out = true; /* prevent add_events from writing the result again */
+    result->is_omitted = true; /* prevent add_events from writing the result again */
 }
 
 /* ---- Event sequence ---- */
@@ -307,7 +307,7 @@ static bool is_needed(const struct recorded_event *event)
 static void add_events(struct writer *writer)
 {
     LIST_FOR_EACH (struct recorded_event, event, &writer->recording->events, in_list) {
-        if (event->is_left_out || !is_needed(event))
+        if (event->is_omitted || !is_needed(event))
             continue;
         if (event->kind >= RECORDED_REPLY) {
             add_result(writer, event, false);
@@ -337,7 +337,7 @@ static void add_events(struct writer *writer)
         if (conn->is_waiting)
             add_close(writer, conn);
         conn->request = conn->oldest = NULL;
-        conn->unheard = 0;
+        conn->replies_to_omit = 0;
         conn->is_open = conn->is_monitor = false;
     }
 }
@@ -349,25 +349,26 @@ static bool is_library_setup_command(const struct recorded_event *request)
 {
     const struct bytes *words = request->words;
 
-    return request->word_count > 1 && bytes_is_word(words[0], "client") &&
-           (bytes_is_word(words[1], "setinfo") || bytes_is_word(words[1], "maint_notifications"));
+    return request->word_count > 1 && bytes_is_nocase(words[0], "client") &&
+           (bytes_is_nocase(words[1], "setinfo") || bytes_is_nocase(words[1], "maint_notifications"));
 }
 
 static void filter_events(const struct recording *recording)
 {
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
-        event->is_left_out = event->is_running || (event->kind == RECORDED_OPEN && !event->conn->is_early);
+        event->is_omitted =
+            event->is_running || (event->kind == RECORDED_OPEN && !event->conn->needs_explicit_open);
         if (event->conn != NULL) {
             event->conn->is_monitor |=
-                event->kind == RECORDED_REQUEST && bytes_is_word(event->words[0], "monitor");
-            event->is_left_out |= event->conn->is_monitor;
+                event->kind == RECORDED_REQUEST && bytes_is_nocase(event->words[0], "monitor");
+            event->is_omitted |= event->conn->is_monitor;
         }
         if (event->kind == RECORDED_REQUEST && is_library_setup_command(event)) {
-            event->is_left_out = true;
-            event->conn->unheard++;
-        } else if (event->kind == RECORDED_REPLY && event->conn->unheard > 0) {
-            event->is_left_out = true;
-            event->conn->unheard--;
+            event->is_omitted = true;
+            event->conn->replies_to_omit++;
+        } else if (event->kind == RECORDED_REPLY && event->conn->replies_to_omit > 0) {
+            event->is_omitted = true;
+            event->conn->replies_to_omit--;
         }
     }
 }
@@ -426,8 +427,8 @@ static void add_cluster(struct writer *writer, struct buffer *out)
         struct bytes name = bytes_cut(&value, ' ');
 
         buffer_printf(out, " config.%.*s=", BYTES_ARG(name));
-        if (bytes_is_word(name, "requirepass") && value.size > 0)
-            name_password(&writer->passwords, value, out);
+        if (bytes_is_nocase(name, "requirepass") && value.size > 0)
+            password_print_placeholder(&writer->passwords, value, out);
         else if (value.size > 0)
             word_print(value, out);
     }
@@ -468,7 +469,7 @@ size_t save_write(struct mockd *cluster, struct buffer *out)
 
         snprintf(id->name, sizeof(id->name), "%s.id", mockd_node_name(cluster, i));
     }
-    recording_find_words(cluster->recording);
+    recording_parse_requests(cluster->recording);
     label_conns(&writer);
     filter_events(writer.recording);
     add_cluster(&writer, &cluster_step);

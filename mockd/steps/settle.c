@@ -44,7 +44,7 @@ static const char *check_peer_view(const struct mockd *cluster, const struct nod
 
     if (other == NULL)
         return peer == NULL || is_marked ? NULL : "has not detected the failure of";
-    if (link_is_cut(cluster->link_faults, node->self->address.bus_index, index))
+    if (link_is_blocked(cluster->link_faults, node->self->address.bus_index, index))
         return "is partitioned from";
     if (peer == NULL)
         return "does not know";
@@ -162,7 +162,7 @@ run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *forma
 
 static bool heal_all(struct mockd *cluster, struct mockd_outcome *outcome)
 {
-    if (!link_faults_had_none(cluster->link_faults, INT64_MAX))
+    if (!link_faults_inactive_since(cluster->link_faults, INT64_MAX))
         run_line(cluster, outcome, "heal");
     for (int i = 0; i < mockd_node_count(cluster); i++) {
         const struct process *process = &cluster->processes[i];

@@ -99,9 +99,9 @@ int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
 /* Returns true if argv[i] is a `reply` value or a quoted `expect` argument, which must not be requoted. */
 static bool is_pattern(const char *const *argv, int i)
 {
-    if (i > 0 && bytes_is_word(bytes_of(argv[i - 1]), "reply"))
+    if (i > 0 && bytes_is_nocase(bytes_of(argv[i - 1]), "reply"))
         return true;
-    return bytes_is_word(bytes_of(argv[0]), "expect") && argv[i][0] == '"';
+    return bytes_is_nocase(bytes_of(argv[0]), "expect") && argv[i][0] == '"';
 }
 
 const char *step_join(int argc, const char *const *argv, struct arena *arena)
@@ -115,7 +115,7 @@ const char *step_join(int argc, const char *const *argv, struct arena *arena)
         else
             word_print(bytes_of(argv[i]), &text);
     }
-    return arena_take(arena, &text).data;
+    return arena_move_buffer(arena, &text).data;
 }
 
 static bool parse_step(struct args *args, struct mockd_step *step)
@@ -253,7 +253,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
     int rc;
 
     *outcome = (struct mockd_outcome){0};
-    if (cluster->log.is_telling)
+    if (cluster->log.in_callback)
         return step_fail(outcome, MOCKD_INVALID, "cannot run a step from an on_event callback");
     if (starts_fault && (rc = assign_fault_name(cluster, step, outcome)) != 0)
         return rc;
@@ -327,7 +327,7 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     if (real_now_us >= step->real_deadline_us)
         return rc;
     step->deadline_us = 0; /* start the `within` timeout only after the real-time wait */
-    step->again_at_us = outcome->again_at_us = TASK_WAITS;
+    step->again_at_us = outcome->again_at_us = TASK_WAITING;
     loop_run_tasks_soon(cluster->loop);
     return rc;
 }
@@ -391,7 +391,7 @@ int mockd_step(struct mockd *cluster, const char *script)
     struct mockd_step *steps;
     int rc;
 
-    if (cluster->log.is_telling) /* called from on_event; preserve the running step's outcome */
+    if (cluster->log.in_callback) /* called from on_event; preserve the running step's outcome */
         return MOCKD_INVALID;
     rc = step_parse_script(mockd_node_count(cluster), script, &steps, outcome);
     for (struct mockd_step *step = steps; step != NULL && rc == 0; step = step->next) {

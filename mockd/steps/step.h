@@ -71,7 +71,7 @@ void *step_data_new(struct mockd_step *step, size_t size);
 step_run_fn step_wait;
 
 /* Runs a step like mockd_step_run, but gives clients in other threads or processes real time to act before
- * the clock advances. If outcome->again_at_us is TASK_WAITS, the caller must retry after every event. */
+ * the clock advances. If outcome->again_at_us is TASK_WAITING, the caller must retry after every event. */
 step_run_fn step_run_with_clients;
 
 /* Joins the arguments into one scenario line, quoting them as needed. The result is allocated in `arena`. */

@@ -30,8 +30,8 @@ void history_cite(const struct job_history *history, const struct event *event)
     buffer_printf(&address, "%" PRId64 ".%06" PRId64, event->at_us / 1000000, event->at_us % 1000000);
     if (event->nth > 0)
         buffer_printf(&address, "+%d", event->nth);
-    if (!bytes_have_word(buffer_bytes(history->shown), ' ', address.data))
-        buffer_printf(history->shown, " %s", address.data);
+    if (!bytes_list_contains(buffer_bytes(history->citations), ' ', address.data))
+        buffer_printf(history->citations, " %s", address.data);
     buffer_fini(&address);
 }
 
@@ -468,14 +468,14 @@ bool history_print_getjob_fault(const struct job_history *history, const struct 
 bool history_print_stopped_getjob(const struct job_history *history, const struct event *request,
                                   const char *node, const struct event *end)
 {
-    size_t size = history->out->size, citations = history->shown->size;
+    size_t size = history->out->size, citations = history->citations->size;
 
     history_report(history, request, "%s sent GETJOB, but ", request->from);
     if (history_print_getjob_fault(history, request, node, end))
         return true;
     history->out->size = size;
     history->out->data[size] = '\0';
-    history->shown->size = citations;
+    history->citations->size = citations;
     return false;
 }
 

@@ -12,7 +12,7 @@ struct job_history {
     const struct event *events, *end; /* `end` is a valid event that marks the cutoff time */
     bool has_start;                   /* false if early deliveries may have been dropped from the log */
     struct buffer *out;               /* diagnosis text */
-    struct buffer *shown;             /* cited events, as written by history_cite */
+    struct buffer *citations;         /* cited events, as written by history_cite */
     const char **advice;              /* set by history_advise; NULL if the caller needs no advice */
 };
 

@@ -8,7 +8,7 @@
 
 bool is_one_of(const char *word, const char *words)
 {
-    return bytes_have_word(bytes_of(words), ' ', word);
+    return bytes_list_contains(bytes_of(words), ' ', word);
 }
 
 bool has_option(const struct event *request, const char *option)
@@ -17,7 +17,7 @@ bool has_option(const struct event *request, const char *option)
     const struct bytes *queues = command_queues(request->argv, request->argc, &queue_count);
 
     for (const struct bytes *word = request->argv + 1; word < request->argv + request->argc; word++)
-        if ((word < queues || word >= queues + queue_count) && bytes_is_word(*word, option))
+        if ((word < queues || word >= queues + queue_count) && bytes_is_nocase(*word, option))
             return true;
     return false;
 }

@@ -44,7 +44,7 @@ static void explain_redeliveries(const struct job_history *history)
     int causes = 0;
 
     next.out = &text;
-    next.shown = &citations;
+    next.citations = &citations;
     for (; causes < CAUSES_MAX && (cur = event_first(prev + 1, history->end, delivery)) != NULL; prev = cur) {
         text.size = citations.size = 0;
         history_cite(&next, prev);
@@ -56,7 +56,7 @@ static void explain_redeliveries(const struct job_history *history)
             continue;
         buffer_printf(&keys, "%s\n", key.data);
         history_printf(history, "%s%s", causes++ > 0 ? "; then " : "", text.data);
-        buffer_add_bytes(history->shown, buffer_bytes(&citations));
+        buffer_add_bytes(history->citations, buffer_bytes(&citations));
     }
     buffer_fini(&text);
     buffer_fini(&citations);
@@ -88,7 +88,7 @@ static bool explain_job(const struct job_events *events, const struct event_grou
                                   .log = events,
                                   .has_start = has_start,
                                   .out = &text,
-                                  .shown = &citations,
+                                  .citations = &citations,
                                   .advice = &advice};
     const struct event now = {
         .at_us = events->now_us, .node = "", .from = "", .word = "", .by = "", .text = ""};
@@ -168,7 +168,7 @@ void mockd_end_log(struct mockd *cluster)
 {
     struct buffer lines = {0};
 
-    assert(!cluster->log.is_telling);
+    assert(!cluster->log.in_callback);
     if (!log_is_on(&cluster->log))
         return;
     why_explain_all(&cluster->log, &lines);
@@ -189,7 +189,7 @@ int mockd_free(struct mockd *cluster)
 
     if (cluster == NULL)
         return 0;
-    step = cluster_unfinished(cluster, &reason);
+    step = cluster_find_unfinished_step(cluster, &reason);
     if (step != NULL && !cluster->options.allow_unfinished) {
         fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
         rc = MOCKD_FAILED;

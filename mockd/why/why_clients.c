@@ -76,8 +76,9 @@ static const struct {
 /* Returns the note text for an error reply or a failed replication, or NULL for any other event. */
 static const char *find_failure(const struct event *event)
 {
-    if (event->kind == EVENT_CLIENT && strncmp(event->word, COPIES_FAILED, strlen(COPIES_FAILED)) == 0)
-        return event->word + strlen(COPIES_FAILED);
+    if (event->kind == EVENT_CLIENT &&
+        strncmp(event->word, REPLICATION_FAILED_PREFIX, strlen(REPLICATION_FAILED_PREFIX)) == 0)
+        return event->word + strlen(REPLICATION_FAILED_PREFIX);
     for (size_t i = 0; i < ARRAY_LEN(hints) && event->kind == EVENT_REPLY; i++)
         if (event->text[0] == '-' && strstr(event->text, hints[i].error) != NULL)
             return hints[i].hint;
@@ -94,7 +95,7 @@ static void print_failed_nodes(const struct job_history *history, const struct e
     int64_t replicas = 0;
 
     for (size_t i = 4; request != NULL && i + 1 < request->argc; i++)
-        if (bytes_is_word(request->argv[i], "REPLICATE"))
+        if (bytes_is_nocase(request->argv[i], "REPLICATE"))
             bytes_to_integer(request->argv[i + 1], &replicas);
     for (const struct event *peer = history->events; peer < rejection && replicas <= node_count; peer++) {
         const struct event *outage;
@@ -186,7 +187,7 @@ void why_explain_failures(const struct log *log, bool cite_events, struct buffer
     const struct event *events = log_events(log, &count);
     struct buffer text = {0}, citations = {0};
     const struct job_history history = {
-        .events = events, .end = events + count, .out = &text, .shown = &citations};
+        .events = events, .end = events + count, .out = &text, .citations = &citations};
 
     for (const struct event *event = events; event < history.end; event++) {
         size_t size = out->size;

@@ -27,7 +27,7 @@ static bool is_getjob_for_queue(const struct job_history *history, const struct 
 {
     return (event->kind == EVENT_REQUEST || event->kind == EVENT_UNREAD) &&
            is_one_of(event->word, "GETJOB") &&
-           command_names_queue(event->argv, event->argc, history_creation(history)->queue);
+           command_uses_queue(event->argv, event->argc, history_creation(history)->queue);
 }
 
 /* Describes each GETJOB before `last` that failed because of a fault not yet named in the diagnosis. */
@@ -37,7 +37,7 @@ static void explain_earlier_getjobs(const struct job_history *history, const str
     struct buffer reason = {0};
     struct buffer citations = {0};
     struct job_history before = {
-        .events = history->events, .end = end, .log = history->log, .out = &reason, .shown = &citations};
+        .events = history->events, .end = end, .log = history->log, .out = &reason, .citations = &citations};
 
     for (const struct event *getjob = history->events; getjob < last; getjob++) {
         const struct event_filter filter =
@@ -59,7 +59,7 @@ static void explain_earlier_getjobs(const struct job_history *history, const str
         reason.size = citations.size = 0;
         history_print_stopped_getjob(&before, getjob, replica->node, end);
         history_printf(history, "; earlier, %s", reason.data);
-        buffer_add_bytes(history->shown, buffer_bytes(&citations));
+        buffer_add_bytes(history->citations, buffer_bytes(&citations));
     }
     buffer_fini(&reason);
     buffer_fini(&citations);
@@ -92,7 +92,7 @@ static const struct event *find_pause(const struct job_history *history, const s
 
     for (const struct event *pause = then; pause-- > history->events;) {
         if (pause->kind != EVENT_REQUEST || !is_one_of(pause->word, "PAUSE") ||
-            !command_names_queue(pause->argv, pause->argc, queue) ||
+            !command_uses_queue(pause->argv, pause->argc, queue) ||
             (strcmp(pause->node, node) != 0 && !has_option(pause, "BCAST")))
             continue;
         if (has_option(pause, direction) || has_option(pause, "all"))

@@ -6,7 +6,7 @@
 /* Limits shrinking by attempts rather than by time, so that the result does not depend on machine speed. */
 enum { MAX_ATTEMPTS = 10000 };
 
-struct choices choices_of_seed(uint64_t seed)
+struct choices choices_from_seed(uint64_t seed)
 {
     return (struct choices){.is_random = true, .state = seed};
 }

@@ -27,7 +27,7 @@ struct choices {
 };
 
 /* Returns a random choice sequence initialized from `seed`. */
-struct choices choices_of_seed(uint64_t seed);
+struct choices choices_from_seed(uint64_t seed);
 
 void choices_fini(struct choices *choices);
 

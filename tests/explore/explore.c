@@ -30,7 +30,7 @@ struct explore_options {
 };
 
 struct failure_group {
-    struct verdict result;
+    struct scenario_result result;
     uint64_t count; /* number of seeds that failed with this title */
 };
 
@@ -49,12 +49,12 @@ static bool parse_seeds(const char *value, void *field)
     struct cursor cursor = {.at = value, .end = value + strlen(value)};
     int64_t from, to;
 
-    if (!cursor_take_integer(&cursor, &from) || !cursor_take(&cursor, ".."))
+    if (!cursor_parse_integer(&cursor, &from) || !cursor_consume(&cursor, ".."))
         return false;
     *seeds = (struct seed_range){(uint64_t)from, UINT64_MAX};
     if (cursor_is_at_end(&cursor))
         return from > 0;
-    if (!cursor_take_integer(&cursor, &to) || !cursor_is_at_end(&cursor))
+    if (!cursor_parse_integer(&cursor, &to) || !cursor_is_at_end(&cursor))
         return false;
     seeds->to = (uint64_t)to;
     return from > 0 && from <= to;
@@ -63,9 +63,9 @@ static bool parse_seeds(const char *value, void *field)
 /* clang-format off */
 static const struct cli_option option_table[] = {
     {"--seeds",      "FROM..TO", "a range such as 1..5000 or 1..", "range of seeds to run; TO is optional (default 1..)", parse_seeds, offsetof(struct explore_options, seeds)},
-    {"--budget",     "DURATION", "a duration such as 10m",         "stop after DURATION (default 1m, or no limit if TO is given)", option_read_duration, offsetof(struct explore_options, duration_us)},
-    {"--jobs",       "N",        "a number from 1 to 1024",        "number of worker processes (default 1 per CPU)", option_read_jobs, offsetof(struct explore_options, jobs)},
-    {"--output-dir", "DIR",      "a writable directory",           "write failing scenarios to DIR (default .)", option_read_dir, offsetof(struct explore_options, dir)},
+    {"--budget",     "DURATION", "a duration such as 10m",         "stop after DURATION (default 1m, or no limit if TO is given)", option_parse_duration, offsetof(struct explore_options, duration_us)},
+    {"--jobs",       "N",        "a number from 1 to 1024",        "number of worker processes (default 1 per CPU)", option_parse_jobs, offsetof(struct explore_options, jobs)},
+    {"--output-dir", "DIR",      "a writable directory",           "write failing scenarios to DIR (default .)", option_parse_dir, offsetof(struct explore_options, dir)},
     {"--first",      NULL,       NULL,                             "stop at the first failure", NULL, offsetof(struct explore_options, stop_on_failure)},
     {"--no-shrink",  NULL,       NULL,                             "do not minimize failing scenarios", NULL, offsetof(struct explore_options, no_shrink)},
     {"--help",       NULL,       NULL,                             "print this help", NULL, offsetof(struct explore_options, show_help)},
@@ -91,11 +91,11 @@ static int print_help(void)
 /* Generates and runs the scenario for `seed`. Returns true if the scenario passes. */
 static bool run_seed(void *ctx, uint64_t seed)
 {
-    struct choices choices = choices_of_seed(seed);
+    struct choices choices = choices_from_seed(seed);
     struct buffer scenario = {0};
-    struct verdict result;
+    struct scenario_result result;
 
-    generator_scenario(&choices, &scenario);
+    generate_scenario(&choices, &scenario);
     trial_run(&scenario, TRIAL_TIMEOUT_US, &result);
     buffer_fini(&scenario);
     choices_fini(&choices);
@@ -107,7 +107,7 @@ static bool run_seed(void *ctx, uint64_t seed)
 /* A failing scenario and its result. */
 struct finding {
     struct buffer scenario;
-    struct verdict result;
+    struct scenario_result result;
 };
 
 static void save_finding(const char *path, const struct finding *finding)
@@ -131,7 +131,7 @@ static bool reproduces_failure(void *ctx, struct choices *candidate)
     struct finding *shortest = ctx, finding = {.result = shortest->result};
     bool is_same;
 
-    generator_scenario(candidate, &finding.scenario);
+    generate_scenario(candidate, &finding.scenario);
     candidate->count = candidate->position < candidate->count ? candidate->position : candidate->count;
     is_same = bytes_equal(buffer_bytes(&finding.scenario), buffer_bytes(&shortest->scenario));
     if (!is_same && count_lines(&finding.scenario) <= count_lines(&shortest->scenario)) {
@@ -169,14 +169,14 @@ static void shrink_and_save(const struct exploration *exploration, struct choice
 static void report_seed(void *ctx, uint64_t seed)
 {
     struct exploration *exploration = ctx;
-    struct choices choices = choices_of_seed(seed);
+    struct choices choices = choices_from_seed(seed);
     struct finding finding = {0};
     size_t group = 0;
 
-    generator_scenario(&choices, &finding.scenario);
+    generate_scenario(&choices, &finding.scenario);
     trial_run_isolated(&finding.scenario, &finding.result);
     if (finding.result.name[0] == '\0')
-        finding.result = (struct verdict){"flaky", "The scenario failed once but passed when rerun."};
+        finding.result = (struct scenario_result){"flaky", "The scenario failed once but passed when rerun."};
     while (group < exploration->group_count &&
            strcmp(exploration->groups[group].result.title, finding.result.title) != 0)
         group++;
@@ -213,7 +213,7 @@ int main(int argc, char **argv)
     };
     struct explore_options *options = &exploration.options;
     struct process_pool processes = {
-        .ctx = &exploration, .try = run_seed, .on_failure = report_seed, .on_progress = show_progress};
+        .ctx = &exploration, .run_task = run_seed, .on_failure = report_seed, .on_progress = show_progress};
     struct buffer elapsed = {0};
     int64_t seeds_run;
 
@@ -224,8 +224,8 @@ int main(int argc, char **argv)
     if (options->duration_us == 0 && options->seeds.to == UINT64_MAX)
         options->duration_us = DEFAULT_DURATION_US;
     processes.count = options->jobs;
-    processes.ends_early = options->stop_on_failure;
-    processes.over_at_us = options->duration_us > 0 ? exploration.start_us + options->duration_us : 0;
+    processes.stop_on_failure = options->stop_on_failure;
+    processes.deadline_us = options->duration_us > 0 ? exploration.start_us + options->duration_us : 0;
     seeds_run = process_pool_run(&processes, options->seeds.from, options->seeds.to);
     if (seeds_run < 0)
         return EXIT_INVALID;

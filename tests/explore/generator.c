@@ -76,7 +76,7 @@ static void emit_job_steps(struct generator *gen)
         generator_emit_job_step(gen);
 }
 
-void generator_scenario(struct choices *choices, struct buffer *out)
+void generate_scenario(struct choices *choices, struct buffer *out)
 {
     struct generator gen = {.choices = choices, .out = out};
 

@@ -67,6 +67,6 @@ void generator_emit_job_step(struct generator *gen);
 void generator_emit_fault_phase(struct generator *gen);
 
 /* Generates a complete scenario from `choices` and appends it to `out`. */
-void generator_scenario(struct choices *choices, struct buffer *out);
+void generate_scenario(struct choices *choices, struct buffer *out);
 
 #endif

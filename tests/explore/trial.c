@@ -13,10 +13,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-static void set_failure(struct verdict *result, const char *name, const char *format, ...)
+static void set_failure(struct scenario_result *result, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static void set_failure(struct verdict *result, const char *name, const char *format, ...)
+static void set_failure(struct scenario_result *result, const char *name, const char *format, ...)
 {
     va_list args;
 
@@ -61,8 +61,8 @@ static struct bytes step_command(const struct run *run, const struct step *step)
 
         if (at->kind->subject != step->kind->subject || at->client != step->client)
             continue;
-        cursor_take_word(&cursor);
-        command = cursor_take_word(&cursor);
+        cursor_next_word(&cursor);
+        command = cursor_next_word(&cursor);
     }
     return command;
 }
@@ -87,7 +87,7 @@ static struct bytes describe_mismatch(const struct failure *failure)
     return bytes_of(got.size > 0 && (is_digit(got.data[0]) || got.data[0] == '-') ? "integer" : "none");
 }
 
-static void classify_failure(const struct run *run, struct verdict *result)
+static void classify_failure(const struct run *run, struct scenario_result *result)
 {
     const struct failure *failure = &run->failure;
     struct bytes source = failure->step->source, command, mismatch;
@@ -122,7 +122,7 @@ static void hash_event(void *hash, const char *line)
 }
 
 /* Runs the scenario once. Returns a hash of its event log. */
-static uint64_t run_once(const struct scenario *scenario, int64_t timeout_us, struct verdict *result)
+static uint64_t run_once(const struct scenario *scenario, int64_t timeout_us, struct scenario_result *result)
 {
     struct mockd_options options = scenario->cluster;
     struct run run = {.timeout_us = timeout_us};
@@ -144,12 +144,12 @@ static uint64_t run_once(const struct scenario *scenario, int64_t timeout_us, st
     return hash;
 }
 
-void trial_run(const struct buffer *text, int64_t timeout_us, struct verdict *result)
+void trial_run(const struct buffer *text, int64_t timeout_us, struct scenario_result *result)
 {
     struct scenario *scenario = parse_scenario("random.scn", text->data, text->size);
     uint64_t hash;
 
-    *result = (struct verdict){0};
+    *result = (struct scenario_result){0};
     if (scenario->error.size > 0) {
         set_failure(result, "invalid", "The scenario is invalid: %.*s",
                     (int)strcspn(scenario->error.data, "\n"), scenario->error.data);
@@ -164,7 +164,7 @@ void trial_run(const struct buffer *text, int64_t timeout_us, struct verdict *re
 /* ---- Execution in a child process ---- */
 
 /* Classifies a crash using the child's exit status and any assertion or sanitizer message on its stderr. */
-static void classify_crash(FILE *stderr_file, int status, struct verdict *result)
+static void classify_crash(FILE *stderr_file, int status, struct scenario_result *result)
 {
     static const char *const markers[] = {"Assertion ", "ERROR: ", "runtime error: "};
     char line[1000], *at = NULL;
@@ -188,18 +188,18 @@ static void classify_crash(FILE *stderr_file, int status, struct verdict *result
     set_failure(result, "crash", "The simulation crashed: %s", at);
 }
 
-void trial_run_isolated(const struct buffer *scenario, struct verdict *result)
+void trial_run_isolated(const struct buffer *scenario, struct scenario_result *result)
 {
-    struct verdict *shared = shared_new(sizeof(*shared));
+    struct scenario_result *shared = shared_memory_new(sizeof(*shared));
     FILE *stderr_file = tmpfile();
     pid_t child = -1;
     int status;
 
-    *result = (struct verdict){0};
+    *result = (struct scenario_result){0};
     if (stderr_file != NULL)
         child = fork();
     if (child == 0) {
-        process_pool_watch();
+        process_pool_arm_watchdog();
         dup2(fileno(stderr_file), STDERR_FILENO);
         trial_run(scenario, TRIAL_TIMEOUT_US, shared);
         exit(0);

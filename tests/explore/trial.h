@@ -11,7 +11,7 @@
 #include "tests/explore/choices.h"
 
 /* The result of running a scenario. Both strings are empty if the scenario passed. */
-struct verdict {
+struct scenario_result {
     char name[48]; /* short identifier used in file names, such as "job-lost" */
 
     /* One-line description, such as "A job was lost." Failures with the same title are assumed to have the
@@ -23,9 +23,9 @@ struct verdict {
 
 /* Runs the scenario twice in this process and checks that the event logs match. `timeout_us` is the real-time
  * limit for each run, or 0 for no limit. */
-void trial_run(const struct buffer *scenario, int64_t timeout_us, struct verdict *result);
+void trial_run(const struct buffer *scenario, int64_t timeout_us, struct scenario_result *result);
 
 /* Like trial_run, but uses a child process so that crashes and hangs are also reported as failures. */
-void trial_run_isolated(const struct buffer *scenario, struct verdict *result);
+void trial_run_isolated(const struct buffer *scenario, struct scenario_result *result);
 
 #endif

@@ -33,7 +33,7 @@ static void check_match(struct arena *arena, struct bytes expected, const struct
         .at = expected.data, .end = expected.data + expected.size, .arena = arena, .names = &names};
     struct pattern pattern;
 
-    if (pattern_take(&pattern, &cursor)) {
+    if (pattern_parse(&pattern, &cursor)) {
         bool is_match = pattern_matches(&pattern, value, &vars);
 
         require(is_match || vars_mark(&vars) == 0);

@@ -77,7 +77,7 @@ bool __wrap_job_enqueue_by_command(struct node *node, const struct job_id *id, e
 
     if (reason != QUEUED_BY_NACK || job == NULL || !mutant_enabled("nack-loses-job"))
         return __real_job_enqueue_by_command(node, id, reason);
-    node_drop_job(job, GONE_TOLD);
+    node_drop_job(job, GONE_BY_PEER);
     return true;
 }
 

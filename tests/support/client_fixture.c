@@ -30,13 +30,13 @@ int fixture_setup(void **state)
 {
     struct client_fixture *f = calloc(1, sizeof(*f));
 
-    f->world = scripted_new();
-    f->a = scripted_listen(f->world, "a:1", 'a');
-    f->b = scripted_listen(f->world, "b:1", 'b');
-    f->c = scripted_listen(f->world, "c:1", 'c');
-    scripted_table(f->a, "a a 1 1,b b 1 1,c c 1 1");
-    scripted_table(f->b, "b b 1 1,a a 1 1,c c 1 1");
-    scripted_table(f->c, "c c 1 1,a a 1 1,b b 1 1");
+    f->net = scripted_new();
+    f->a = scripted_listen(f->net, "a:1", 'a');
+    f->b = scripted_listen(f->net, "b:1", 'b');
+    f->c = scripted_listen(f->net, "c:1", 'c');
+    scripted_set_node_list(f->a, "a a 1 1,b b 1 1,c c 1 1");
+    scripted_set_node_list(f->b, "b b 1 1,a a 1 1,c c 1 1");
+    scripted_set_node_list(f->c, "c c 1 1,a a 1 1,b b 1 1");
     *state = f;
     return 0;
 }
@@ -47,7 +47,7 @@ int fixture_teardown(void **state)
 
     disq_worker_free(f->worker);
     disq_free(f->client);
-    scripted_free(f->world);
+    scripted_free(f->net);
     free(f);
     return 0;
 }
@@ -56,30 +56,30 @@ struct disq *fixture_client(struct client_fixture *f, struct disq_options option
 {
     disq_free(f->client);
     options.nodes = options.nodes != NULL ? options.nodes : "a:1";
-    options.env = scripted_env(f->world);
+    options.env = scripted_env(f->net);
     options.on_event = on_event;
     options.event_ctx = f;
     f->client = disq_new(&options);
     return f->client;
 }
 
-struct disq *fixture_connected(struct client_fixture *f, struct disq_options options)
+struct disq *fixture_connected_client(struct client_fixture *f, struct disq_options options)
 {
     struct disq *client = fixture_client(f, options);
 
     if (client == NULL || disq_hello(client, NULL) != 0)
         abort();
-    scripted_forget(f->a);
-    fixture_forget(f);
+    scripted_clear_requests(f->a);
+    fixture_clear_events(f);
     return client;
 }
 
-void fixture_forget(struct client_fixture *f)
+void fixture_clear_events(struct client_fixture *f)
 {
     f->events[0] = '\0';
 }
 
-int64_t fixture_ms(const struct client_fixture *f)
+int64_t fixture_elapsed_ms(const struct client_fixture *f)
 {
-    return (scripted_now_us(f->world) - SCRIPTED_START_US) / 1000;
+    return (scripted_now_us(f->net) - SCRIPTED_START_US) / 1000;
 }

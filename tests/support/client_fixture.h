@@ -11,7 +11,7 @@
 #define MILLISECONDS INT64_C(1000)
 
 struct client_fixture {
-    struct scripted *world;
+    struct scripted *net;
     struct scripted_server *a, *b, *c;
     struct disq *client;                         /* NULL until fixture_client is called */
     struct disq_worker *worker;                  /* optional; teardown frees it before the client */
@@ -28,11 +28,11 @@ int fixture_teardown(void **state);
 struct disq *fixture_client(struct client_fixture *f, struct disq_options options);
 
 /* Like fixture_client, but also connects to node a, then clears that node's request log and the event log. */
-struct disq *fixture_connected(struct client_fixture *f, struct disq_options options);
+struct disq *fixture_connected_client(struct client_fixture *f, struct disq_options options);
 
-void fixture_forget(struct client_fixture *f);
+void fixture_clear_events(struct client_fixture *f);
 
 /* Returns the virtual time in milliseconds since the fixture was created. */
-int64_t fixture_ms(const struct client_fixture *f);
+int64_t fixture_elapsed_ms(const struct client_fixture *f);
 
 #endif

@@ -80,7 +80,7 @@ static void exec_daemon(const struct daemon_fixture *f, int out, int err, const 
     _exit(127);
 }
 
-void start_process(struct daemon_fixture *f, const char *const *args)
+void daemon_spawn(struct daemon_fixture *f, const char *const *args)
 {
     int out[2], err[2];
 
@@ -97,7 +97,7 @@ void start_process(struct daemon_fixture *f, const char *const *args)
     assert_true(f->pid > 0);
 }
 
-void wait_for(int fd, short events)
+void wait_for_fd(int fd, short events)
 {
     struct pollfd poll_fd = {.fd = fd, .events = events};
 
@@ -112,7 +112,7 @@ void read_until(int fd, const char *text, char *buf, size_t buf_size)
 
     buf[0] = '\0';
     while (n > 0 && (text == NULL || strstr(buf, text) == NULL)) {
-        wait_for(fd, POLLIN);
+        wait_for_fd(fd, POLLIN);
         n = read(fd, buf + size, buf_size - 1 - size);
         size += n > 0 ? (size_t)n : 0;
         buf[size] = '\0';
@@ -124,7 +124,7 @@ void read_bytes(int fd, char *bytes, size_t size)
     for (size_t total = 0; total < size;) {
         ssize_t n;
 
-        wait_for(fd, POLLIN);
+        wait_for_fd(fd, POLLIN);
         n = read(fd, bytes + total, size - total);
         assert_true(n > 0);
         total += (size_t)n;
@@ -138,7 +138,7 @@ static int parse_port(const char *ready, const char *name)
     return at != NULL ? atoi(at + strlen(name)) : 0;
 }
 
-void read_ports(struct daemon_fixture *f, const char *ready)
+void parse_ports(struct daemon_fixture *f, const char *ready)
 {
     int count = 0;
 
@@ -150,17 +150,17 @@ void read_ports(struct daemon_fixture *f, const char *ready)
     f->web = parse_port(ready, "\"web\": ");
 }
 
-void start(struct daemon_fixture *f, const char *const *args)
+void daemon_start(struct daemon_fixture *f, const char *const *args)
 {
     char ready[4096];
 
-    start_process(f, args);
+    daemon_spawn(f, args);
     read_until(f->out, "\n", ready, sizeof(ready));
     assert_non_null(strstr(ready, "{\"nodes\": [{\"name\": \"A\", \"id\": \""));
-    read_ports(f, ready);
+    parse_ports(f, ready);
 }
 
-int end_of(struct daemon_fixture *f, char *err, size_t err_size)
+int daemon_wait_exit(struct daemon_fixture *f, char *err, size_t err_size)
 {
     char rest[4096];
     int status;
@@ -181,7 +181,7 @@ void assert_clean_shutdown(struct daemon_fixture *f, int signo)
     int code;
 
     kill(f->pid, signo);
-    code = end_of(f, err, sizeof(err));
+    code = daemon_wait_exit(f, err, sizeof(err));
 
     assert_string_equal(err, "");
     assert_int_equal(code, 0);
@@ -236,7 +236,7 @@ static bool reserve_port(int port)
 }
 
 /* The range lies below Linux's ephemeral ports, which start at 32768, so the kernel never assigns from it. */
-int free_ports(int count)
+int reserve_ports(int count)
 {
     enum { FIRST = 10000, LAST = 19999, BUS_PORT_OFFSET = 10000 };
     static int next = FIRST;
@@ -248,15 +248,15 @@ int free_ports(int count)
     return next - count;
 }
 
-const char *own_ports(void)
+const char *reserve_port_arg(void)
 {
     static char arg[8];
 
-    snprintf(arg, sizeof(arg), "%d", free_ports(NODES_MAX));
+    snprintf(arg, sizeof(arg), "%d", reserve_ports(NODES_MAX));
     return arg;
 }
 
-bool has_v6(void)
+bool has_ipv6(void)
 {
     struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
     int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -282,7 +282,7 @@ int new_client(struct daemon_fixture *f, int node)
     return connect_port(f, f->ports[node]);
 }
 
-void say(int fd, const char *text)
+void send_text(int fd, const char *text)
 {
     assert_int_equal(send(fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
 }
@@ -296,7 +296,7 @@ void assert_reply(int fd, const char *expected)
     assert_true(expected_size < sizeof(buf));
     /* Read no more than the expected length, because the next reply may already have arrived. */
     while (n > 0 && size < expected_size && memcmp(buf, expected, size) == 0) {
-        wait_for(fd, POLLIN);
+        wait_for_fd(fd, POLLIN);
         n = read(fd, buf + size, expected_size - size);
         size += n > 0 ? (size_t)n : 0;
     }
@@ -306,8 +306,8 @@ void assert_reply(int fd, const char *expected)
 
 void assert_roundtrip(int fd, const char *line, const char *expected)
 {
-    say(fd, line);
-    say(fd, "\r\n");
+    send_text(fd, line);
+    send_text(fd, "\r\n");
     assert_reply(fd, expected);
 }
 
@@ -315,22 +315,22 @@ void assert_error(int fd, const char *line, const char *code, const char *text)
 {
     char reply[1024];
 
-    say(fd, line);
-    say(fd, "\r\n");
+    send_text(fd, line);
+    send_text(fd, "\r\n");
     read_until(fd, "\r\n", reply, sizeof(reply));
     if (reply[0] != '-' || strncmp(reply + 1, code, strlen(code)) != 0 || strstr(reply, text) == NULL)
         fail_msg("expected a -%s error containing \"%s\" in reply to %s, got %s", code, text, line, reply);
 }
 
-void assert_end(int fd)
+void assert_eof(int fd)
 {
     char byte;
 
-    wait_for(fd, POLLIN);
+    wait_for_fd(fd, POLLIN);
     assert_int_equal(read(fd, &byte, 1), 0);
 }
 
-void reset_newest(struct daemon_fixture *f)
+void reset_last_client(struct daemon_fixture *f)
 {
     int fd = f->clients[--f->client_count];
 
@@ -338,7 +338,7 @@ void reset_newest(struct daemon_fixture *f)
     close(fd);
 }
 
-const char *path_in(struct daemon_fixture *f, const char *name, char *path, size_t path_size)
+const char *fixture_path(struct daemon_fixture *f, const char *name, char *path, size_t path_size)
 {
     snprintf(path, path_size, "%s/%s", f->dir, name);
     return path;

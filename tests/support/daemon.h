@@ -32,17 +32,17 @@ int daemon_teardown(void **state);
 #define DAEMON_TEST(name) cmocka_unit_test_setup_teardown(name, daemon_setup, daemon_teardown)
 
 /* Starts the daemon with a NULL-terminated argument list, without waiting for it to become ready. */
-void start_process(struct daemon_fixture *f, const char *const *args);
+void daemon_spawn(struct daemon_fixture *f, const char *const *args);
 
 /* Starts the daemon, waits until it is ready, and fills in `ports`, `control` and `web`. */
-void start(struct daemon_fixture *f, const char *const *args);
+void daemon_start(struct daemon_fixture *f, const char *const *args);
 
-#define START(f, ...) start(f, (const char *const[]){__VA_ARGS__, NULL})
+#define START(f, ...) daemon_start(f, (const char *const[]){__VA_ARGS__, NULL})
 
-void read_ports(struct daemon_fixture *f, const char *ready);
+void parse_ports(struct daemon_fixture *f, const char *ready);
 
 /* Waits for the daemon to exit and stores its stderr in `err`. Returns its exit code, or -1 if killed. */
-int end_of(struct daemon_fixture *f, char *err, size_t err_size);
+int daemon_wait_exit(struct daemon_fixture *f, char *err, size_t err_size);
 
 void close_streams(struct daemon_fixture *f);
 
@@ -50,7 +50,7 @@ void close_streams(struct daemon_fixture *f);
 void assert_clean_shutdown(struct daemon_fixture *f, int signo);
 
 /* Waits until poll(2) reports one of `events` on `fd`. */
-void wait_for(int fd, short events);
+void wait_for_fd(int fd, short events);
 
 /* Reads from `fd` until `text` has been received or the stream ends. If `text` is NULL, reads until EOF. */
 void read_until(int fd, const char *text, char *buf, size_t buf_size);
@@ -66,16 +66,16 @@ void assert_refused(int port);
 
 /* Reserves `count` consecutive unused ports and their cluster bus ports, and returns the first port. The
  * reservation lasts until this process exits. */
-int free_ports(int count);
+int reserve_ports(int count);
 
 /* Reserves NODES_MAX ports and returns the first as a --port argument, valid until the next call. Use this
  * instead of port 0 if the test closes a port, because another process could take an ephemeral port. */
-const char *own_ports(void);
+const char *reserve_port_arg(void);
 
 /* Returns true if the IPv6 loopback address is available. */
-bool has_v6(void);
+bool has_ipv6(void);
 
-void say(int fd, const char *text);
+void send_text(int fd, const char *text);
 void assert_reply(int fd, const char *expected);
 
 /* Sends a command line and asserts that the reply is exactly `expected`. */
@@ -84,14 +84,14 @@ void assert_roundtrip(int fd, const char *line, const char *expected);
 /* Sends a command line and asserts that the reply is an error that starts with `code` and contains `text`. */
 void assert_error(int fd, const char *line, const char *code, const char *text);
 
-void assert_end(int fd);
+void assert_eof(int fd);
 
 /* Closes the most recently opened client connection with a TCP reset. */
-void reset_newest(struct daemon_fixture *f);
+void reset_last_client(struct daemon_fixture *f);
 void close_clients(struct daemon_fixture *f);
 
 /* Builds the path of `name` in the fixture's temporary directory and returns `path`. */
-const char *path_in(struct daemon_fixture *f, const char *name, char *path, size_t path_size);
+const char *fixture_path(struct daemon_fixture *f, const char *name, char *path, size_t path_size);
 
 /* Reads a file into a NUL-terminated buffer. Returns false if the file cannot be opened. */
 bool read_file(const char *path, char *buf, size_t buf_size);

@@ -57,7 +57,7 @@ void nodes_advance(struct nodes *nodes, int64_t duration_ms)
     clock_move(nodes->clock, until_us);
 }
 
-struct peer *nodes_seen(const struct nodes *nodes, int observer, int other)
+struct peer *nodes_find_peer(const struct nodes *nodes, int observer, int other)
 {
     const struct node *node = nodes->at[observer];
 

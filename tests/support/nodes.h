@@ -27,6 +27,6 @@ void nodes_free(struct nodes *nodes);
 void nodes_advance(struct nodes *nodes, int64_t duration_ms);
 
 /* Returns node `observer`'s peer entry for the current address of node `other`, or NULL if there is none. */
-struct peer *nodes_seen(const struct nodes *nodes, int observer, int other);
+struct peer *nodes_find_peer(const struct nodes *nodes, int observer, int other);
 
 #endif

@@ -25,7 +25,7 @@ static void add_message(struct recording *recording, const char *title)
     recording->messages[recording->count++] = (struct recorded){.title = xmemdup(title, strlen(title) + 1)};
 }
 
-struct recording recording_read(const char *name)
+struct recording recording_load(const char *name)
 {
     struct recording recording = {0};
     char path[100], line[300];

@@ -14,7 +14,7 @@ struct recording {
 };
 
 /* Loads the named recording. The working directory must be the root of the source tree. */
-struct recording recording_read(const char *name);
+struct recording recording_load(const char *name);
 
 void recording_fini(struct recording *recording);
 

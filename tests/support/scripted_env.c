@@ -257,7 +257,7 @@ void scripted_advance(struct scripted *net, int64_t duration_us)
     net->now_us += duration_us;
 }
 
-void scripted_set_room(struct scripted *net, size_t size)
+void scripted_set_send_buffer(struct scripted *net, size_t size)
 {
     net->send_buffer_size = net->send_buffer_free = size;
 }
@@ -267,7 +267,7 @@ int64_t scripted_now_us(const struct scripted *net)
     return net->now_us;
 }
 
-void scripted_name(struct scripted *net, const char *name, const char *addresses)
+void scripted_set_host(struct scripted *net, const char *name, const char *addresses)
 {
     snprintf(net->name, sizeof(net->name), "%s", name);
     snprintf(net->name_addresses, sizeof(net->name_addresses), "%s", addresses);

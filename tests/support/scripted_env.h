@@ -37,13 +37,13 @@ void scripted_advance(struct scripted *net, int64_t duration_us);
 int64_t scripted_now_us(const struct scripted *net);
 
 /* Makes `name` resolve to a comma-separated list of addresses. All other names resolve to themselves. */
-void scripted_name(struct scripted *net, const char *name, const char *addresses);
+void scripted_set_host(struct scripted *net, const char *name, const char *addresses);
 
 /* Limits each send and recv call to `size` bytes. Pass 0 for no limit. */
 void scripted_set_chunk(struct scripted *net, size_t size);
 
 /* Sets the size of the send buffer, which drains when the client waits for DISQ_WRITABLE (0 = no limit). */
-void scripted_set_room(struct scripted *net, size_t size);
+void scripted_set_send_buffer(struct scripted *net, size_t size);
 
 int scripted_open_count(const struct scripted *net);
 
@@ -71,26 +71,27 @@ void scripted_freeze(struct scripted_server *server);
 /* These functions set the HELLO reply, either as raw bytes ("" for no reply) or as a node list such as "a
  * 10.0.0.1 7711 1,b - 7712 1". Each row contains an ID character, an IP address ("-" for empty), a port and a
  * priority. The first row describes the server itself. */
-void scripted_hello(struct scripted_server *server, const char *bytes);
-void scripted_table(struct scripted_server *server, const char *rows);
+void scripted_set_hello(struct scripted_server *server, const char *bytes);
+void scripted_set_node_list(struct scripted_server *server, const char *rows);
 
 /* Each of these functions appends one reply to the server's script. */
 void scripted_reply(struct scripted_server *server, const char *bytes);
 void scripted_reply_after(struct scripted_server *server, int64_t delay_us, const char *bytes);
 void scripted_reply_bytes(struct scripted_server *server, const char *bytes, size_t size);
 void scripted_dribble(struct scripted_server *server, int64_t interval_us,
-                      const char *bytes);                             /* byte by byte */
-void scripted_cut(struct scripted_server *server, const char *bytes); /* sends `bytes`, then closes */
-void scripted_reset(struct scripted_server *server);                  /* resets the connection */
-void scripted_vanish(struct scripted_server *server);                 /* fails with DISQ_REFUSED */
-void scripted_silence(struct scripted_server *server);
+                      const char *bytes); /* byte by byte */
+void scripted_reply_and_close(struct scripted_server *server,
+                              const char *bytes);          /* sends `bytes`, then closes */
+void scripted_reset(struct scripted_server *server);       /* resets the connection */
+void scripted_unreachable(struct scripted_server *server); /* fails with DISQ_REFUSED */
+void scripted_no_reply(struct scripted_server *server);
 
 /* Makes the server send `bytes` in an endless loop after its next reply. Each recv call during the flood
  * advances the clock by 1 ms. Pass NULL to disable flooding. */
 void scripted_flood(struct scripted_server *server, const char *bytes);
 
 /* Appends a GETJOB reply containing one job, whose ID is built from the `origin` node and `number`. */
-void scripted_job(struct scripted_server *server, char origin, int number);
+void scripted_reply_job(struct scripted_server *server, char origin, int number);
 
 /* Returns the job ID that scripted_reply_job would send. The string stays valid for 15 more calls. */
 const char *scripted_job_id(struct scripted *net, char origin, int number);
@@ -104,6 +105,6 @@ void scripted_close_all(struct scripted_server *server);
 const char *scripted_requests(const struct scripted_server *server);
 
 /* Clears the server's request log. */
-void scripted_forget(struct scripted_server *server);
+void scripted_clear_requests(struct scripted_server *server);
 
 #endif

@@ -75,7 +75,7 @@ static bool behavior_matches(const struct behavior *behavior, const char *fault,
 
 static const struct behavior *find_behavior(const char *fault)
 {
-    const struct behavior *behavior = mock.fixture->acts;
+    const struct behavior *behavior = mock.fixture->behaviors;
     int run_number = 1;
 
     for (int i = 0; i < mock.count; i++)
@@ -96,22 +96,22 @@ int subprocess_start(struct subprocess *command, char *const *argv, bool shows_o
     snprintf(run->fault, sizeof(run->fault), "%s", getenv("SCN_FAULT"));
     snprintf(run->step, sizeof(run->step), "%s", mock.step);
     mock.fixture->advanced_ms = 0;
-    buffer_printf(&mock.fixture->begun, "%s%s", mock.count > 0 ? ", " : "",
+    buffer_printf(&mock.fixture->started, "%s%s", mock.count > 0 ? ", " : "",
                   run->fault[0] != '\0' ? run->fault : "-");
     command->supervisor = mock.count++;
     command->exit_info = &run->exit_info;
     command->output.size = 0;
-    buffer_add_text(&command->output, run->behavior->prints != NULL ? run->behavior->prints : "");
+    buffer_add_text(&command->output, run->behavior->output != NULL ? run->behavior->output : "");
     return 0;
 }
 
 bool subprocess_has_exited(struct subprocess *command)
 {
     struct test_run *run = &mock.runs[command->supervisor];
-    int64_t duration_ms = run->behavior->takes_ms == 0 ? 50 : run->behavior->takes_ms;
+    int64_t duration_ms = run->behavior->duration_ms == 0 ? 50 : run->behavior->duration_ms;
 
-    while (run->behavior->chats_from_ms + run->printed_ms + STEP_MS <= elapsed_ms(run) &&
-           run->printed_ms < run->behavior->chats_for_ms) {
+    while (run->behavior->print_start_ms + run->printed_ms + STEP_MS <= elapsed_ms(run) &&
+           run->printed_ms < run->behavior->print_duration_ms) {
         buffer_add_char(&command->output, '.');
         run->printed_ms += STEP_MS;
     }
@@ -119,7 +119,7 @@ bool subprocess_has_exited(struct subprocess *command)
         return false;
     run->exit_info = (struct exit_info){
         .status = run->is_killed ? 0 : run->behavior->status, .error = run->behavior->error, .done = true};
-    buffer_printf(&mock.fixture->ended, "%s: %" PRId64 " to %" PRId64 "%s\n", run->fault,
+    buffer_printf(&mock.fixture->finished, "%s: %" PRId64 " to %" PRId64 "%s\n", run->fault,
                   run->start_us / 1000, mock.fixture->now_us / 1000, run->is_killed ? ", killed" : "");
     return true;
 }
@@ -129,12 +129,13 @@ void subprocess_kill(const struct subprocess *command)
     mock.runs[command->supervisor].is_killed = true;
 }
 
-void subprocess_observe(pid_t process, struct cpu_usage *usage)
+void subprocess_add_cpu_usage(pid_t process, struct cpu_usage *usage)
 {
     const struct test_run *run = &mock.runs[process];
 
-    usage->is_ready = run->behavior->is_held_up;
-    usage->ran_us = elapsed_ms(run) * (run->behavior->is_computing ? 1000 : 10); /* 100% or 1% CPU usage */
+    usage->is_runnable = run->behavior->is_starved;
+    usage->cpu_time_us =
+        elapsed_ms(run) * (run->behavior->is_cpu_bound ? 1000 : 10); /* 100% or 1% CPU usage */
 }
 
 void subprocess_fini(struct subprocess *command)
@@ -195,7 +196,7 @@ static struct mock_request parse_request(struct bytes text)
 static struct mock_request *list_requests(const struct test_run *run, size_t *count)
 {
     const struct behavior *behavior = run->behavior;
-    int64_t polled_ms = behavior->asks == NULL ? 0 : elapsed_ms(run), left;
+    int64_t polled_ms = behavior->poll_request == NULL ? 0 : elapsed_ms(run), left;
     struct mock_request *list =
         xcalloc(strlen(behavior->sends) + (size_t)(polled_ms / STEP_MS) + 1, sizeof(*list));
     const char *on = strstr(run->step, " on "), *after = strstr(run->step, " after ");
@@ -206,7 +207,7 @@ static struct mock_request *list_requests(const struct test_run *run, size_t *co
     for (*count = 0; rest.size > 0; ++*count)
         list[*count] = parse_request(bytes_cut(&rest, ' '));
     for (int64_t ms = STEP_MS; ms <= polled_ms; ms += STEP_MS)
-        list[(*count)++] = parse_request(bytes_of(behavior->asks));
+        list[(*count)++] = parse_request(bytes_of(behavior->poll_request));
     left = after != NULL ? atoi(after + 7) : 0;
     for (size_t i = 0; i < *count; i++) {
         struct mock_request *request = &list[i];
@@ -280,7 +281,7 @@ static void log_command(const struct test_run *run, const char *line)
     if (advanced_ms < LONG_MS)
         mock.fixture->advanced_ms += advanced_ms;
     else
-        buffer_printf(&mock.fixture->asked, "%" PRId64 ": %s\n",
+        buffer_printf(&mock.fixture->commands, "%" PRId64 ": %s\n",
                       run < mock.runs + mock.count ? elapsed_ms(run) : 0, line);
 }
 
@@ -289,8 +290,8 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
     const struct test_run *run = &mock.runs[server->process];
     struct buffer text = {0};
 
-    if (strcmp(line, "requests") == 0 && run->behavior->floods_after_ms > 0 &&
-        elapsed_ms(run) >= run->behavior->floods_after_ms)
+    if (strcmp(line, "requests") == 0 && run->behavior->overflow_at_ms > 0 &&
+        elapsed_ms(run) >= run->behavior->overflow_at_ms)
         reply_nil_array(&text);
     else if (strcmp(line, "requests") == 0)
         add_requests(run, &text);
@@ -299,7 +300,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
     else if (strcmp(line, "jobs") == 0)
         add_jobs(run, &text);
     else if (strcmp(line, "why") == 0)
-        reply_lines(&text, bytes_of(run->behavior->why != NULL ? run->behavior->why : ""));
+        reply_lines(&text, bytes_of(run->behavior->why_reply != NULL ? run->behavior->why_reply : ""));
     else if (strcmp(line, "write-commands") == 0)
         reply_lines(&text, bytes_of("SET\nINCR\n"));
     else if (strcmp(line, "unsupported") == 0)
@@ -317,7 +318,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
 
 static void on_signal(int number)
 {
-    mock.fixture->was_stopped = true;
+    mock.fixture->signal_delivered = true;
 }
 
 static void clear_text(struct buffer *text)
@@ -353,7 +354,7 @@ static void restore_stream(FILE *stream, FILE *file, int saved_fd, struct buffer
     fclose(file);
 }
 
-int sweep_in(struct sweep_fixture *f, const char *arguments)
+int sweep_fixture_run(struct sweep_fixture *f, const char *arguments)
 {
     static char name[] = "sweep", end[] = "--", test[] = "./test";
     char *words = strdup(arguments), *rest = words, *argv[ARGS_MAX] = {name};
@@ -368,12 +369,12 @@ int sweep_in(struct sweep_fixture *f, const char *arguments)
     mock.fixture = f;
     mock.count = 0;
     f->now_us = 0;
-    f->was_stopped = false;
-    clear_text(&f->begun);
-    clear_text(&f->ended);
-    clear_text(&f->asked);
+    f->signal_delivered = false;
+    clear_text(&f->started);
+    clear_text(&f->finished);
+    clear_text(&f->commands);
     f->signal = f->signal != 0 ? f->signal : SIGTERM;
-    signal(f->signal, f->is_ignored ? SIG_IGN : on_signal);
+    signal(f->signal, f->ignore_signal ? SIG_IGN : on_signal);
     output_fd = redirect_stream(stdout, output);
     errors_fd = redirect_stream(stderr, errors);
     code = sweep(argv);
@@ -386,9 +387,9 @@ int sweep_in(struct sweep_fixture *f, const char *arguments)
 
 void sweep_fixture_fini(struct sweep_fixture *f)
 {
-    buffer_fini(&f->begun);
-    buffer_fini(&f->ended);
-    buffer_fini(&f->asked);
+    buffer_fini(&f->started);
+    buffer_fini(&f->finished);
+    buffer_fini(&f->commands);
     buffer_fini(&f->output);
     buffer_fini(&f->errors);
 }

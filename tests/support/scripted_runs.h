@@ -9,45 +9,45 @@
 
 /* Behavior of the mock test command in matching runs. Times are relative to the start of the run. */
 struct behavior {
-    const char *fault; /* fault name prefix to match; "" matches baseline runs and NULL matches all runs */
-    int from, to;      /* 1-based range of runs to match among those with the same fault, or 0 for all */
-    int64_t takes_ms;  /* run time; 0 means 50 ms, and -1 means that the command never exits */
-    int status;        /* wait status, as returned by waitpid */
-    int error;         /* errno value if the command should fail to start */
-    const char *sends; /* initial requests as CONNECTION:COMMAND[/WORKER_DEPTH], e.g. "1:SET 2:GET/1" */
-    const char *jobs;  /* one letter per job, naming its queue; uppercase if the job is never delivered */
-    const char *why;   /* reply to the `why` control command */
-    const char *prints;
-    const char *asks;                    /* request to repeat every 100 ms */
-    int64_t chats_from_ms, chats_for_ms; /* interval in which the command prints every 100 ms */
-    int64_t floods_after_ms;             /* time at which mockd's request log overflows, or 0 for never */
-    bool is_held_up;                     /* whether the process is runnable but starved of CPU time */
-    bool is_computing;                   /* whether the process uses 100% of a CPU */
-    bool is_missed;                      /* whether the fault fails to trigger */
+    const char *fault;   /* fault name prefix to match; "" matches baseline runs and NULL matches all runs */
+    int from, to;        /* 1-based range of runs to match among those with the same fault, or 0 for all */
+    int64_t duration_ms; /* run time; 0 means 50 ms, and -1 means that the command never exits */
+    int status;          /* wait status, as returned by waitpid */
+    int error;           /* errno value if the command should fail to start */
+    const char *sends;   /* initial requests as CONNECTION:COMMAND[/WORKER_DEPTH], e.g. "1:SET 2:GET/1" */
+    const char *jobs;    /* one letter per job, naming its queue; uppercase if the job is never delivered */
+    const char *why_reply; /* reply to the `why` control command */
+    const char *output;
+    const char *poll_request;                  /* request to repeat every 100 ms */
+    int64_t print_start_ms, print_duration_ms; /* interval in which the command prints every 100 ms */
+    int64_t overflow_at_ms; /* time at which mockd's request log overflows, or 0 for never */
+    bool is_starved;        /* whether the process is runnable but starved of CPU time */
+    bool is_cpu_bound;      /* whether the process uses 100% of a CPU */
+    bool is_missed;         /* whether the fault fails to trigger */
 };
 
 struct sweep_fixture {
-    const struct behavior *acts; /* behavior table; the first match applies, and every run must match */
-    const char *unsupported;     /* unsupported fault and the reason on separate lines, or NULL */
-    int64_t stop_ms;             /* time at which to raise `signal`, or 0 for never */
-    int signal;                  /* signal number, or 0 for SIGTERM */
-    bool is_ignored;             /* whether `signal` is ignored, as under nohup */
-    bool is_terminal;            /* value returned by isatty */
+    const struct behavior *behaviors; /* behavior table; the first match applies, and every run must match */
+    const char *unsupported;          /* unsupported fault and the reason on separate lines, or NULL */
+    int64_t stop_ms;                  /* time at which to raise `signal`, or 0 for never */
+    int signal;                       /* signal number, or 0 for SIGTERM */
+    bool ignore_signal;               /* whether `signal` is ignored, as under nohup */
+    bool is_terminal;                 /* value returned by isatty */
 
     /* The remaining fields record the results of the sweep. */
     int64_t now_us;
-    struct buffer begun;  /* comma-separated fault names of all started runs; "-" for a baseline run */
-    struct buffer ended;  /* start and end of each run in ms, e.g. "closed at GETJOB 1: 120 to 170" */
-    struct buffer asked;  /* state-changing control commands, e.g. "300: advance 120000ms" */
-    int64_t advanced_ms;  /* sum of the clock advances under 10 s in the most recent run */
-    struct buffer output; /* captured stdout */
-    struct buffer errors; /* captured stderr */
-    bool was_stopped;     /* whether `signal` reached the handler installed before the sweep */
+    struct buffer started;  /* comma-separated fault names of all started runs; "-" for a baseline run */
+    struct buffer finished; /* start and end of each run in ms, e.g. "closed at GETJOB 1: 120 to 170" */
+    struct buffer commands; /* state-changing control commands, e.g. "300: advance 120000ms" */
+    int64_t advanced_ms;    /* sum of the clock advances under 10 s in the most recent run */
+    struct buffer output;   /* captured stdout */
+    struct buffer errors;   /* captured stderr */
+    bool signal_delivered;  /* whether `signal` reached the handler installed before the sweep */
 };
 
 /* Runs `scn sweep ARGUMENTS -- ./test` and returns its exit status. `arguments` is split at spaces. Use `~`
  * for a literal space within an argument. */
-int sweep_in(struct sweep_fixture *f, const char *arguments);
+int sweep_fixture_run(struct sweep_fixture *f, const char *arguments);
 void sweep_fixture_fini(struct sweep_fixture *f);
 
 #endif

@@ -28,7 +28,7 @@ struct scripted_server *scripted_listen(struct scripted *net, const char *addres
     strcpy(server->address, address);
     net->servers[net->server_count++] = server;
     snprintf(row, sizeof(row), "%c %.*s %s 1", id, (int)(colon - address), address, colon + 1);
-    scripted_table(server, row);
+    scripted_set_node_list(server, row);
     return server;
 }
 
@@ -129,13 +129,13 @@ void scripted_break_after(struct scripted_server *server, size_t size)
     server->break_after = size;
 }
 
-void scripted_hello(struct scripted_server *server, const char *bytes)
+void scripted_set_hello(struct scripted_server *server, const char *bytes)
 {
     free(server->hello);
     server->hello = scripted_memdup(bytes, strlen(bytes));
 }
 
-void scripted_table(struct scripted_server *server, const char *rows)
+void scripted_set_node_list(struct scripted_server *server, const char *rows)
 {
     char text[4096];
     char *at = text;
@@ -153,7 +153,7 @@ void scripted_table(struct scripted_server *server, const char *rows)
         at += sprintf(at, "*4\r\n$40\r\n%s\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n", node_id(id),
                       strlen(ip), ip, strlen(port), port, strlen(priority), priority);
     }
-    scripted_hello(server, text);
+    scripted_set_hello(server, text);
 }
 
 static void add_reply(struct scripted_server *server, struct reply reply)
@@ -202,7 +202,7 @@ void scripted_dribble(struct scripted_server *server, int64_t interval_us, const
     add_reply(server, reply);
 }
 
-void scripted_cut(struct scripted_server *server, const char *bytes)
+void scripted_reply_and_close(struct scripted_server *server, const char *bytes)
 {
     struct reply reply = make_reply(bytes);
 
@@ -218,7 +218,7 @@ void scripted_reset(struct scripted_server *server)
     add_reply(server, reply);
 }
 
-void scripted_vanish(struct scripted_server *server)
+void scripted_unreachable(struct scripted_server *server)
 {
     struct reply reply = make_reply("");
 
@@ -226,7 +226,7 @@ void scripted_vanish(struct scripted_server *server)
     add_reply(server, reply);
 }
 
-void scripted_silence(struct scripted_server *server)
+void scripted_no_reply(struct scripted_server *server)
 {
     add_reply(server, make_reply(""));
 }
@@ -245,7 +245,7 @@ const char *scripted_job_id(struct scripted *net, char origin, int number)
     return id;
 }
 
-void scripted_job(struct scripted_server *server, char origin, int number)
+void scripted_reply_job(struct scripted_server *server, char origin, int number)
 {
     char reply[256];
 
@@ -259,7 +259,7 @@ const char *scripted_requests(const struct scripted_server *server)
     return server->requests;
 }
 
-void scripted_forget(struct scripted_server *server)
+void scripted_clear_requests(struct scripted_server *server)
 {
     memset(server->requests, 0, sizeof(server->requests));
 }

@@ -34,7 +34,7 @@ static void send_next(struct worker *worker, int number)
     else
         snprintf(line, sizeof(line), "GETJOB TIMEOUT %d FROM mail\r\n", 1 + number % 50);
     worker->size = 0;
-    say(worker->fd, line);
+    send_text(worker->fd, line);
 }
 
 static bool has_reply(struct worker *worker)
@@ -73,7 +73,7 @@ static void record_and_replay(struct daemon_fixture *f, int workers, int request
     char path[96], command[256];
 
     START(f, "--nodes", "3", "--port", "0", "--clock", clock, "--record",
-          path_in(f, "session.scn", path, sizeof(path)));
+          fixture_path(f, "session.scn", path, sizeof(path)));
     run_workers(f, workers, requests);
     assert_clean_shutdown(f, SIGTERM);
     snprintf(command, sizeof(command), SCN " run --timeout 0s %s >&2", path);

@@ -28,7 +28,7 @@ static void nodes_meet_on_any_bound_address(void **state)
         snprintf(meet, sizeof(meet), "CLUSTER MEET 127.0.0.2 %d", f->ports[1]);
         assert_roundtrip(client, meet, "+OK\r\n");
         do {
-            say(client, "ADDJOB q body 0 REPLICATE 2\r\n");
+            send_text(client, "ADDJOB q body 0 REPLICATE 2\r\n");
             read_until(client, "\r\n", reply, sizeof(reply));
         } while (reply[0] == '-');
         assert_memory_equal(reply, "+D-", 3);
@@ -44,7 +44,7 @@ static void sigint_stops_daemon(void **state)
     struct daemon_fixture *f = *state;
 
     START(f, "--port", "0");
-    say(new_client(f, 0), "GETJOB FROM q\r\n");
+    send_text(new_client(f, 0), "GETJOB FROM q\r\n");
 
     assert_clean_shutdown(f, SIGINT);
 }
@@ -112,7 +112,7 @@ static void reports_seed_only_for_reproducible_runs(void **state)
     char ready[256];
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        start_process(f, cases[i].args);
+        daemon_spawn(f, cases[i].args);
         read_until(f->out, "}\n", ready, sizeof(ready));
         assert_non_null(strstr(ready, cases[i].seed));
         assert_clean_shutdown(f, SIGTERM);
@@ -125,10 +125,10 @@ static void ready_line_lists_all_addresses(void **state)
     char ready[4096], ids[2][41];
     struct buffer expected = {0};
 
-    start_process(f, (const char *const[]){"--nodes", "2", "--port", "0", "--control", "0", "--web", "0",
-                                           "--seed", "18446744073709551615", NULL});
+    daemon_spawn(f, (const char *const[]){"--nodes", "2", "--port", "0", "--control", "0", "--web", "0",
+                                          "--seed", "18446744073709551615", NULL});
     read_until(f->out, "\n", ready, sizeof(ready));
-    read_ports(f, ready);
+    parse_ports(f, ready);
     for (int i = 0; i < 2; i++) {
         int client = new_client(f, i);
 
@@ -157,18 +157,18 @@ static void all_ports_listen_on_ipv6(void **state)
     char list[256];
     int client;
 
-    if (!has_v6())
+    if (!has_ipv6())
         skip();
-    START(f, "--nodes", "2", "--port", own_ports(), "--control", "0", "--web", "0");
+    START(f, "--nodes", "2", "--port", reserve_port_arg(), "--control", "0", "--web", "0");
     connect_v6_port(f, f->web);
     client = connect_v6_port(f, f->ports[1]);
     assert_roundtrip(client, "PING", "+PONG\r\n");
-    say(client, "CLIENT LIST\r\n");
+    send_text(client, "CLIENT LIST\r\n");
     read_until(client, "cmd=client\n", list, sizeof(list));
     assert_non_null(strstr(list, "addr=[::1]:"));
 
     assert_roundtrip(connect_v6_port(f, f->control), "stop B", "+OK\r\n");
-    assert_end(client);
+    assert_eof(client);
     assert_refused(f->ports[1]);
     assert_roundtrip(connect_v6_port(f, f->control), "restart B", "+OK\r\n");
     assert_roundtrip(connect_v6_port(f, f->ports[1]), "PING", "+PONG\r\n");
@@ -181,7 +181,7 @@ static void bind_accepts_optional_address_first(void **state)
 {
     struct daemon_fixture *f = *state;
 
-    if (!has_v6())
+    if (!has_ipv6())
         skip();
     START(f, "--port", "0", "--bind", "-::1 -192.0.2.1 127.0.0.1");
     assert_roundtrip(connect_v6_port(f, f->ports[0]), "PING", "+PONG\r\n");
@@ -194,11 +194,11 @@ static void listens_only_on_bound_addresses(void **state)
     struct daemon_fixture *f = *state;
     char ready[1024];
 
-    if (!has_v6())
+    if (!has_ipv6())
         skip();
-    start_process(f, (const char *const[]){"--port", own_ports(), "--bind", "::1", NULL});
+    daemon_spawn(f, (const char *const[]){"--port", reserve_port_arg(), "--bind", "::1", NULL});
     read_until(f->out, "\n", ready, sizeof(ready));
-    read_ports(f, ready);
+    parse_ports(f, ready);
 
     assert_non_null(strstr(ready, "\"host\": \"::1\""));
     assert_refused(f->ports[0]);
@@ -212,14 +212,14 @@ static void control_and_web_ports_bind_separately(void **state)
     struct daemon_fixture *f = *state;
     char control[8], web[8];
 
-    START(f, "--port", own_ports(), "--bind", "127.0.0.2", "--control", "0", "--web", "0");
+    START(f, "--port", reserve_port_arg(), "--bind", "127.0.0.2", "--control", "0", "--web", "0");
     assert_refused(f->ports[0]);
     assert_roundtrip(connect_port(f, f->control), "heal", "+OK\r\n");
     connect_port(f, f->web);
     assert_clean_shutdown(f, SIGTERM);
 
-    snprintf(control, sizeof(control), "%s", own_ports());
-    snprintf(web, sizeof(web), "%s", own_ports());
+    snprintf(control, sizeof(control), "%s", reserve_port_arg());
+    snprintf(web, sizeof(web), "%s", reserve_port_arg());
     START(f, "--port", "0", "--control-bind", "127.0.0.2", "--control", control, "--web", web);
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_refused(f->control);
@@ -235,9 +235,9 @@ static void speed_option_accelerates_clock(void **state)
 
     START(f, "--port", "0", "--speed", "1000");
     client = new_client(f, 0);
-    say(client, "ADDJOB q body 0 RETRY 600\r\nGETJOB FROM q\r\n");
+    send_text(client, "ADDJOB q body 0 RETRY 600\r\nGETJOB FROM q\r\n");
     read_until(client, "body\r\n", reply, sizeof(reply));
-    say(client, "GETJOB FROM q\r\n");
+    send_text(client, "GETJOB FROM q\r\n");
 
     read_until(client, "body\r\n", reply, sizeof(reply));
     assert_clean_shutdown(f, SIGTERM);
@@ -248,11 +248,11 @@ static void event_log_reports_leftover_jobs_per_cluster(void **state)
     struct daemon_fixture *f = *state;
     char path[96], log[8192], expected[2][128], reply[64], *at = log;
 
-    START(f, "--port", "0", "--control", "0", "--log", path_in(f, "log", path, sizeof(path)));
+    START(f, "--port", "0", "--control", "0", "--log", fixture_path(f, "log", path, sizeof(path)));
     for (int i = 0; i < 2; i++) {
         int client = new_client(f, 0);
 
-        say(client, i == 0 ? "ADDJOB one body 0\r\n" : "ADDJOB two body 0\r\n");
+        send_text(client, i == 0 ? "ADDJOB one body 0\r\n" : "ADDJOB two body 0\r\n");
         read_until(client, "\r\n", reply, sizeof(reply));
         snprintf(expected[i], sizeof(expected[i]), " why leftover %.40s: the job is queued on A, ",
                  reply + 1);
@@ -281,7 +281,7 @@ static void writes_ready_line_to_ready_fd(void **state)
     assert_int_equal(pipe(pipe_fds), 0);
     fcntl(pipe_fds[0], F_SETFD, FD_CLOEXEC);
     snprintf(number, sizeof(number), "%d", pipe_fds[1]);
-    start_process(f, (const char *const[]){"--port", "0", "--ready-fd", number, NULL});
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--ready-fd", number, NULL});
     close(pipe_fds[1]);
 
     read_until(pipe_fds[0], NULL, ready, sizeof(ready));
@@ -297,7 +297,7 @@ static void pidfile_exists_while_daemon_runs(void **state)
 {
     struct daemon_fixture *f = *state;
     char path[96], number[32], expected[32];
-    FILE *stale = fopen(path_in(f, "pid", path, sizeof(path)), "w");
+    FILE *stale = fopen(fixture_path(f, "pid", path, sizeof(path)), "w");
 
     fputs("4194303\n", stale); /* stale PID file with the longest possible PID */
     fclose(stale);
@@ -316,20 +316,20 @@ static void daemonize_returns_when_nodes_are_ready(void **state)
     struct daemon_fixture *f = *state;
     char path[96], number[32], ready[4096], err[4096];
 
-    path_in(f, "pid", path, sizeof(path));
-    start_process(f, (const char *const[]){"--port", "0", "--daemonize", "--pidfile", path,
-                                           "--exit-with-parent", NULL});
+    fixture_path(f, "pid", path, sizeof(path));
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--daemonize", "--pidfile", path,
+                                          "--exit-with-parent", NULL});
     read_until(f->out, NULL, ready, sizeof(ready));
-    read_ports(f, ready);
-    assert_int_equal(end_of(f, err, sizeof(err)), 0);
+    parse_ports(f, ready);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
     assert_string_equal(err, "");
-    say(new_client(f, 0), "PING\r\n");
+    send_text(new_client(f, 0), "PING\r\n");
     assert_reply(f->clients[0], "+PONG\r\n");
 
     assert_true(read_file(path, number, sizeof(number)));
     assert_int_equal(getsid(atoi(number)), atoi(number)); /* session leader, so it outlives the terminal */
     kill(atoi(number), SIGTERM);
-    assert_end(f->clients[0]);
+    assert_eof(f->clients[0]);
     assert_int_not_equal(access(path, F_OK), 0);
 }
 
@@ -338,10 +338,10 @@ static void daemonize_reports_startup_error(void **state)
     struct daemon_fixture *f = *state;
     char path[96], err[4096];
 
-    path_in(f, "no/such", path, sizeof(path));
-    start_process(f, (const char *const[]){"--port", "0", "--daemonize", "--log", path, NULL});
+    fixture_path(f, "no/such", path, sizeof(path));
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--daemonize", "--log", path, NULL});
 
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, path));
 }
 
@@ -386,7 +386,7 @@ static void exit_with_parent_ignores_sigint(void **state)
     START(f, "--port", "0", "--exit-with-parent");
     kill(f->pid, SIGINT);
 
-    say(new_client(f, 0), "PING\r\n");
+    send_text(new_client(f, 0), "PING\r\n");
     assert_reply(f->clients[0], "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -421,17 +421,17 @@ static void daemon_survives_closed_ready_pipe(void **state)
     assert_int_equal(pipe(pipe_fds), 0);
     close(pipe_fds[0]);
     snprintf(fd, sizeof(fd), "%d", pipe_fds[1]);
-    snprintf(port, sizeof(port), "%s", own_ports());
-    start_process(f, (const char *const[]){"--port", port, "--daemonize", "--ready-fd", fd, "--pidfile",
-                                           path_in(f, "pid", path, sizeof(path)), NULL});
+    snprintf(port, sizeof(port), "%s", reserve_port_arg());
+    daemon_spawn(f, (const char *const[]){"--port", port, "--daemonize", "--ready-fd", fd, "--pidfile",
+                                          fixture_path(f, "pid", path, sizeof(path)), NULL});
     close(pipe_fds[1]);
-    assert_int_equal(end_of(f, err, sizeof(err)), 0);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
     assert_string_equal(err, "");
     client = connect_port(f, atoi(port));
     assert_true(read_file(path, pid, sizeof(pid)));
     assert_roundtrip(client, "PING", "+PONG\r\n");
     kill(atoi(pid), SIGTERM);
-    assert_end(client);
+    assert_eof(client);
 }
 
 /* The daemon raises its soft limit on open files because each client needs a file descriptor. */

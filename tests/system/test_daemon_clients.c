@@ -20,11 +20,11 @@ static void half_closed_client_receives_replies(void **state)
 
     START(f, "--port", "0");
     client = new_client(f, 0);
-    say(client, "PING\r\nPING two\r\n");
+    send_text(client, "PING\r\nPING two\r\n");
     shutdown(client, SHUT_WR);
 
     assert_reply(client, "+PONG\r\n$3\r\ntwo\r\n");
-    assert_end(client);
+    assert_eof(client);
     assert_clean_shutdown(f, SIGTERM);
 }
 
@@ -41,15 +41,15 @@ static void large_reply_is_flushed_after_half_close(void **state)
     START(f, "--port", "0");
     client = new_client(f, 0);
     snprintf(header, sizeof(header), "*2\r\n$4\r\nPING\r\n$%d\r\n", SIZE);
-    say(client, header);
-    say(client, text);
-    say(client, "\r\nPING\r\n");
+    send_text(client, header);
+    send_text(client, text);
+    send_text(client, "\r\nPING\r\n");
     shutdown(client, SHUT_WR);
 
     read_bytes(client, text, strlen("$16777216\r\n"));
     read_bytes(client, text, SIZE);
     assert_reply(client, "\r\n+PONG\r\n");
-    assert_end(client);
+    assert_eof(client);
     assert_clean_shutdown(f, SIGTERM);
     free(text);
 }
@@ -69,7 +69,7 @@ static void client_kill_matches_peer_address(void **state)
     snprintf(line, sizeof(line), "CLIENT KILL 127.0.0.1:%d", ntohs(address.sin_port));
 
     assert_roundtrip(new_client(f, 0), line, "+OK\r\n");
-    assert_end(client);
+    assert_eof(client);
     assert_clean_shutdown(f, SIGTERM);
 }
 
@@ -83,10 +83,10 @@ static void process_exits_after_last_node_stops(void **state)
     START(f, "--port", "0", "--nodes", "3");
     for (int i = 0; i < 3; i++) {
         assert_roundtrip(new_client(f, nodes[i]), "PING", "+PONG\r\n");
-        say(f->clients[f->client_count - 1], "SHUTDOWN\r\n");
-        assert_end(f->clients[f->client_count - 1]);
+        send_text(f->clients[f->client_count - 1], "SHUTDOWN\r\n");
+        assert_eof(f->clients[f->client_count - 1]);
     }
-    assert_int_equal(end_of(f, err, sizeof(err)), 0);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
     assert_string_equal(err, "");
 }
 
@@ -116,11 +116,11 @@ static void clients_can_disconnect_at_any_byte(void **state)
         int fd = new_client(f, 0);
 
         assert_int_equal(send(fd, request, size, MSG_NOSIGNAL), size);
-        reset_newest(f);
+        reset_last_client(f);
     }
 
     client = new_client(f, 0);
-    say(client, "PING\r\n");
+    send_text(client, "PING\r\n");
     assert_reply(client, "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -137,10 +137,10 @@ static void reset_connection_is_removed_from_client_list(void **state)
     for (int i = 0; i < 2; i++) {
         assert_roundtrip(new_client(f, 0), i == 0 ? "PING" : "CLIENT SETNAME goer",
                          i == 0 ? "+PONG\r\n" : "+OK\r\n");
-        reset_newest(f);
+        reset_last_client(f);
     }
     do {
-        say(client, "CLIENT LIST\r\n");
+        send_text(client, "CLIENT LIST\r\n");
         read_until(client, "\n\r\n", list, sizeof(list));
     } while (strstr(strstr(list, " cmd=") + 1, " cmd=") != NULL);
     assert_clean_shutdown(f, SIGTERM);
@@ -154,12 +154,12 @@ static void disconnect_unblocks_client(void **state)
 
     START(f, "--port", "0");
     watcher = new_client(f, 0);
-    say(new_client(f, 0), "PING\r\nGETJOB FROM q\r\n");
+    send_text(new_client(f, 0), "PING\r\nGETJOB FROM q\r\n");
     assert_reply(f->clients[1], "+PONG\r\n");
     shutdown(f->clients[1], SHUT_WR);
-    assert_end(f->clients[1]);
+    assert_eof(f->clients[1]);
 
-    say(watcher, "QSTAT q\r\n");
+    send_text(watcher, "QSTAT q\r\n");
     read_until(watcher, "$5\r\npause", reply, sizeof(reply));
     assert_null(strstr(reply, "$7\r\nblocked\r\n:1"));
     assert_clean_shutdown(f, SIGTERM);

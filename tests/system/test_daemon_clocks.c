@@ -21,7 +21,7 @@ static void manual_clock_moves_only_on_advance(void **state)
     int control = start_with_clock(f, "manual");
     int client = new_client(f, 0);
 
-    say(client, "GETJOB TIMEOUT 60000 FROM q\r\n");
+    send_text(client, "GETJOB TIMEOUT 60000 FROM q\r\n");
     assert_roundtrip(control, "advance 59s", "+OK\r\n");
     assert_roundtrip(control, "advance 2s", "+OK\r\n");
 
@@ -37,7 +37,7 @@ static void replication_completes_while_clock_is_paused(void **state)
 
     start_with_clock(f, "manual");
     client = new_client(f, 0);
-    say(client, "ADDJOB q body 0 REPLICATE 3\r\n");
+    send_text(client, "ADDJOB q body 0 REPLICATE 3\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
 
     assert_memory_equal(reply, "+D-", 3);
@@ -50,7 +50,7 @@ static void concurrent_advances_both_complete(void **state)
     int control = start_with_clock(f, "manual");
     int other = connect_port(f, f->control);
 
-    say(control, "advance 10m\r\n");
+    send_text(control, "advance 10m\r\n");
     assert_roundtrip(other, "advance 1s", "+OK\r\n");
 
     assert_reply(control, "+OK\r\n");
@@ -61,18 +61,18 @@ static void concurrent_advances_both_complete(void **state)
 static void wall_clock_is_accurate_at_startup(void **state)
 {
     struct daemon_fixture *f = *state;
-    int64_t before_us = host_time(1).since_1970_us;
+    int64_t before_us = host_time(1).unix_time_us;
     char reply[64], seconds[16], micros[16];
     int client;
 
     start_with_clock(f, "wall");
     client = new_client(f, 0);
-    say(client, "TIME\r\nQUIT\r\n");
+    send_text(client, "TIME\r\nQUIT\r\n");
     read_until(client, NULL, reply, sizeof(reply));
 
     assert_int_equal(sscanf(reply, "*2\r\n$%*d\r\n%15[0-9]\r\n$%*d\r\n%15[0-9]", seconds, micros), 2);
     assert_true(atoll(seconds) * 1000000 + atoll(micros) >= before_us - before_us % 1000);
-    assert_true(atoll(seconds) * 1000000 + atoll(micros) <= host_time(1).since_1970_us);
+    assert_true(atoll(seconds) * 1000000 + atoll(micros) <= host_time(1).unix_time_us);
     assert_clean_shutdown(f, SIGTERM);
 }
 
@@ -133,9 +133,9 @@ static void auto_clock_redelivers_to_blocked_client(void **state)
 
     start_with_clock(f, "auto");
     client = new_client(f, 0);
-    say(client, "ADDJOB q body 0 RETRY 60\r\nGETJOB FROM q\r\n");
+    send_text(client, "ADDJOB q body 0 RETRY 60\r\nGETJOB FROM q\r\n");
     read_until(client, "body\r\n", reply, sizeof(reply));
-    say(client, "GETJOB FROM q\r\n");
+    send_text(client, "GETJOB FROM q\r\n");
 
     read_until(client, "body\r\n", reply, sizeof(reply));
     assert_clean_shutdown(f, SIGTERM);
@@ -147,7 +147,7 @@ static int64_t node_time_us(int client)
     char reply[128];
     char *seconds, *micros;
 
-    say(client, "TIME\r\nPING\r\n");
+    send_text(client, "TIME\r\nPING\r\n");
     read_until(client, "+PONG\r\n", reply, sizeof(reply));
     seconds = strchr(strchr(reply, '$'), '\n') + 1;
     micros = strchr(strchr(seconds, '$'), '\n') + 1;
@@ -162,9 +162,9 @@ static void auto_clock_advances_despite_frozen_node(void **state)
     char reply[128];
 
     assert_roundtrip(control, "freeze A", "+OK\r\n");
-    say(client, "ADDJOB q body 0 REPLICATE 1 DELAY 300\r\n");
+    send_text(client, "ADDJOB q body 0 REPLICATE 1 DELAY 300\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
-    say(client, "GETJOB FROM q\r\n");
+    send_text(client, "GETJOB FROM q\r\n");
     read_until(client, "$4\r\nbody\r\n", reply, sizeof(reply));
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -179,9 +179,9 @@ static void auto_clock_ignores_indefinitely_blocked_client(void **state)
     char reply[256];
     int64_t before_us;
 
-    say(client, "ADDJOB other body 0 RETRY 60\r\nGETJOB FROM other\r\n");
+    send_text(client, "ADDJOB other body 0 RETRY 60\r\nGETJOB FROM other\r\n");
     read_until(client, "body\r\n", reply, sizeof(reply));
-    say(new_client(f, 0), "GETJOB FROM q\r\n");
+    send_text(new_client(f, 0), "GETJOB FROM q\r\n");
     before_us = node_time_us(client);
     assert_error(control, "expect B PING within 1s", "FAILED", "ping");
 
@@ -218,7 +218,7 @@ static void send_many_pings(struct daemon_fixture *f, int node)
     int client = new_client(f, node);
 
     for (int i = 0; i < 500; i++) {
-        say(client, "PING\r\n");
+        send_text(client, "PING\r\n");
         assert_reply(client, "+PONG\r\n");
     }
 }
@@ -231,11 +231,12 @@ static void step_waits_for_clients_in_real_time(void **state)
 
     for (int i = 0; i < 2; i++) {
         control = start_with_clock(f, clocks[i]);
-        say(new_client(f, 2), "GETJOB FROM q\r\n"); /* a blocked client lets the automatic clock advance */
+        send_text(new_client(f, 2),
+                  "GETJOB FROM q\r\n"); /* a blocked client lets the automatic clock advance */
         assert_roundtrip(control, "fault late = A on QLEN : error -LATE", "+OK\r\n");
-        say(control, "expect B GETJOB within 10s\r\nhits late 1 within 10s\r\n");
+        send_text(control, "expect B GETJOB within 10s\r\nhits late 1 within 10s\r\n");
         send_many_pings(f, 0);
-        say(new_client(f, 1), "GETJOB NOHANG FROM q\r\n");
+        send_text(new_client(f, 1), "GETJOB NOHANG FROM q\r\n");
         assert_reply(control, "+OK\r\n");
         send_many_pings(f, 0);
         assert_roundtrip(new_client(f, 0), "QLEN q", "-LATE\r\n");
@@ -250,12 +251,12 @@ static void clock_pauses_while_step_awaits_clients(void **state)
     int control = start_with_clock(f, "manual");
     char before[256], after[256];
 
-    say(new_client(f, 0), "TIME\r\n");
+    send_text(new_client(f, 0), "TIME\r\n");
     read_until(f->clients[1], "\r\n", before, sizeof(before));
-    say(control, "expect A PING within 10s\r\n");
+    send_text(control, "expect A PING within 10s\r\n");
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_reply(control, "+OK\r\n");
-    say(new_client(f, 0), "TIME\r\n");
+    send_text(new_client(f, 0), "TIME\r\n");
     read_until(f->clients[3], "\r\n", after, sizeof(after));
 
     assert_string_equal(before, after);
@@ -269,17 +270,17 @@ static void drain_waits_for_workers_in_real_time(void **state)
     char reply[256], ack[64];
 
     assert_error(control, "drain within 1h", "FAILED", "expected an earlier ADDJOB");
-    say(worker, "ADDJOB q body 0\r\n");
+    send_text(worker, "ADDJOB q body 0\r\n");
     read_until(worker, "\r\n", reply, sizeof(reply));
     snprintf(ack, sizeof(ack), "ACKJOB %.40s\r\n", reply + 1);
     assert_error(control, "drain within 10ms", "FAILED", "queued by A; first job: the job is queued on A");
-    say(worker, "GETJOB FROM q\r\n");
+    send_text(worker, "GETJOB FROM q\r\n");
     read_until(worker, "body\r\n", reply, sizeof(reply));
     assert_error(control, "drain within 10ms", "FAILED", "delivered by A");
     assert_error(control, "drain other within 1h", "FAILED", "other");
 
-    say(control, "drain q within 1h\r\n");
-    say(worker, ack);
+    send_text(control, "drain q within 1h\r\n");
+    send_text(worker, ack);
     assert_reply(control, "+OK\r\n");
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -296,12 +297,12 @@ static void drain_advances_auto_clock_for_delayed_job(void **state)
         int control = start_with_clock(f, rows[i].clock), client = new_client(f, 0);
         char reply[64];
 
-        say(client, "ADDJOB q body 0 DELAY 300\r\n");
+        send_text(client, "ADDJOB q body 0 DELAY 300\r\n");
         read_until(client, "\r\n", reply, sizeof(reply));
         /* Retry, because a loaded machine may not schedule the daemon within 500 ms. */
         for (int tries = 0; tries < 20 && (tries == 0 || strcmp(reply, rows[i].length) != 0); tries++) {
             assert_error(control, "drain within 500ms", "FAILED", "queued by A");
-            say(client, "QLEN q\r\n");
+            send_text(client, "QLEN q\r\n");
             read_until(client, "\r\n", reply, sizeof(reply));
         }
         assert_string_equal(reply, rows[i].length);
@@ -316,7 +317,7 @@ static void daemon_exits_while_step_is_blocked(void **state)
     int control = start_with_clock(f, "wall");
 
     assert_roundtrip(control, "fault late = A on PING : error \"-LATE\"", "+OK\r\n");
-    say(control, "hits late 1 within 1h\r\n");
+    send_text(control, "hits late 1 within 1h\r\n");
     assert_roundtrip(connect_port(f, f->control), "heal", "+OK\r\n");
 
     assert_clean_shutdown(f, SIGTERM);

@@ -16,7 +16,7 @@
 /* Starts a three-node cluster and returns a connection to its control port. */
 static int start_cluster(struct daemon_fixture *f)
 {
-    START(f, "--nodes", "3", "--port", own_ports(), "--control", "0");
+    START(f, "--nodes", "3", "--port", reserve_port_arg(), "--control", "0");
     return connect_port(f, f->control);
 }
 
@@ -28,7 +28,7 @@ static void steps_crash_and_restart_node(void **state)
 
     assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_roundtrip(control, "crash A", "+OK\r\n");
-    assert_end(client);
+    assert_eof(client);
     assert_refused(f->ports[0]);
     assert_roundtrip(control, "restart A", "+OK\r\n");
 
@@ -42,10 +42,10 @@ static void accepts_redis_connection_setup_commands(void **state)
     int control = start_cluster(f);
     char hello[512];
 
-    say(control, "HELLO 3 SETNAME me\r\n");
+    send_text(control, "HELLO 3 SETNAME me\r\n");
     read_until(control, "proto\r\n:3\r\n", hello, sizeof(hello));
     assert_memory_equal(hello, "%5\r\n$6\r\nserver\r\n$5\r\nmockd\r\n", 27);
-    say(control, "hello\r\n");
+    send_text(control, "hello\r\n");
     read_until(control, "proto\r\n:2\r\n", hello, sizeof(hello));
     assert_memory_equal(hello, "*10\r\n", 5);
     assert_roundtrip(control, "HELLO 4", "-NOPROTO unsupported protocol version\r\n");
@@ -53,14 +53,14 @@ static void accepts_redis_connection_setup_commands(void **state)
     assert_error(control, "client w nodes=A", "ERR", "client");
     assert_roundtrip(control, "SELECT 0", "+OK\r\n");
     assert_roundtrip(control, "COMMAND DOCS", "*0\r\n");
-    say(control, "INFO\r\n");
+    send_text(control, "INFO\r\n");
     read_until(control, "loading:0\r\n\r\n", hello, sizeof(hello));
     assert_roundtrip(control, "PING", "+PONG\r\n");
     assert_roundtrip(control, "ping x", "$1\r\nx\r\n");
 
-    say(control, "QUIT\r\ncrash A\r\n");
+    send_text(control, "QUIT\r\ncrash A\r\n");
     assert_reply(control, "+OK\r\n");
-    assert_end(control);
+    assert_eof(control);
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -96,7 +96,7 @@ static void ignore_leaves_connections_pending(void **state)
     assert_int_equal(connect(client, (struct sockaddr *)&address, sizeof(address)), -1);
     assert_int_equal(errno, EINPROGRESS);
     assert_roundtrip(control, "accept A", "+OK\r\n");
-    wait_for(client, POLLOUT);
+    wait_for_fd(client, POLLOUT);
     assert_roundtrip(client, "PING", "+PONG\r\n");
 
     assert_roundtrip(control, "ignore A", "+OK\r\n");
@@ -173,7 +173,7 @@ static void help_lists_all_commands_and_steps(void **state)
     static char manual[1 << 16];
     char help[16384], word[32];
 
-    say(control, "help\r\nfrob\r\n");
+    send_text(control, "help\r\nfrob\r\n");
     read_until(control, "-ERR", help, sizeof(help));
 
     for (size_t i = 0; i < sizeof(usages) / sizeof(usages[0]); i++)
@@ -200,12 +200,12 @@ static void nodes_command_reports_node_states(void **state)
     START(f, "--nodes", "4", "--port", "0", "--control", "0");
     control = connect_port(f, f->control);
     client = new_client(f, 0);
-    say(client, "ADDJOB q x 0 REPLICATE 1\r\nADDJOB q y 0 REPLICATE 1\r\nPING\r\n");
+    send_text(client, "ADDJOB q x 0 REPLICATE 1\r\nADDJOB q y 0 REPLICATE 1\r\nPING\r\n");
     read_until(client, "+PONG", nodes, sizeof(nodes));
     assert_roundtrip(control, "crash B", "+OK\r\n");
     assert_roundtrip(control, "freeze C", "+OK\r\n");
     assert_roundtrip(control, "refuse D", "+OK\r\n");
-    say(control, "nodes\r\nfrob\r\n");
+    send_text(control, "nodes\r\nfrob\r\n");
     read_until(control, "-ERR", nodes, sizeof(nodes));
 
     for (int i = 0; i < 4; i++) {
@@ -228,7 +228,7 @@ static void log_returns_most_recent_events(void **state)
     assert_roundtrip(control, "crash A", "+OK\r\n");
     assert_roundtrip(control, "restart A", "+OK\r\n");
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
-    say(control, "log 2\r\n");
+    send_text(control, "log 2\r\n");
     read_until(control, " A.1 < +PONG\r\n", log, sizeof(log));
 
     assert_memory_equal(log, "*2\r\n", 4);
@@ -257,7 +257,7 @@ static void transcript_uses_scenario_syntax(void **state)
     assert_roundtrip(control, "fault A on SHOW : error '-NO ${b} $'", "+OK\r\n");
     assert_roundtrip(client, "SHOW \"$ \\x00\"", "-NO ${b} $\r\n");
     assert_roundtrip(control, "crash B", "+OK\r\n");
-    say(control, "transcript\r\nfrob\r\n");
+    send_text(control, "transcript\r\nfrob\r\n");
     read_until(control, "-ERR", text, sizeof(text));
 
     assert_memory_equal(text, "*15\r\n", 5);
@@ -307,7 +307,7 @@ static const char *find_record(int control, const char *body, char *reply, size_
 {
     char *at;
 
-    say(control, "jobs\r\nfrob\r\n");
+    send_text(control, "jobs\r\nfrob\r\n");
     read_until(control, "-ERR", reply, size);
     at = strstr(reply, body);
     assert_non_null(at);
@@ -327,13 +327,13 @@ static void jobs_command_reports_job_outcomes(void **state)
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char jobs[1024], id[41] = "", line[64];
 
-    say(client, "ADDJOB mail one 0 REPLICATE 1\r\n");
+    send_text(client, "ADDJOB mail one 0 REPLICATE 1\r\n");
     read_until(client, "\r\n", jobs, sizeof(jobs));
     memcpy(id, jobs + 1, 40);
     assert_memory_equal(find_record(control, "one\r\n", jobs, sizeof(jobs)), queued, strlen(queued));
     assert_memory_equal(jobs, "*1\r\n*14\r\n$2\r\nid\r\n$40\r\nD-", 24);
 
-    say(client, "GETJOB FROM mail\r\n");
+    send_text(client, "GETJOB FROM mail\r\n");
     read_until(client, "one\r\n", jobs, sizeof(jobs));
     snprintf(line, sizeof(line), "NACK %s", id);
     assert_roundtrip(client, line, ":1\r\n");
@@ -341,7 +341,7 @@ static void jobs_command_reports_job_outcomes(void **state)
 
     snprintf(line, sizeof(line), "ACKJOB %s", id);
     assert_roundtrip(client, line, ":1\r\n");
-    say(client, "ADDJOB mail two 0 REPLICATE 1\r\n");
+    send_text(client, "ADDJOB mail two 0 REPLICATE 1\r\n");
     read_until(client, "\r\n", jobs, sizeof(jobs));
     assert_roundtrip(control, "crash B", "+OK\r\n");
     assert_memory_equal(find_record(control, "one\r\n", jobs, sizeof(jobs)), acked, strlen(acked));
@@ -356,10 +356,11 @@ static void why_diagnoses_all_jobs_or_one(void **state)
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char text[1024], request[64];
 
-    say(client, "ADDJOB mail one 0 REPLICATE 1\r\nADDJOB mail two 0 REPLICATE 1\r\nGETJOB FROM mail\r\n");
+    send_text(client,
+              "ADDJOB mail one 0 REPLICATE 1\r\nADDJOB mail two 0 REPLICATE 1\r\nGETJOB FROM mail\r\n");
     read_until(client, "one\r\n", text, sizeof(text));
     snprintf(request, sizeof(request), "why\r\nwhy %.40s\r\nwhy D-1\r\n", strchr(text, '\n') + 2);
-    say(control, request);
+    send_text(control, request);
     read_until(control, "-ERR", text, sizeof(text));
 
     assert_memory_equal(text, "*1\r\n", 4);
@@ -375,9 +376,9 @@ static void why_suggests_fixes_for_client_errors(void **state)
 
     assert_error(client, "HELLO 3", "ERR", "hello");
     assert_roundtrip(control, "crash A", "+OK\r\n");
-    say(client, "ADDJOB mail one 0\r\n");
+    send_text(client, "ADDJOB mail one 0\r\n");
     assert_roundtrip(control, "expect B ADDJOB within 10s", "+OK\r\n");
-    say(control, "why\r\nfrob\r\n");
+    send_text(control, "why\r\nfrob\r\n");
     read_until(control, "-ERR", text, sizeof(text));
 
     assert_non_null(strstr(text, "note B.1: Disque does not support RESP3"));
@@ -392,9 +393,9 @@ static void transcript_omits_harmless_setup_errors(void **state)
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char text[2048];
 
-    say(client, "CLIENT SETINFO LIB-NAME x\r\nCLIENT SETINFO LIB-VER 1\r\nQLEN q\r\n");
+    send_text(client, "CLIENT SETINFO LIB-NAME x\r\nCLIENT SETINFO LIB-VER 1\r\nQLEN q\r\n");
     read_until(client, ":0\r\n", text, sizeof(text));
-    say(control, "transcript\r\nfrob\r\n");
+    send_text(control, "transcript\r\nfrob\r\n");
     read_until(control, "\r\n-ERR", text, sizeof(text));
 
     assert_null(strstr(text, "SETINFO"));
@@ -434,22 +435,22 @@ static void transcript_runs_as_scenario(void **state)
     other = new_client(f, 0);
     assert_roundtrip(consumer, "CLIENT SETNAME worker", "+OK\r\n");
     assert_roundtrip(other, "CLIENT SETNAME worker", "+OK\r\n");
-    say(consumer, "GETJOB FROM q\r\n");
+    send_text(consumer, "GETJOB FROM q\r\n");
     assert_roundtrip(producer, "CONFIG GET maxmemory", "*2\r\n$9\r\nmaxmemory\r\n$10\r\n1073741824\r\n");
-    say(producer, "ADDJOB q \"costs $1\" 0 REPLICATE 1\r\n");
+    send_text(producer, "ADDJOB q \"costs $1\" 0 REPLICATE 1\r\n");
     read_until(producer, "\r\n", text, sizeof(text));
     text[0] = ' ';
-    say(consumer, "PING\r\n");
+    send_text(consumer, "PING\r\n");
     read_until(consumer, "+PONG\r\n", command, sizeof(command));
-    say(other, "ACKJOB");
-    say(other, text);
+    send_text(other, "ACKJOB");
+    send_text(other, text);
     assert_reply(other, ":1\r\n");
-    say(other, "GETJOB FROM q\r\n");
+    send_text(other, "GETJOB FROM q\r\n");
     assert_roundtrip(producer, "FROB", "-ERR unknown command 'FROB'\r\n");
-    say(control, "transcript\r\nfrob\r\n");
+    send_text(control, "transcript\r\nfrob\r\n");
     read_until(control, "-ERR expected a step", text, sizeof(text));
 
-    write_lines(text, path_in(f, "transcript.scn", path, sizeof(path)));
+    write_lines(text, fixture_path(f, "transcript.scn", path, sizeof(path)));
     snprintf(command, sizeof(command), SCN " run %s >&2", path);
     assert_int_equal(system(command), 0);
     assert_clean_shutdown(f, SIGTERM);
@@ -462,16 +463,16 @@ static void new_creates_empty_cluster_on_same_ports(void **state)
     int client = new_client(f, 0);
     char before[128], after[128], reply[128];
 
-    say(client, "CLUSTER MYID\r\n");
+    send_text(client, "CLUSTER MYID\r\n");
     read_until(client, "\n", before, sizeof(before));
-    say(client, "ADDJOB q body 0\r\n");
+    send_text(client, "ADDJOB q body 0\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
     assert_roundtrip(control, "crash B", "+OK\r\n");
     assert_roundtrip(control, "new 3", "+OK\r\n");
-    assert_end(client);
+    assert_eof(client);
 
     client = new_client(f, 0);
-    say(client, "CLUSTER MYID\r\n");
+    send_text(client, "CLUSTER MYID\r\n");
     read_until(client, "\n", after, sizeof(after));
     assert_string_equal(before, after);
     assert_roundtrip(client, "QLEN q", ":0\r\n");
@@ -489,7 +490,7 @@ static void new_accepts_cluster_options(void **state)
         "+OK\r\n");
 
     assert_roundtrip(new_client(f, 0), "CONFIG GET maxmemory", "*2\r\n$9\r\nmaxmemory\r\n$7\r\n1048576\r\n");
-    say(new_client(f, 1), "ADDJOB q body 0 REPLICATE 2\r\n");
+    send_text(new_client(f, 1), "ADDJOB q body 0 REPLICATE 2\r\n");
     assert_reply(f->clients[2], "-NOREPL Not enough reachable nodes for the requested replication level\r\n");
     assert_refused(f->ports[2]);
     assert_clean_shutdown(f, SIGTERM);
@@ -503,15 +504,15 @@ static void announced_address_persists_across_new(void **state)
     char reply[1024];
 
     assert_roundtrip(control, "announce C localhost:32768", "+OK\r\n");
-    say(client, "HELLO\r\n");
+    send_text(client, "HELLO\r\n");
     read_until(client, expected, reply, sizeof(reply));
     assert_roundtrip(control, "new 1", "+OK\r\n");
     assert_roundtrip(control, "new 4", "+OK\r\n");
 
     client = new_client(f, 0);
-    say(client, "HELLO\r\n");
+    send_text(client, "HELLO\r\n");
     read_until(client, expected, reply, sizeof(reply));
-    say(control, "nodes\r\n");
+    send_text(control, "nodes\r\n");
     read_until(control, "host\r\n$9\r\nlocalhost\r\n$4\r\nport\r\n:32768\r\n", reply, sizeof(reply));
     assert_roundtrip(new_client(f, 2), "PING", "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
@@ -535,7 +536,7 @@ static void fresh_ports_discards_old_ports_and_announcements(void **state)
     for (int i = 0; i < 3; i++)
         assert_refused(f->ports[i]);
 
-    say(control, "nodes\r\nfrob\r\n");
+    send_text(control, "nodes\r\nfrob\r\n");
     read_until(control, "-ERR", reply, sizeof(reply));
     assert_null(strstr(reply, "localhost"));
     port = strstr(reply, "port\r\n:");
@@ -552,14 +553,14 @@ static void bare_new_reuses_previous_options(void **state)
 
     assert_roundtrip(control, "new 2 seed=77 config.maxmemory=1mb", "+OK\r\n");
     client = new_client(f, 1);
-    say(client, "CLUSTER MYID\r\n");
+    send_text(client, "CLUSTER MYID\r\n");
     read_until(client, "\n", before, sizeof(before));
     assert_error(control, "new 0", "ERR", "1 to 1000");
     assert_roundtrip(control, "new", "+OK\r\n");
     assert_roundtrip(control, "NEW", "+OK\r\n");
 
     client = new_client(f, 1);
-    say(client, "CLUSTER MYID\r\n");
+    send_text(client, "CLUSTER MYID\r\n");
     read_until(client, "\n", after, sizeof(after));
     assert_string_equal(before, after);
     assert_roundtrip(client, "CONFIG GET maxmemory", "*2\r\n$9\r\nmaxmemory\r\n$7\r\n1048576\r\n");
@@ -573,7 +574,7 @@ static void new_installs_faults_before_serving_requests(void **state)
     struct daemon_fixture *f = *state;
     int control = start_cluster(f), early[8];
 
-    say(control, "new 4 then fault one = any on PING x8 : error -LATE then refuse D then hits one\r\n");
+    send_text(control, "new 4 then fault one = any on PING x8 : error -LATE then refuse D then hits one\r\n");
     for (int i = 0; i < 8; i++) {
         early[i] = new_client(f, i % 3);
         send(early[i], "PING\r\n", 6, MSG_NOSIGNAL);
@@ -594,7 +595,7 @@ static void new_fails_pending_steps(void **state)
     struct daemon_fixture *f = *state;
     int control = start_cluster(f), other = connect_port(f, f->control);
 
-    say(other, "faults\r\nexpect A PING within 1h\r\n");
+    send_text(other, "faults\r\nexpect A PING within 1h\r\n");
     assert_reply(other, "*0\r\n");
     assert_roundtrip(control, "new", "+OK\r\n");
     assert_reply(other, "-FAILED the cluster was replaced\r\n");
@@ -612,11 +613,11 @@ static void client_request_completes_pending_step(void **state)
     control = connect_port(f, f->control);
     client = new_client(f, 0);
     assert_roundtrip(control, "fault f = A on QLEN : reply 7", "+OK\r\n");
-    say(control, "expect A PING within 1h\r\n");
+    send_text(control, "expect A PING within 1h\r\n");
     assert_roundtrip(connect_port(f, f->control), "expect A PING x0", "+OK\r\n");
     assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_reply(control, "+OK\r\n");
-    say(control, "hits f 1 within 1h\r\n");
+    send_text(control, "hits f 1 within 1h\r\n");
     assert_roundtrip(connect_port(f, f->control), "hits f", ":0\r\n");
     assert_roundtrip(client, "QLEN q", ":7\r\n");
     assert_reply(control, "+OK\r\n");
@@ -631,7 +632,7 @@ static void chained_steps_run_in_order(void **state)
     assert_error(control, "fault once = A on PING : error -ONCE then hits once 1 within 1ms then crash B",
                  "FAILED", "once");
     assert_roundtrip(new_client(f, 1), "PING", "+PONG\r\n");
-    say(control, "hits once 1 within 30s then crash B then hits once\r\n");
+    send_text(control, "hits once 1 within 30s then crash B then hits once\r\n");
     assert_roundtrip(new_client(f, 0), "PING", "-ONCE\r\n");
 
     assert_reply(control, ":1\r\n");
@@ -670,7 +671,7 @@ static void faults_command_lists_active_faults(void **state)
     assert_roundtrip(control, "cancel over", "+OK\r\n");
     assert_roundtrip(new_client(f, 0), "PING", "-LATE\r\n");
 
-    say(control, "cancel late\r\nfaults\r\n");
+    send_text(control, "cancel late\r\nfaults\r\n");
     assert_reply(control, "+OK\r\n*1\r\n*6\r\n$4\r\nname\r\n$0\r\n\r\n$4\r\nstep\r\n"
                           "$17\r\npartition A | B C\r\n$4\r\nhits\r\n:0\r\n");
     assert_roundtrip(control, "heal", "+OK\r\n");
@@ -704,10 +705,10 @@ static void eof_closes_client_with_pending_step(void **state)
     int control = start_cluster(f);
 
     assert_roundtrip(control, "fault f = any optional : close", "+OK\r\n");
-    say(control, "hits f 1 within 1d\r\n");
+    send_text(control, "hits f 1 within 1d\r\n");
     shutdown(control, SHUT_WR);
 
-    assert_end(control);
+    assert_eof(control);
     assert_clean_shutdown(f, SIGTERM);
 }
 
@@ -716,9 +717,9 @@ static void protocol_error_closes_connection(void **state)
     struct daemon_fixture *f = *state;
     int control = start_cluster(f);
 
-    say(control, "*1\r\n:1\r\n");
+    send_text(control, "*1\r\n:1\r\n");
     assert_reply(control, "-ERR Protocol error: expected '$', got ':'\r\n");
-    assert_end(control);
+    assert_eof(control);
     assert_clean_shutdown(f, SIGTERM);
 }
 
@@ -736,12 +737,12 @@ static void rejects_http_requests(void **state)
     for (size_t i = 0; i < 2 * sizeof(requests) / sizeof(requests[0]); i++) {
         int browser = connect_port(f, i % 2 == 0 ? f->control : f->ports[0]);
 
-        say(browser, requests[i / 2]);
-        assert_end(browser);
+        send_text(browser, requests[i / 2]);
+        assert_eof(browser);
     }
-    say(control, "PUT / HTTP/1.1\r\nhost: localhost\r\n\r\ncrash A\r\n");
+    send_text(control, "PUT / HTTP/1.1\r\nhost: localhost\r\n\r\ncrash A\r\n");
     read_until(control, "got \"PUT\"\r\n", reply, sizeof(reply));
-    assert_end(control);
+    assert_eof(control);
 
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
@@ -767,12 +768,12 @@ static void slow_reader_receives_all_replies(void **state)
     int control = start_cluster(f), slow_client;
     size_t reply_size;
 
-    say(control, "help\r\n");
+    send_text(control, "help\r\n");
     shutdown(control, SHUT_WR);
     reply_size = read_to_end(control);
     slow_client = connect_port(f, f->control);
     for (int i = 0; i < REQUESTS; i++)
-        say(slow_client, "help\r\n");
+        send_text(slow_client, "help\r\n");
     shutdown(slow_client, SHUT_WR);
     assert_roundtrip(connect_port(f, f->control), "heal", "+OK\r\n");
 

@@ -32,7 +32,7 @@ static void query(struct daemon_fixture *f, const char *command, const char *end
 {
     int client = new_client(f, 0);
 
-    say(client, command);
+    send_text(client, command);
     read_until(client, end, reply, size);
 }
 
@@ -41,7 +41,7 @@ static void restart_preserves_node_id_and_jobs(void **state)
     struct daemon_fixture *f = *state;
     char path[96], id[128], job[128], reply[4096], show[256];
 
-    write_file(path_in(f, "disque.conf", path, sizeof(path)), "appendonly yes\n");
+    write_file(fixture_path(f, "disque.conf", path, sizeof(path)), "appendonly yes\n");
     START(f, "--port", "0", "--dir", f->dir);
     query(f, "CLUSTER MYID\r\n", "\r\n", id, sizeof(id));
     query(f, "ADDJOB mail hello 0 RETRY 60\r\n", "\r\n", job, sizeof(job));
@@ -56,7 +56,7 @@ static void restart_preserves_node_id_and_jobs(void **state)
     query(f, "ADDJOB mail hello 0 RETRY 60\r\n", "\r\n", reply, sizeof(reply));
     assert_string_not_equal(reply, job);
     query(f, "CLUSTER LEAVING yes\r\n", "+OK\r\n", reply, sizeof(reply));
-    assert_true(read_file(path_in(f, "nodes.conf", path, sizeof(path)), reply, sizeof(reply)));
+    assert_true(read_file(fixture_path(f, "nodes.conf", path, sizeof(path)), reply, sizeof(reply)));
     assert_contains(reply, "myself,leaving");
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -68,7 +68,7 @@ static void job_ids_are_unique_across_restarts(void **state)
     struct daemon_fixture *f = *state;
     char path[96], ids[RUNS][128];
 
-    write_file(path_in(f, "disque.conf", path, sizeof(path)), "appendonly yes\n");
+    write_file(fixture_path(f, "disque.conf", path, sizeof(path)), "appendonly yes\n");
     for (int run = 0; run < RUNS; run++) {
         START(f, "--port", "0", "--clock", "auto", "--dir", f->dir);
         query(f, "ADDJOB mail hello 0 RETRY 60\r\n", "\r\n", ids[run], sizeof(ids[run]));
@@ -76,7 +76,7 @@ static void job_ids_are_unique_across_restarts(void **state)
         for (int earlier = 0; earlier < run; earlier++)
             assert_string_not_equal(ids[run], ids[earlier]);
         if (run == RUNS - 2) /* the last run starts without nodes.conf */
-            unlink(path_in(f, "nodes.conf", path, sizeof(path)));
+            unlink(fixture_path(f, "nodes.conf", path, sizeof(path)));
     }
 }
 
@@ -86,7 +86,7 @@ static void each_node_has_its_own_directory(void **state)
     struct daemon_fixture *f = *state;
     char path[96], first[4096], second[4096], name[32], port[32];
 
-    path_in(f, "deep", path, sizeof(path));
+    fixture_path(f, "deep", path, sizeof(path));
     START(f, "--port", "0", "--nodes", "2", "--dir", path);
     query(f, "HELLO\r\n", "\r\n$1\r\n1\r\n", first, sizeof(first));
     assert_clean_shutdown(f, SIGTERM);
@@ -99,7 +99,7 @@ static void each_node_has_its_own_directory(void **state)
     assert_clean_shutdown(f, SIGTERM);
     for (const char *node = "AB"; *node != '\0'; node++) {
         snprintf(name, sizeof(name), "deep/%c/nodes.conf", *node);
-        assert_true(read_file(path_in(f, name, path, sizeof(path)), second, sizeof(second)));
+        assert_true(read_file(fixture_path(f, name, path, sizeof(path)), second, sizeof(second)));
         assert_contains(second, "myself");
     }
 }
@@ -111,9 +111,9 @@ static void second_server_rejects_locked_directory(void **state)
     char err[4096];
 
     START(f, "--port", "0", "--exit-with-parent", "--dir", f->dir);
-    start_process(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
 
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_contains(err, "nodes.conf: locked");
     assert_contains(err, "--dir");
 }
@@ -127,14 +127,16 @@ static void concurrent_servers_cannot_share_empty_directory(void **state)
 
     for (int i = 0; i < ROUNDS; i++) {
         snprintf(name, sizeof(name), "%d", i);
-        path_in(f, name, path, sizeof(path));
-        start_process(f, (const char *const[]){"--port", "0", "--dir", path, NULL});
-        start_process(&other, (const char *const[]){"--port", "0", "--dir", path, NULL});
+        fixture_path(f, name, path, sizeof(path));
+        daemon_spawn(f, (const char *const[]){"--port", "0", "--dir", path, NULL});
+        daemon_spawn(&other, (const char *const[]){"--port", "0", "--dir", path, NULL});
         read_until(f->out, "\n", ready[0], sizeof(ready[0]));
         read_until(other.out, "\n", ready[1], sizeof(ready[1]));
         kill(f->pid, SIGTERM);
         kill(other.pid, SIGTERM);
-        assert_int_equal(end_of(f, err[0], sizeof(err[0])) + end_of(&other, err[1], sizeof(err[1])), 1);
+        assert_int_equal(daemon_wait_exit(f, err[0], sizeof(err[0])) +
+                             daemon_wait_exit(&other, err[1], sizeof(err[1])),
+                         1);
         assert_contains(ready[0][0] != '\0' ? err[1] : err[0], "nodes.conf: locked");
     }
     close_streams(&other);
@@ -145,27 +147,27 @@ static void reports_unusable_files(void **state)
     struct daemon_fixture *f = *state;
     char path[96], err[4096];
 
-    write_file(path_in(f, "file", path, sizeof(path)), "");
-    start_process(f, (const char *const[]){"--port", "0", "--dir", path, NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    write_file(fixture_path(f, "file", path, sizeof(path)), "");
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--dir", path, NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_contains(err, path);
 
-    write_file(path_in(f, "disque.conf", path, sizeof(path)), "appendonly maybe\n");
-    start_process(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    write_file(fixture_path(f, "disque.conf", path, sizeof(path)), "appendonly maybe\n");
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_true(strstr(err, "node A cannot start: ") != NULL && strstr(err, "configuration file") != NULL);
 
     unlink(path);
-    write_file(path_in(f, "nodes.conf", path, sizeof(path)),
+    write_file(fixture_path(f, "nodes.conf", path, sizeof(path)),
                OTHER_NODE_ID " 127.0.0.1:7712 noflags 0 0 connected\n");
-    start_process(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_true(strstr(err, "node A cannot start: ") != NULL && strstr(err, "corrupted") != NULL);
 
     unlink(path);
-    assert_int_equal(mkfifo(path_in(f, "disque.aof", path, sizeof(path)), 0600), 0);
-    start_process(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    assert_int_equal(mkfifo(fixture_path(f, "disque.aof", path, sizeof(path)), 0600), 0);
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--dir", f->dir, NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_contains(err, "disque.aof: not a regular file");
 }
 
@@ -175,13 +177,13 @@ static void daemon_exits_after_all_nodes_shut_down(void **state)
     char err[4096];
 
     START(f, "--port", "0", "--nodes", "2");
-    say(new_client(f, 1), "SHUTDOWN\r\n");
-    assert_end(f->clients[0]);
-    say(new_client(f, 0), "PING\r\n");
+    send_text(new_client(f, 1), "SHUTDOWN\r\n");
+    assert_eof(f->clients[0]);
+    send_text(new_client(f, 0), "PING\r\n");
     assert_reply(f->clients[1], "+PONG\r\n");
-    say(f->clients[1], "SHUTDOWN\r\n");
-    assert_end(f->clients[1]);
-    assert_int_equal(end_of(f, err, sizeof(err)), 0);
+    send_text(f->clients[1], "SHUTDOWN\r\n");
+    assert_eof(f->clients[1]);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
 }
 
 int main(void)

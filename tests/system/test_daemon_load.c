@@ -42,7 +42,7 @@ static void slow_reader_receives_all_replies(void **state)
             sent += (size_t)size;
             continue;
         }
-        wait_for(client, sent < to_send ? POLLIN | POLLOUT : POLLIN);
+        wait_for_fd(client, sent < to_send ? POLLIN | POLLOUT : POLLIN);
         size = recv(client, reply, sizeof(reply), MSG_DONTWAIT);
         assert_int_not_equal(size, 0);
         received += size > 0 ? (size_t)size : 0;
@@ -151,7 +151,7 @@ static void wait_until_unresponsive(int client)
 {
     struct pollfd poller = {.fd = client, .events = POLLIN};
 
-    for (say(client, "PING\r\n"); poll(&poller, 1, 500) == 1; say(client, "PING\r\n"))
+    for (send_text(client, "PING\r\n"); poll(&poller, 1, 500) == 1; send_text(client, "PING\r\n"))
         assert_reply(client, "+PONG\r\n");
 }
 
@@ -163,7 +163,7 @@ static void frozen_node_stops_reading(void **state)
 
     START(f, "--port", "0");
     client = new_client(f, 0);
-    say(new_client(f, 0), "DEBUG SLEEP 1000\r\n");
+    send_text(new_client(f, 0), "DEBUG SLEEP 1000\r\n");
     wait_until_unresponsive(client);
 
     assert_true(flood(client, FLOOD_SIZE) < FLOOD_SIZE);
@@ -190,7 +190,7 @@ static void survives_ten_thousand_client_resets(void **state)
     for (int i = 0; i < CLIENT_COUNT; i++) {
         fds[i] = new_client(f, 0);
         f->client_count--;
-        say(fds[i], requests[(size_t)i % ARRAY_LEN(requests)]);
+        send_text(fds[i], requests[(size_t)i % ARRAY_LEN(requests)]);
     }
     assert_roundtrip(fds[CLIENT_COUNT - 1], "PING", "+PONG\r\n");
     for (int i = 0; i < CLIENT_COUNT; i++) {

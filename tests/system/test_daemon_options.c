@@ -38,9 +38,9 @@ static void reports_node_port_in_use(void **state)
 
     snprintf(port, sizeof(port), "%d", occupy_port(f));
     snprintf(expected, sizeof(expected), "127.0.0.1 port %s", port);
-    start_process(f, (const char *const[]){"--port", port, NULL});
+    daemon_spawn(f, (const char *const[]){"--port", port, NULL});
 
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, expected));
     assert_non_null(strstr(err, "in use"));
 }
@@ -75,8 +75,8 @@ static void high_port_requires_disabled_bus(void **state)
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
 
-    start_process(f, (const char *const[]){"--port", port, "--bus", "yes", NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 2);
+    daemon_spawn(f, (const char *const[]){"--port", port, "--bus", "yes", NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 2);
     assert_non_null(strstr(err, "--bus no"));
 }
 
@@ -86,15 +86,15 @@ static void reports_unavailable_bind_address(void **state)
     struct daemon_fixture *f = *state;
     char err[4096];
 
-    start_process(f, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,192.0.2.1", NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,192.0.2.1", NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot listen on 192.0.2.1 port"));
-    start_process(f, (const char *const[]){"--port", "0", "--bind", "-192.0.2.1", NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--bind", "-192.0.2.1", NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot listen on 192.0.2.1 port 0: address not available"));
 
-    start_process(f, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,no:where", NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,no:where", NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot listen on no:where port 0: "));
 
     START(f, "--port", "0", "--bind", "localhost,-192.0.2.1");
@@ -111,23 +111,23 @@ static void clients_see_announced_host(void **state)
 
     START(f, "--port", "0", "--bind", "0.0.0.0", "--announce", "cluster.example", "--nodes", "2");
     snprintf(expected, sizeof(expected), "$15\r\ncluster.example\r\n$5\r\n%d\r\n", f->ports[1]);
-    say(new_client(f, 0), "HELLO\r\n");
+    send_text(new_client(f, 0), "HELLO\r\n");
     read_until(f->clients[0], expected, reply, sizeof(reply));
     snprintf(expected, sizeof(expected), " cluster.example:%d ", f->ports[1]);
-    say(f->clients[0], "CLUSTER NODES\r\n");
+    send_text(f->clients[0], "CLUSTER NODES\r\n");
     read_until(f->clients[0], expected, reply, sizeof(reply));
     assert_clean_shutdown(f, SIGTERM);
 
     START(f, "--port", "0", "--announce", "::1", "--nodes", "2");
     snprintf(expected, sizeof(expected), "$3\r\n::1\r\n$5\r\n%d\r\n", f->ports[1]);
     client = new_client(f, 0);
-    say(client, "HELLO\r\n");
+    send_text(client, "HELLO\r\n");
     read_until(client, expected, reply, sizeof(reply));
     assert_clean_shutdown(f, SIGTERM);
 
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
-        start_process(f, (const char *const[]){"--announce", invalid[i], NULL});
-        assert_int_equal(end_of(f, err, sizeof(err)), 2);
+        daemon_spawn(f, (const char *const[]){"--announce", invalid[i], NULL});
+        assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 2);
         assert_non_null(strstr(err, "without a port"));
     }
 }
@@ -140,9 +140,9 @@ static void reports_unwritable_output_files(void **state)
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         char path[96], err[4096];
 
-        path_in(f, "no/such", path, sizeof(path));
-        start_process(f, (const char *const[]){"--port", "0", options[i], path, NULL});
-        assert_int_equal(end_of(f, err, sizeof(err)), 1);
+        fixture_path(f, "no/such", path, sizeof(path));
+        daemon_spawn(f, (const char *const[]){"--port", "0", options[i], path, NULL});
+        assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
         assert_non_null(strstr(err, path));
         assert_non_null(strstr(err, "No such file or directory"));
     }
@@ -154,15 +154,15 @@ static void outputs_never_overwrite_unrelated_files(void **state)
     static const struct bytes files[] = {{"12 eggs\n", 8}, {"\0\0\0 ftypisom", 12}, {"0.1 1.0\n", 8}};
     struct daemon_fixture *f = *state;
     char path[96], text[4096];
-    path_in(f, "mine", path, sizeof(path));
+    fixture_path(f, "mine", path, sizeof(path));
     for (size_t i = 0; i < ARRAY_LEN(options) * ARRAY_LEN(files); i++) {
         struct bytes content = files[i % ARRAY_LEN(files)];
         FILE *file = fopen(path, "w");
 
         fwrite(content.data, 1, content.size, file);
         fclose(file);
-        start_process(f, (const char *const[]){"--port", "0", options[i / ARRAY_LEN(files)], path, NULL});
-        assert_int_equal(end_of(f, text, sizeof(text)), 1);
+        daemon_spawn(f, (const char *const[]){"--port", "0", options[i / ARRAY_LEN(files)], path, NULL});
+        assert_int_equal(daemon_wait_exit(f, text, sizeof(text)), 1);
         assert_non_null(strstr(text, path));
         assert_true(read_file(path, text, sizeof(text)));
         assert_memory_equal(text, content.data, content.size);
@@ -177,16 +177,16 @@ static void reports_failure_to_save_recording(void **state)
     char path[96], expected[256], err[4096];
     FILE *file;
 
-    start_process(f, (const char *const[]){"--port", "0", "--ready-fd", "2", "--record",
-                                           path_in(f, "mine.scn", path, sizeof(path)), NULL});
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--ready-fd", "2", "--record",
+                                          fixture_path(f, "mine.scn", path, sizeof(path)), NULL});
     read_until(f->err, "}\n", err, sizeof(err));
-    read_ports(f, err);
+    parse_ports(f, err);
     file = fopen(path, "w");
     fputs("mine\n", file);
     fclose(file);
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     kill(f->pid, SIGTERM);
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     snprintf(expected, sizeof(expected), "--record: cannot save %s: file exists", path);
     assert_non_null(strstr(err, expected));
 }
@@ -199,7 +199,7 @@ static void reports_event_log_write_failure(void **state)
     START(f, "--port", "0", "--log", "/dev/full", "--pidfile", "/dev/null");
     kill(f->pid, SIGTERM);
 
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "cannot write /dev/full"));
     assert_int_equal(access("/dev/null", W_OK), 0);
 }
@@ -241,8 +241,8 @@ static void rejects_invalid_options(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char err[4096];
 
-        start_process(f, rows[i].args);
-        assert_int_equal(end_of(f, err, sizeof(err)), 2);
+        daemon_spawn(f, rows[i].args);
+        assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 2);
         assert_non_null(strstr(err, rows[i].expected));
     }
 }
@@ -256,8 +256,8 @@ static void port_conflict_error_names_option(void **state)
     snprintf(port, sizeof(port), "%d", occupy_port(f));
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         snprintf(expected, sizeof(expected), "%s: cannot listen on 127.0.0.1 port %s", options[i], port);
-        start_process(f, (const char *const[]){"--port", "0", options[i], port, NULL});
-        assert_int_equal(end_of(f, err, sizeof(err)), 1);
+        daemon_spawn(f, (const char *const[]){"--port", "0", options[i], port, NULL});
+        assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
         assert_non_null(strstr(err, expected));
     }
 }
@@ -267,11 +267,11 @@ static void version_prints_program_name(void **state)
     struct daemon_fixture *f = *state;
     char version[4096], err[4096];
 
-    start_process(f, (const char *const[]){"--version", NULL});
+    daemon_spawn(f, (const char *const[]){"--version", NULL});
     read_until(f->out, NULL, version, sizeof(version));
 
     assert_memory_equal(version, "mockd ", 6);
-    assert_int_equal(end_of(f, err, sizeof(err)), 0);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
 }
 
 int main(void)

@@ -54,14 +54,14 @@ static int start_server(struct daemon_fixture *f, const char *const *args)
 {
     const char *argv[20] = {0};
     char port[16], log[4096];
-    int count = 0, number = free_ports(1);
+    int count = 0, number = reserve_ports(1);
 
     for (; args[count] != NULL; count++)
         argv[count] = args[count];
     snprintf(port, sizeof(port), "%d", number);
     argv[count++] = "--port";
     argv[count++] = port;
-    start_process(f, argv);
+    daemon_spawn(f, argv);
     read_until(f->out, "The server is now ready to accept connections on port ", log, sizeof(log));
     return connect_port(f, number);
 }
@@ -82,11 +82,11 @@ static void listens_on_configured_port(void **state)
 {
     struct daemon_fixture *f = *state;
     char port[16], ready[64], log[4096];
-    int number = free_ports(1);
+    int number = reserve_ports(1);
 
     snprintf(port, sizeof(port), "%d", number);
     snprintf(ready, sizeof(ready), "The server is now ready to accept connections on port %d\n", number);
-    start_process(f, (const char *const[]){"--port", port, "--bind", "127.0.0.1", NULL});
+    daemon_spawn(f, (const char *const[]){"--port", port, "--bind", "127.0.0.1", NULL});
     read_until(f->out, ready, log, sizeof(log));
 
     assert_non_null(strstr(log, " # Server started, Disque version 1.0-rc1\n"));
@@ -101,13 +101,13 @@ static void listens_on_bound_or_all_addresses(void **state)
     struct daemon_fixture *f = *state;
     char port[16], log[4096];
 
-    if (!has_v6())
+    if (!has_ipv6())
         skip();
     for (int has_bind = 0; has_bind < 2; has_bind++) {
-        int number = free_ports(1);
+        int number = reserve_ports(1);
 
         snprintf(port, sizeof(port), "%d", number);
-        start_process(
+        daemon_spawn(
             f, (const char *const[]){"--port", port, has_bind ? "--bind" : NULL, "localhost", "::1", NULL});
         read_until(f->out, "now ready", log, sizeof(log));
 
@@ -187,8 +187,8 @@ static void reports_startup_errors(void **state)
 
     write_file("bad.conf", "hz 10\n# then\nappendonly maybe");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        start_process(f, rows[i].args);
-        assert_int_equal(end_of(f, err, sizeof(err)), 1);
+        daemon_spawn(f, rows[i].args);
+        assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
         assert_non_null(strstr(err, rows[i].err));
     }
 }
@@ -203,9 +203,9 @@ static void stores_files_in_configured_directory(void **state)
     for (int i = 0; i < 2; i++) {
         client = START_SERVER(f, "--dir", "data", "--appendonly", "yes", "--appendfilename", "a.aof",
                               "--cluster-config-file", "n.conf");
-        say(client, "CLUSTER MYID\r\n");
+        send_text(client, "CLUSTER MYID\r\n");
         read_until(client, "\n", i == 0 ? id : second_id, sizeof(id));
-        say(client, "ADDJOB q body 0\r\n");
+        send_text(client, "ADDJOB q body 0\r\n");
         read_until(client, "\r\n", job, sizeof(job));
         assert_clean_shutdown(f, SIGTERM);
     }
@@ -252,7 +252,7 @@ static void info_reports_pid_and_config_file(void **state)
 
     write_file("my.conf", "hz 10\n");
     client = START_SERVER(f, "my.conf");
-    say(client, "INFO server\r\n");
+    send_text(client, "INFO server\r\n");
     snprintf(expected, sizeof(expected), "config_file:%s/my.conf\r\n", f->dir);
     read_until(client, expected, info, sizeof(info));
     assert_non_null(strstr(info, expected));
@@ -266,25 +266,25 @@ static void daemonize_matches_disque_server(void **state)
 {
     struct daemon_fixture *f = *state;
     char pid[16], log[4096], err[4096], port[16];
-    int client, number = free_ports(1);
+    int client, number = reserve_ports(1);
 
     snprintf(port, sizeof(port), "%d", number);
-    start_process(f, (const char *const[]){"--daemonize", "yes", "--port", port, "--pidfile", "pid", NULL});
+    daemon_spawn(f, (const char *const[]){"--daemonize", "yes", "--port", port, "--pidfile", "pid", NULL});
     read_until(f->out, NULL, log, sizeof(log));
     assert_string_equal(log, ""); /* a daemonized server does not log to stdout */
-    assert_int_equal(end_of(f, err, sizeof(err)), 0);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
     client = connect_port(f, number);
-    say(client, "SHUTDOWN\r\n");
-    assert_end(client);
+    send_text(client, "SHUTDOWN\r\n");
+    assert_eof(client);
 
-    start_process(f, (const char *const[]){"--daemonize", "yes", "--pidfile", "pid", "--logfile", "log",
-                                           "--port", port, NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 0);
+    daemon_spawn(f, (const char *const[]){"--daemonize", "yes", "--pidfile", "pid", "--logfile", "log",
+                                          "--port", port, NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
     client = connect_port(f, number);
     assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_true(read_file("pid", pid, sizeof(pid)));
     kill((pid_t)atoi(pid), SIGTERM);
-    assert_end(client);
+    assert_eof(client);
 
     assert_true(read_file("log", log, sizeof(log)));
     assert_memory_equal(log, pid, strlen(pid) - 1);
@@ -323,11 +323,11 @@ static void accepts_mockd_options(void **state)
     fcntl(pipe_fds[0], F_SETFD, FD_CLOEXEC);
     snprintf(number, sizeof(number), "%d", pipe_fds[1]);
     write_file("my.conf", "appendonly yes\n");
-    start_process(f, (const char *const[]){"my.conf", "--nodes", "3", "--control", "0", "--web", "0",
-                                           "--ready-fd", number, "--port", "0", NULL});
+    daemon_spawn(f, (const char *const[]){"my.conf", "--nodes", "3", "--control", "0", "--web", "0",
+                                          "--ready-fd", number, "--port", "0", NULL});
     close(pipe_fds[1]);
     read_until(pipe_fds[0], "\n", ready, sizeof(ready));
-    read_ports(f, ready);
+    parse_ports(f, ready);
 
     connect_port(f, f->web);
     assert_roundtrip(connect_port(f, f->control), "crash B", "+OK\r\n");
@@ -353,13 +353,13 @@ static int start_with_control(struct daemon_fixture *f, const char *const *args)
         argv[count++] = *args++;
     for (size_t i = 0; i < ARRAY_LEN(common_args); i++)
         argv[count++] = common_args[i];
-    snprintf(port, sizeof(port), "%d", free_ports(PORTS_AFTER_NEW));
+    snprintf(port, sizeof(port), "%d", reserve_ports(PORTS_AFTER_NEW));
     argv[count++] = "--port";
     for (argv[count++] = port; *args != NULL; args++)
         argv[count++] = *args;
-    start_process(f, argv);
+    daemon_spawn(f, argv);
     read_until(f->out, "\n", ready, sizeof(ready));
-    read_ports(f, ready);
+    parse_ports(f, ready);
     return connect_port(f, f->control);
 }
 
@@ -390,7 +390,7 @@ static void add_job(struct daemon_fixture *f)
 {
     char reply[64];
 
-    say(new_client(f, 0), "ADDJOB q body 0\r\n");
+    send_text(new_client(f, 0), "ADDJOB q body 0\r\n");
     read_until(f->clients[f->client_count - 1], "\n", reply, sizeof(reply));
     assert_memory_equal(reply, "+D-", 3);
 }
@@ -446,7 +446,7 @@ static void jobs_added_after_new_survive_restart(void **state)
     assert_clean_shutdown(f, SIGTERM);
 
     START_WITH_CONTROL(f, "--appendonly", "yes");
-    say(new_client(f, 0), "INFO jobs\r\n");
+    send_text(new_client(f, 0), "INFO jobs\r\n");
     read_until(f->clients[f->client_count - 1], "registered_jobs:1\r\n", info, sizeof(info));
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -485,13 +485,13 @@ static void servers_cannot_share_append_only_file(void **state)
     START_WITH_CONTROL(f, "--appendonly", "yes");
     add_job(f);
     assert_true(read_file("disque.aof", before, sizeof(before)));
-    snprintf(port, sizeof(port), "%d", free_ports(1));
-    start_process(&other, (const char *const[]){"--port", port, "--cluster-config-file", "other.conf",
-                                                "--appendonly", "yes", NULL});
-    assert_int_equal(end_of(&other, text, sizeof(text)), 1);
+    snprintf(port, sizeof(port), "%d", reserve_ports(1));
+    daemon_spawn(&other, (const char *const[]){"--port", port, "--cluster-config-file", "other.conf",
+                                               "--appendonly", "yes", NULL});
+    assert_int_equal(daemon_wait_exit(&other, text, sizeof(text)), 1);
     assert_non_null(strstr(text, "another server uses its append-only file"));
 
-    start_process(&other, (const char *const[]){"--port", port, "--cluster-config-file", "other.conf", NULL});
+    daemon_spawn(&other, (const char *const[]){"--port", port, "--cluster-config-file", "other.conf", NULL});
     read_until(other.out, "ready to accept", text, sizeof(text));
     assert_error(connect_port(&other, atoi(port)), "CONFIG SET appendonly yes", "ERR", "AOF");
     assert_clean_shutdown(&other, SIGTERM);
@@ -529,7 +529,7 @@ static void dir_option_disables_new(void **state)
 static void port_determines_node_id_without_bus(void **state)
 {
     struct daemon_fixture *f = *state;
-    int first = free_ports(2);
+    int first = reserve_ports(2);
     char ids[3][128];
 
     for (int i = 0; i < 3; i++) {
@@ -538,10 +538,10 @@ static void port_determines_node_id_without_bus(void **state)
 
         snprintf(port, sizeof(port), "%d", number);
         snprintf(file, sizeof(file), "nodes.%d", i);
-        start_process(
+        daemon_spawn(
             f, (const char *const[]){"--port", port, "--bus", "no", "--cluster-config-file", file, NULL});
         read_until(f->out, "ready to accept", log, sizeof(log));
-        say(connect_port(f, number), "CLUSTER MYID\r\n");
+        send_text(connect_port(f, number), "CLUSTER MYID\r\n");
         read_until(f->clients[i], "\n", ids[i], sizeof(ids[i]));
         assert_clean_shutdown(f, SIGTERM);
     }
@@ -557,12 +557,12 @@ static void version_and_help_match_disque_server(void **state)
     char text[4096], err[4096];
 
     for (int i = 0; i < 2; i++) {
-        start_process(f, (const char *const[]){args[i], NULL});
+        daemon_spawn(f, (const char *const[]){args[i], NULL});
         read_until(f->out, NULL, text, sizeof(text));
         assert_memory_equal(text, "Disque server v=1.0-rc1 ", 24);
-        assert_int_equal(end_of(f, err, sizeof(err)), 0);
-        start_process(f, (const char *const[]){help_args[i], NULL});
-        assert_int_equal(end_of(f, err, sizeof(err)), 1);
+        assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
+        daemon_spawn(f, (const char *const[]){help_args[i], NULL});
+        assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
         assert_memory_equal(err, "Usage: ./disque-server [/path/to/disque.conf] [options]\n", 56);
     }
 }

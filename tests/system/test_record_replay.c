@@ -152,12 +152,12 @@ static void random_scenarios_record_and_replay(void **state)
     size_t failed = 0;
 
     for (uint64_t seed = 1; seed <= 200; seed++) {
-        struct choices choices = choices_of_seed(seed);
+        struct choices choices = choices_from_seed(seed);
         struct buffer scenario = {0};
         char name[32];
 
         snprintf(name, sizeof(name), "seed %" PRIu64, seed);
-        generator_scenario(&choices, &scenario);
+        generate_scenario(&choices, &scenario);
         failed += !check_replay(name, &scenario, true);
         choices_fini(&choices);
         buffer_fini(&scenario);

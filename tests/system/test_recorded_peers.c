@@ -60,8 +60,8 @@ static void start_node(struct replay_fixture *f)
 {
     struct daemon_fixture *daemon = f->daemon;
     char path[100], port[16];
-    FILE *nodes_conf = fopen(path_in(daemon, "nodes.conf", path, sizeof(path)), "w");
-    int first = free_ports(NODES);
+    FILE *nodes_conf = fopen(fixture_path(daemon, "nodes.conf", path, sizeof(path)), "w");
+    int first = reserve_ports(NODES);
 
     assert_non_null(nodes_conf);
     for (int i = 0; i < NODES; i++) {
@@ -83,7 +83,7 @@ static int get_link(struct replay_fixture *f, int peer, bool is_opened_by_node)
     int *link = is_opened_by_node ? &f->peers[peer].accepted_fd : &f->peers[peer].connected_fd;
 
     if (*link == 0 && is_opened_by_node) {
-        wait_for(f->peers[peer].listener, POLLIN);
+        wait_for_fd(f->peers[peer].listener, POLLIN);
         *link = track_socket(f->daemon, accept(f->peers[peer].listener, NULL, NULL));
     } else if (*link == 0) {
         *link = connect_port(f->daemon, f->peers[f->node].port + BUS_PORT_OFFSET);
@@ -170,7 +170,7 @@ static void replay_message(struct replay_fixture *f, struct recorded *recorded)
 
 static void replay(struct replay_fixture *f, const char *name)
 {
-    struct recording recording = recording_read(name);
+    struct recording recording = recording_load(name);
 
     for (size_t i = 0; i < recording.count; i++)
         replay_message(f, &recording.messages[i]);
@@ -233,8 +233,8 @@ static void bus_replies_match_real_disque(void **state)
         replay(&f, rows[i].recording);
         sync_with_node(&f);
         client = new_client(f.daemon, 0);
-        say(client, rows[i].command);
-        say(client, "\r\nPING\r\n");
+        send_text(client, rows[i].command);
+        send_text(client, "\r\nPING\r\n");
         read_until(client, "+PONG\r\n", reply, sizeof(reply));
         if (strstr(reply, rows[i].text) == NULL)
             fail_msg("%s: expected \"%s\" in %s", rows[i].recording, rows[i].text, reply);

@@ -15,7 +15,7 @@
 enum { SERVERS = 3, BUS_PORT_OFFSET = 10000 };
 
 /* Runs the clock at ten times real time to shorten waits for timeouts. */
-#define OPTIONS "--port", own_ports(), "--bind", "127.0.0.1", "--control", "0", "--speed", "10"
+#define OPTIONS "--port", reserve_port_arg(), "--bind", "127.0.0.1", "--control", "0", "--speed", "10"
 
 static int setup(void **state)
 {
@@ -47,8 +47,8 @@ static void wait_until(struct daemon_fixture *server, const char *command, const
     char reply[8192] = "";
 
     while (strstr(reply, text) == NULL) {
-        say(client, command);
-        say(client, "\r\nPING\r\n");
+        send_text(client, command);
+        send_text(client, "\r\nPING\r\n");
         read_until(client, "+PONG\r\n", reply, sizeof(reply));
     }
 }
@@ -76,8 +76,8 @@ static void assert_reply_contains(struct daemon_fixture *server, const char *com
     char reply[1024];
     int client = new_client(server, 0);
 
-    say(client, command);
-    say(client, "\r\n");
+    send_text(client, command);
+    send_text(client, "\r\n");
     read_until(client, text, reply, sizeof(reply));
     assert_non_null(strstr(reply, text));
 }
@@ -122,7 +122,7 @@ static void ack_deletes_job_in_all_processes(void **state)
     start_cluster(servers, 2);
     client = new_client(servers[0], 0);
     do {
-        say(client, "ADDJOB q body 0 REPLICATE 2\r\n");
+        send_text(client, "ADDJOB q body 0 REPLICATE 2\r\n");
         read_until(client, "\r\n", reply, sizeof(reply));
     } while (reply[0] != '+');
     snprintf(line, sizeof(line), "ACKJOB %.40s", reply + 1);
@@ -149,11 +149,11 @@ static void large_job_replicates_across_processes(void **state)
     wait_until(servers[1], "CLUSTER INFO", "reachable_nodes:1");
     client = new_client(servers[0], 0);
     snprintf(head, sizeof(head), "*6\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n", SIZE);
-    say(client, head);
+    send_text(client, head);
     memset(body, 'x', SIZE);
     assert_int_equal(send(client, body, SIZE, MSG_NOSIGNAL), SIZE);
     free(body);
-    say(client, "\r\n$1\r\n0\r\n$9\r\nREPLICATE\r\n$1\r\n2\r\n");
+    send_text(client, "\r\n$1\r\n0\r\n$9\r\nREPLICATE\r\n$1\r\n2\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
     assert_memory_equal(reply, "+D-", 3);
     assert_clean_shutdown(servers[0], SIGTERM);
@@ -165,7 +165,7 @@ static void membership_survives_restart(void **state)
     struct daemon_fixture **servers = *state;
     char port[16];
 
-    snprintf(port, sizeof(port), "%d", free_ports(1));
+    snprintf(port, sizeof(port), "%d", reserve_ports(1));
     START(servers[0], "--port", port, "--bind", "127.0.0.1", "--dir", servers[0]->dir);
     START(servers[1], "--port", "0", "--bind", "127.0.0.1");
     meet(servers[1], servers[0]);
@@ -206,7 +206,7 @@ static void crash_closes_idle_bus_connections(void **state)
     control = connect_port(server, server->control);
     peer = connect_port(server, server->ports[0] + BUS_PORT_OFFSET);
     assert_roundtrip(control, "crash A", "+OK\r\n");
-    assert_end(peer);
+    assert_eof(peer);
     assert_clean_shutdown(server, SIGTERM);
 }
 

@@ -24,8 +24,8 @@ static void save_session(struct daemon_fixture *f, int control, char *path, size
 {
     char reply[PATH_MAX + 16], *full;
 
-    path_in(f, "session.scn", path, size);
-    say(control, "save session.scn\r\n");
+    fixture_path(f, "session.scn", path, size);
+    send_text(control, "save session.scn\r\n");
     read_until(control, "session.scn\r\n", reply, sizeof(reply));
     full = realpath(path, NULL);
     assert_non_null(full);
@@ -60,16 +60,16 @@ static void pipelines_and_binary_bodies_are_replayed(void **state)
     int control = start_recording(f), client = new_client(f, 0);
     char reply[512], path[96];
 
-    say(client, "ADDJOB p one 0\r\nADDJOB p two 0\r\nQLEN p\r\nPING\r\n");
+    send_text(client, "ADDJOB p one 0\r\nADDJOB p two 0\r\nQLEN p\r\nPING\r\n");
     read_until(client, "+PONG\r\n", reply, sizeof(reply));
     assert_int_equal(send(client, job, sizeof(job) - 1, 0), sizeof(job) - 1);
     read_until(client, "\r\n", reply, sizeof(reply));
-    say(client, "GETJOB COUNT 2 FROM q p\r\nPING\r\n");
-    wait_for(client, POLLIN);
+    send_text(client, "GETJOB COUNT 2 FROM q p\r\nPING\r\n");
+    wait_for_fd(client, POLLIN);
     assert_roundtrip(control, "expect A ADDJOB q _ 0", "+OK\r\n");
     assert_roundtrip(control, "expect A ADDJOB p '\"one\"' '0'", "+OK\r\n");
     assert_roundtrip(control, "expect A ADDJOB q ... x0", "+OK\r\n");
-    say(client, "GETJOB \"\r\n");
+    send_text(client, "GETJOB \"\r\n");
     read_until(client, NULL, reply, sizeof(reply));
     save_session(f, control, path, sizeof(path));
 
@@ -88,12 +88,12 @@ static void pipeline_replays_with_zero_link_delay(void **state)
     int client, producer;
 
     START(f, "--nodes", "3", "--port", "0", "--clock", "auto", "--record",
-          path_in(f, "session.scn", path, sizeof(path)));
+          fixture_path(f, "session.scn", path, sizeof(path)));
     client = new_client(f, 0);
     producer = new_client(f, 1);
-    say(producer, "ADDJOB q one 0 REPLICATE 1\r\n");
+    send_text(producer, "ADDJOB q one 0 REPLICATE 1\r\n");
     read_until(producer, "\r\n", reply, sizeof(reply));
-    say(client, "GETJOB NOHANG FROM q\r\nQLEN q\r\n");
+    send_text(client, "GETJOB NOHANG FROM q\r\nQLEN q\r\n");
     assert_reply(client, "*-1\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
     assert_clean_shutdown(f, SIGTERM);
@@ -107,18 +107,18 @@ static void blocked_and_disconnected_clients_are_replayed(void **state)
     int control = start_recording(f), producer = new_client(f, 0), consumer = new_client(f, 0);
     char reply[512], path[96];
 
-    say(consumer, "GETJOB FROM q\r\n");
+    send_text(consumer, "GETJOB FROM q\r\n");
     assert_roundtrip(control, "expect A GETJOB within 10s", "+OK\r\n");
-    say(new_client(f, 0), "GETJOB FROM q\r\n");
+    send_text(new_client(f, 0), "GETJOB FROM q\r\n");
     assert_roundtrip(control, "expect A GETJOB within 10s", "+OK\r\n");
     shutdown(f->clients[f->client_count - 1], SHUT_RDWR);
-    assert_end(f->clients[f->client_count - 1]);
-    say(producer, "ADDJOB q one 0 RETRY 1\r\n");
+    assert_eof(f->clients[f->client_count - 1]);
+    send_text(producer, "ADDJOB q one 0 RETRY 1\r\n");
     read_until(producer, "\r\n", reply, sizeof(reply));
     read_until(consumer, "one\r\n", reply, sizeof(reply));
-    say(consumer, "GETJOB FROM q\r\n"); /* the job is redelivered after one second */
+    send_text(consumer, "GETJOB FROM q\r\n"); /* the job is redelivered after one second */
     read_until(consumer, "one\r\n", reply, sizeof(reply));
-    say(consumer, "GETJOB FROM q\r\n");
+    send_text(consumer, "GETJOB FROM q\r\n");
     assert_roundtrip(control, "expect A GETJOB x2 within 10s", "+OK\r\n");
     save_session(f, control, path, sizeof(path));
 
@@ -138,15 +138,15 @@ static void faults_are_replayed(void **state)
     assert_roundtrip(client, "PING", "+PONG\r\n");
     assert_roundtrip(control, "fault A on GETJOB : error '-LEAVING try another'", "+OK\r\n");
     assert_roundtrip(client, "GETJOB FROM q", "-LEAVING try another\r\n");
-    say(client, "ADDJOB q one 0 RETRY 1\r\n");
+    send_text(client, "ADDJOB q one 0 RETRY 1\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
     assert_roundtrip(control, "fault A on QLEN : truncate 1", "+OK\r\n");
-    say(client, "QLEN q\r\n");
+    send_text(client, "QLEN q\r\n");
     read_until(client, NULL, reply, sizeof(reply));
     assert_roundtrip(control, "fault A on HELLO : close", "+OK\r\n"); /* this fault never triggers */
     assert_roundtrip(control, "crash A", "+OK\r\n");
     client = new_client(f, 1);
-    say(client, "GETJOB FROM q\r\n");
+    send_text(client, "GETJOB FROM q\r\n");
     read_until(client, "one\r\n", reply, sizeof(reply));
     save_session(f, control, path, sizeof(path));
 
@@ -163,7 +163,7 @@ static void failed_settle_is_replayed(void **state)
     int control = start_recording(f), client = new_client(f, 0);
     char path[96], reply[64];
 
-    say(client, "ADDJOB q one 0\r\n");
+    send_text(client, "ADDJOB q one 0\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));
     assert_roundtrip(control, "partition A | B C", "+OK\r\n");
     assert_roundtrip(control, "crash B", "+OK\r\n");
@@ -206,7 +206,7 @@ static void config_reply_with_port_is_replayed(void **state)
     int control = start_recording(f), client = new_client(f, 0);
     char path[96], reply[4096];
 
-    say(client, "CONFIG GET p*\r\nPING\r\n");
+    send_text(client, "CONFIG GET p*\r\nPING\r\n");
     read_until(client, "+PONG\r\n", reply, sizeof(reply));
     save_session(f, control, path, sizeof(path));
 
@@ -221,7 +221,7 @@ static void job_containing_node_port_is_replayed(void **state)
     char line[128], path[96], reply[4096];
 
     snprintf(line, sizeof(line), "ADDJOB q %d 0\r\nGETJOB FROM q\r\nPING\r\n", f->ports[1]);
-    say(client, line);
+    send_text(client, line);
     read_until(client, "+PONG\r\n", reply, sizeof(reply));
     save_session(f, control, path, sizeof(path));
 
@@ -316,15 +316,15 @@ static void save_is_confined_to_working_directory(void **state)
     int control = start_recording(f);
     char path[96], reply[256];
 
-    assert_int_equal(mkdir(path_in(f, "sub", path, sizeof(path)), 0700), 0);
+    assert_int_equal(mkdir(fixture_path(f, "sub", path, sizeof(path)), 0700), 0);
     for (size_t i = 0; i < ARRAY_LEN(rejected); i++)
         assert_error(control, rejected[i], "ERR", "working directory");
-    snprintf(reply, sizeof(reply), "save %s\r\n", path_in(f, "sub/x.scn", path, sizeof(path)));
-    say(control, reply);
+    snprintf(reply, sizeof(reply), "save %s\r\n", fixture_path(f, "sub/x.scn", path, sizeof(path)));
+    send_text(control, reply);
     read_until(control, "/sub/x.scn\r\n", reply, sizeof(reply));
-    say(control, "save sub/x.scn\r\n");
+    send_text(control, "save sub/x.scn\r\n");
     read_until(control, "/sub/x.scn\r\n", reply, sizeof(reply));
-    ASSERT_CONTAINS(path_in(f, "sub/x.scn", path, sizeof(path)), "cluster 3 seed=1");
+    ASSERT_CONTAINS(fixture_path(f, "sub/x.scn", path, sizeof(path)), "cluster 3 seed=1");
     assert_clean_shutdown(f, SIGTERM);
 }
 
@@ -340,7 +340,7 @@ static void recording_redacts_passwords(void **state)
     assert_roundtrip(client, "AUTH sesame", "+OK\r\n");
     assert_roundtrip(control, "expect A AUTH sesame x1 within 5s", "+OK\r\n");
     assert_roundtrip(client, "CONFIG SET requirepass \"se,s]\\\"ame\"", "+OK\r\n");
-    say(client, "CONFIG GET requirepass\r\n");
+    send_text(client, "CONFIG GET requirepass\r\n");
     read_until(client, "ame\r\n", reply, sizeof(reply));
     assert_roundtrip(client, "AUTH sesame", "-ERR invalid password\r\n");
     assert_error(client, "AUTH user sesame", "ERR", "number of arguments");
@@ -352,7 +352,7 @@ static void recording_redacts_passwords(void **state)
     assert_error(control, "expect A CONFIG SET requirepass same", "FAILED", "got x0");
     assert_error(control, "expect A HELLO 3 AUTH user sesame x7", "FAILED", "got x1");
     assert_error(control, "expect A AUTH other-word-", "FAILED", "got x0");
-    say(client, "*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$11\r\nrequirepass\r\n$0\r\n\r\n");
+    send_text(client, "*4\r\n$6\r\nCONFIG\r\n$3\r\nSET\r\n$11\r\nrequirepass\r\n$0\r\n\r\n");
     assert_reply(client, "+OK\r\n");
     save_session(f, control, path, sizeof(path));
 
@@ -372,14 +372,14 @@ static void record_option_writes_file_on_exit(void **state)
     struct daemon_fixture *f = *state;
     char path[96], err[512];
 
-    START(f, "--port", "0", "--record", path_in(f, "session.scn", path, sizeof(path)));
+    START(f, "--port", "0", "--record", fixture_path(f, "session.scn", path, sizeof(path)));
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
     ASSERT_CONTAINS(path, "\nA.1> PING\n  +PONG\n");
     assert_replays(path);
 
-    start_process(f, (const char *const[]){"--port", "0", "--record", "/no/such/folder/x.scn", NULL});
-    assert_int_equal(end_of(f, err, sizeof(err)), 1);
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--record", "/no/such/folder/x.scn", NULL});
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
     assert_non_null(strstr(err, "--record: cannot save /no/such/folder/x.scn: No such file"));
 }
 
@@ -389,7 +389,7 @@ static void unused_cluster_keeps_previous_recording(void **state)
     char path[96];
 
     for (int i = 0; i < 2; i++) {
-        START(f, "--port", "0", "--record", path_in(f, "session.scn", path, sizeof(path)));
+        START(f, "--port", "0", "--record", fixture_path(f, "session.scn", path, sizeof(path)));
         if (i == 0)
             assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
         if (i == 0)
@@ -407,12 +407,13 @@ static void record_option_writes_file_per_cluster(void **state)
     char first[96], second[96], third[96], text[512];
     int control;
 
-    START(f, "--port", "0", "--control", "0", "--record", path_in(f, "session.scn", first, sizeof(first)));
+    START(f, "--port", "0", "--control", "0", "--record",
+          fixture_path(f, "session.scn", first, sizeof(first)));
     control = connect_port(f, f->control);
     assert_roundtrip(new_client(f, 0), "QLEN one", ":0\r\n");
     assert_roundtrip(control, "new", "+OK\r\n");
     assert_roundtrip(new_client(f, 0), "QLEN two", ":0\r\n");
-    write_unrelated_file(path_in(f, "session.2.scn", second, sizeof(second)));
+    write_unrelated_file(fixture_path(f, "session.2.scn", second, sizeof(second)));
     assert_error(control, "new", "ERR", "session.2.scn: file exists");
     assert_int_equal(unlink(second), 0);
     assert_roundtrip(control, "new", "+OK\r\n");
@@ -421,7 +422,7 @@ static void record_option_writes_file_per_cluster(void **state)
 
     ASSERT_CONTAINS(first, "\nA.1> QLEN one\n");
     ASSERT_CONTAINS(second, "\nA.1> QLEN two\n");
-    ASSERT_CONTAINS(path_in(f, "session.3.scn", third, sizeof(third)), "\nA.1> QLEN three\n");
+    ASSERT_CONTAINS(fixture_path(f, "session.3.scn", third, sizeof(third)), "\nA.1> QLEN three\n");
     assert_true(read_file(first, text, sizeof(text)));
     assert_null(strstr(text, "QLEN two"));
 }
@@ -431,13 +432,14 @@ static void recording_number_ignores_dot_in_directory(void **state)
     struct daemon_fixture *f = *state;
     char dir[96], first[96], second[96];
 
-    assert_int_equal(mkdir(path_in(f, "runs.d", dir, sizeof(dir)), 0700), 0);
-    START(f, "--port", "0", "--control", "0", "--record", path_in(f, "runs.d/session", first, sizeof(first)));
+    assert_int_equal(mkdir(fixture_path(f, "runs.d", dir, sizeof(dir)), 0700), 0);
+    START(f, "--port", "0", "--control", "0", "--record",
+          fixture_path(f, "runs.d/session", first, sizeof(first)));
     assert_roundtrip(connect_port(f, f->control), "new", "+OK\r\n");
     assert_roundtrip(new_client(f, 0), "QLEN two", ":0\r\n");
     assert_clean_shutdown(f, SIGTERM);
 
-    ASSERT_CONTAINS(path_in(f, "runs.d/session.2", second, sizeof(second)), "\nA.1> QLEN two\n");
+    ASSERT_CONTAINS(fixture_path(f, "runs.d/session.2", second, sizeof(second)), "\nA.1> QLEN two\n");
 }
 
 int main(void)

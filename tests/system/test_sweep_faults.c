@@ -12,8 +12,8 @@ static void assert_faults_documented(const char *path, unsigned where)
         const struct fault_kind *kind = fault_kind(i);
         struct buffer row = {0};
 
-        buffer_printf(&row, "\n| `%s` | %s", kind->name, kind->what);
-        if ((kind->where & where) != 0 && strstr(text.data, row.data) == NULL)
+        buffer_printf(&row, "\n| `%s` | %s", kind->name, kind->description);
+        if ((kind->scope & where) != 0 && strstr(text.data, row.data) == NULL)
             fail_msg("%s is missing this table row: %s", path, row.data);
         buffer_fini(&row);
     }

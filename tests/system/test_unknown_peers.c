@@ -58,8 +58,8 @@ static void spoofed_node_id_has_no_effect(void **state)
     START(f, OPTIONS);
     assert_pong(f, PING, UNKNOWN_ID, f->ports[0], first);
     assert_pong(f, MEET, UNKNOWN_ID, f->ports[0], pong);
-    assert_pong(f, PING, first + 16, free_ports(1), pong);
-    assert_pong(f, PING, UNKNOWN_ID, free_ports(1), pong);
+    assert_pong(f, PING, first + 16, reserve_ports(1), pong);
+    assert_pong(f, PING, UNKNOWN_ID, reserve_ports(1), pong);
     assert_memory_equal(pong, first, HEADER_SIZE);
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -74,7 +74,7 @@ static void oversized_message_closes_connection(void **state)
     peer = connect_port(f, f->ports[0] + BUS_PORT_OFFSET);
     write_prefix(first, UINT32_MAX);
     assert_int_equal(send(peer, first, sizeof(first), 0), sizeof(first));
-    assert_end(peer);
+    assert_eof(peer);
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
 }
@@ -91,11 +91,11 @@ static void meet_on_reset_connection_is_ignored(void **state)
     peer = connect_port(f, f->ports[0] + BUS_PORT_OFFSET);
     write_heartbeat(message, MEET, UNKNOWN_ID, 1);
     assert_int_equal(send(peer, message, sizeof(message), 0), sizeof(message));
-    reset_newest(f);
+    reset_last_client(f);
     kill(f->pid, SIGCONT);
     for (int i = 0; i < 2; i++)
         assert_pong(f, PING, UNKNOWN_ID, 1, message);
-    say(new_client(f, 0), "CLUSTER INFO\r\n");
+    send_text(new_client(f, 0), "CLUSTER INFO\r\n");
     read_until(f->clients[f->client_count - 1], "cluster_known_nodes:1\r\n", info, sizeof(info));
     assert_clean_shutdown(f, SIGTERM);
 }

@@ -19,7 +19,7 @@ static int send_request(struct daemon_fixture *f, const char *target, const char
 
     snprintf(request, sizeof(request), "%s HTTP/1.1\r\n%sContent-Length: %zu\r\n\r\n%s", target, headers,
              strlen(body), body);
-    say(browser, request);
+    send_text(browser, request);
     return browser;
 }
 
@@ -52,7 +52,7 @@ static void send_pings(int client, int count)
     for (int size; count > 0; count -= size) {
         size = count < 100 ? count : 100;
         for (int i = 0; i < size; i++)
-            say(client, "PING\r\n");
+            send_text(client, "PING\r\n");
         for (int i = 0; i < size; i++)
             assert_reply(client, "+PONG\r\n");
     }
@@ -128,7 +128,7 @@ static void step_runs_without_control_port(void **state)
 {
     struct daemon_fixture *f = *state;
 
-    START(f, "--port", own_ports(), "--nodes", "3", "--web", "0");
+    START(f, "--port", reserve_port_arg(), "--nodes", "3", "--web", "0");
 
     assert_int_equal(f->control, 0);
     assert_step(f, "crash A", "\r\n+OK\r\n");
@@ -235,7 +235,8 @@ static void events_are_streamed(void **state)
     char events[4096], path[96];
     int browser;
 
-    START(f, "--port", "0", "--nodes", "3", "--web", "0", "--log", path_in(f, "log", path, sizeof(path)));
+    START(f, "--port", "0", "--nodes", "3", "--web", "0", "--log",
+          fixture_path(f, "log", path, sizeof(path)));
     browser = send_request(f, "GET /events", LOCAL, "");
     read_until(browser, " cluster 3\n", events, sizeof(events));
 
@@ -271,7 +272,7 @@ static void rejects_oversized_headers(void **state)
     START(f, "--port", "0", "--web", "0");
     browser = connect_port(f, f->web);
     memset(header, 'x', sizeof(header));
-    say(browser, "GET / HTTP/1.1\r\n" LOCAL "Cookie: ");
+    send_text(browser, "GET / HTTP/1.1\r\n" LOCAL "Cookie: ");
     send(browser, header, sizeof(header), MSG_NOSIGNAL);
     send(browser, "\r\n\r\n", 4, MSG_NOSIGNAL);
     read_until(browser, "\r\n", response, sizeof(response));
@@ -335,7 +336,7 @@ static void size_limit_applies_only_to_requests(void **state)
         memcpy(step, "heal", 4);
         snprintf(response, sizeof(response),
                  "POST /step HTTP/1.1\r\n" LOCAL STEP "Content-Length: %d\r\n\r\n", size);
-        say(browser, response);
+        send_text(browser, response);
         send(browser, step, (size_t)size, MSG_NOSIGNAL);
         read_until(browser, "\r\n", response, sizeof(response));
         assert_memory_equal(response, size == BODY_MAX ? "HTTP/1.1 200 " : "HTTP/1.1 413 ", 13);
@@ -379,7 +380,7 @@ static void disconnect_frees_pending_requests(void **state)
     read_until(send_request(f, "POST /step", LOCAL STEP, "expect A PING within 1h"), "\r\n\r\n", events,
                sizeof(events));
 
-    reset_newest(f);
+    reset_last_client(f);
     close_clients(f);
     assert_step(f, "heal", "+OK");
     send_request(f, "POST /step", LOCAL STEP, "expect A PING within 1h");

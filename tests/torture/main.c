@@ -123,7 +123,7 @@ static void run_range(struct torture *torture, uint64_t from, uint64_t to)
 {
     const struct process_pool processes = {.count = 1,
                                            .ctx = torture,
-                                           .try = execute_run,
+                                           .run_task = execute_run,
                                            .on_failure = report_crash,
                                            .on_progress = ignore_progress};
 
@@ -157,7 +157,8 @@ static bool has_library_client(const struct scenario *scenario)
 
 int main(int argc, char **argv)
 {
-    struct torture torture = {.baseline_run = 1, .stride = 1, .shared = shared_new(sizeof(*torture.shared))};
+    struct torture torture = {
+        .baseline_run = 1, .stride = 1, .shared = shared_memory_new(sizeof(*torture.shared))};
     struct files files = {0};
     int rc = 0;
 

@@ -132,7 +132,7 @@ static bool run_all_steps(struct run *run)
         size_t mark = vars_mark(&run->vars);
 
         if (!run_steps(run, i, i + 1)) {
-            if (run->is_stuck)
+            if (run->is_livelocked)
                 return false;
             vars_rollback(&run->vars, mark);
             run->has_failed = false;
@@ -148,7 +148,7 @@ static void execute_scenario(const struct scenario *scenario, const struct injec
 {
     struct run run = {0};
 
-    run_begin(&run, scenario, target);
+    run_init(&run, scenario, target);
     result->hung = !run_all_steps(&run);
     clear_fault(injection, result, target->mock);
     for (size_t i = 0; i < scenario->client_count; i++)
@@ -162,7 +162,7 @@ static void execute_program(const struct client_program *program, const struct i
     struct disq_options options = program->options;
     struct disq *client;
 
-    options.env = target_env_of(target, "program");
+    options.env = target_client_env(target, "program");
     client = disq_new(&options);
     if (client != NULL)
         result->hung = !program->run(client, options.env);

@@ -101,7 +101,7 @@ TEST(truncated_aof_loads_complete_jobs, struct fixture *f)
 
 TEST(loaded_job_waits_full_retry_period, struct fixture *f)
 {
-    const struct real_time time = {.speed = 1, .since_1970_us = MOCKD_EPOCH_US + 900000, .real_us = 5};
+    const struct real_time time = {.speed = 1, .unix_time_us = MOCKD_EPOCH_US + 900000, .real_us = 5};
     const struct node *node;
 
     add_jobs(f, 1);
@@ -109,7 +109,7 @@ TEST(loaded_job_waits_full_retry_period, struct fixture *f)
     f->cluster = cluster_new(&(struct cluster_options){.time = time, .disks = &f->disk});
     node = f->cluster->processes[0].node;
     assert_in_range(container_of(age_list_first(&node->jobs_by_age), struct job, by_age)->qtime_ms -
-                        time.since_1970_us / 1000,
+                        time.unix_time_us / 1000,
                     59750, 60250);
 }
 
@@ -184,7 +184,7 @@ TEST(locked_aof_is_not_modified, struct fixture *f)
 
     close(mkstemp(path));
     assert_int_equal(host_file_load(&other, DISK_JOBS, path), 0);
-    assert_true(disk_claim(&other, DISK_JOBS));
+    assert_true(disk_lock(&other, DISK_JOBS));
     assert_int_equal(host_file_load(&f->disk, DISK_JOBS, path), 0);
     restart_with_config(f, "appendonly yes\n");
     assert_string_equal(f->cluster->processes[0].error, "another server uses its append-only file");
@@ -329,7 +329,7 @@ TEST_NO_FIXTURE(arbitrary_jobs_survive_restart)
 
         send_to_b(cluster, message_clone(repljob));
         if (i % 2 == 0)
-            send_to_b(cluster, message_about_job(MSG_DELJOB, &repljob->job_id, 0, 0));
+            send_to_b(cluster, message_new_for_job(MSG_DELJOB, &repljob->job_id, 0, 0));
         repljob->base.free(&repljob->base);
     }
     assert_int_equal(cluster->processes[1].node->jobs.count, JOBS / 2);

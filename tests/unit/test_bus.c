@@ -18,10 +18,10 @@ struct net {
     struct bus *bus;
     struct mailbox mailboxes[NODES];
     struct channel channel;
-    int lost;               /* number of calls to on_lost */
-    bool auto_reply;        /* if true, receivers reply with a message of kind * 10 */
-    struct verdict verdict; /* verdict applied to every message */
-    bool is_held;           /* if true, all messages are held */
+    int lost;                       /* number of calls to on_lost */
+    bool auto_reply;                /* if true, receivers reply with a message of kind * 10 */
+    struct message_verdict verdict; /* verdict applied to every message */
+    bool is_held;                   /* if true, all messages are held */
     int freed;
 };
 
@@ -54,7 +54,7 @@ static void on_message(void *receiver, struct bus_message *base)
     struct net *net = container_of(base, struct item, base)->net;
 
     mailbox->kinds[mailbox->count++] = base->kind;
-    if (net->auto_reply && !base->is_back)
+    if (net->auto_reply && !base->is_reverse)
         bus_reply(base, item_new(net, base->kind * 10));
     base->free(base);
 }
@@ -65,7 +65,7 @@ static void on_lost(struct channel *channel)
     container_of(channel, struct net, channel)->lost++;
 }
 
-static struct verdict apply_faults(void *ctx, const struct bus_message *message, int64_t delay_us)
+static struct message_verdict apply_faults(void *ctx, const struct bus_message *message, int64_t delay_us)
 {
     const struct net *net = ctx;
 
@@ -88,7 +88,7 @@ static int set_up(void **state)
     net->channel.on_lost = on_lost;
     for (int i = 0; i < NODES; i++)
         bus_attach(net->bus, i, on_message, &net->mailboxes[i]);
-    net->bus->faults = (struct bus_faults){.ctx = net, .find_holder = find_holder, .strike = apply_faults};
+    net->bus->faults = (struct bus_faults){.ctx = net, .find_holder = find_holder, .apply = apply_faults};
     bus_open(net->bus, &net->channel, 0, 1);
     *state = net;
     return 0;
@@ -162,10 +162,10 @@ TEST(restart_discards_unread_messages, struct net *net)
 
 TEST(next_send_detects_unnoticed_disconnect, struct net *net)
 {
-    net->verdict = (struct verdict){.is_lost = true};
+    net->verdict = (struct message_verdict){.is_lost = true};
     bus_detach(net->bus, 1);
     bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
-    net->verdict = (struct verdict){0};
+    net->verdict = (struct message_verdict){0};
     advance(net, 10 * DELAY_US);
     assert_int_equal(net->lost, 0);
     send(net, 1);
@@ -186,7 +186,7 @@ TEST(held_connect_succeeds_after_node_starts, struct net *net)
     assert_int_equal(net->lost, 0);
     bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     net->is_held = false;
-    bus_review(net->bus);
+    bus_update_holds(net->bus);
     advance(net, DELAY_US);
 
     assert_int_equal(net->lost, 0);
@@ -202,7 +202,7 @@ TEST(held_connect_is_refused_after_release, struct net *net)
     advance(net, 1000000);
     assert_int_equal(net->lost, 0);
     net->is_held = false;
-    bus_review(net->bus);
+    bus_update_holds(net->bus);
     advance(net, 0);
 
     assert_int_equal(net->lost, 1);
@@ -239,7 +239,7 @@ TEST(pending_messages_survive_receiver_restart, struct net *net)
     bus_detach(net->bus, 1);
     bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     net->is_held = false;
-    bus_review(net->bus);
+    bus_update_holds(net->bus);
     advance(net, DELAY_US);
 
     assert_int_equal(net->mailboxes[1].count, 1);
@@ -255,7 +255,7 @@ TEST(close_discards_pending_messages, struct net *net)
     bus_close(&net->channel);
     assert_int_equal(net->freed, 1);
     net->is_held = false;
-    bus_review(net->bus);
+    bus_update_holds(net->bus);
     advance(net, DELAY_US);
 
     assert_int_equal(net->mailboxes[1].count, 0);
@@ -279,8 +279,8 @@ TEST(resumed_node_reads_connections_in_order, struct net *net)
     advance(net, 2 * DELAY_US);
     send(net, 3);
     advance(net, 2 * DELAY_US);
-    bus_review(net->bus);
-    bus_end_delay(net->bus, NULL);
+    bus_update_holds(net->bus);
+    bus_cancel_delay(net->bus, NULL);
     advance(net, 10 * DELAY_US);
     assert_int_equal(net->mailboxes[1].count, 0);
     while (inbox_read(&inbox))

@@ -41,10 +41,10 @@ TEST_NO_FIXTURE(rejects_invalid_integers)
 
 TEST_NO_FIXTURE(word_match_ignores_case_and_rejects_prefixes)
 {
-    assert_true(bytes_is_word(bytes_of("FroM"), "from"));
-    assert_false(bytes_is_word(bytes_of("fro"), "from"));
-    assert_false(bytes_is_word(bytes_of("fromage"), "from"));
-    assert_false(bytes_is_word(bytes_of(""), "from"));
+    assert_true(bytes_is_nocase(bytes_of("FroM"), "from"));
+    assert_false(bytes_is_nocase(bytes_of("fro"), "from"));
+    assert_false(bytes_is_nocase(bytes_of("fromage"), "from"));
+    assert_false(bytes_is_nocase(bytes_of(""), "from"));
 }
 
 TEST_NO_FIXTURE(similarity_detects_single_typos)
@@ -173,9 +173,9 @@ TEST_NO_FIXTURE(list_lookup_matches_whole_words)
 {
     struct bytes list = bytes_of("maxmemory,Dir");
 
-    assert_true(bytes_have_word(list, ',', "MAXMEMORY") && bytes_have_word(list, ',', "dir"));
-    assert_false(bytes_have_word(list, ',', "max") || bytes_have_word(list, ',', "directory"));
-    assert_false(bytes_have_word(list, ',', "maxmemory-policy") || bytes_have_word(list, ' ', "dir"));
+    assert_true(bytes_list_contains(list, ',', "MAXMEMORY") && bytes_list_contains(list, ',', "dir"));
+    assert_false(bytes_list_contains(list, ',', "max") || bytes_list_contains(list, ',', "directory"));
+    assert_false(bytes_list_contains(list, ',', "maxmemory-policy") || bytes_list_contains(list, ' ', "dir"));
 }
 
 TEST_NO_FIXTURE(wraps_text_at_width_limit)

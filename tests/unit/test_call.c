@@ -15,14 +15,14 @@
 
 TEST(pipelined_calls_share_one_write, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const char *id = ID;
     struct disq_job *job;
-    int sends = scripted_send_count(f->world);
+    int sends = scripted_send_count(f->net);
     int64_t number = 0;
 
     scripted_reply(f->a, ":1\r\n");
-    scripted_job(f->a, 'a', 8);
+    scripted_reply_job(f->a, 'a', 8);
     assert_int_equal(disq_ackjob_start(client, &id, 1), 0);
     assert_int_equal(disq_getjob_start(client, "mail", NULL), 0);
     disq_wait(client);
@@ -31,7 +31,7 @@ TEST(pipelined_calls_share_one_write, struct client_fixture *f)
     assert_int_equal(number, 1);
     disq_wait(client);
     assert_int_equal(disq_finish_jobs(client, &job), 0);
-    assert_int_equal(scripted_send_count(f->world) - sends, 1);
+    assert_int_equal(scripted_send_count(f->net) - sends, 1);
     assert_string_equal(scripted_requests(f->a), "ACKJOB " ID "|GETJOB FROM mail|");
     disq_job_free(client, job);
 }
@@ -39,10 +39,10 @@ TEST(pipelined_calls_share_one_write, struct client_fixture *f)
 /* Writes are limited to a few bytes, so later requests are queued while the first is partially sent. */
 TEST(partial_writes_deliver_complete_requests, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_ready ready = {0};
 
-    scripted_set_room(f->world, 50);
+    scripted_set_send_buffer(f->net, 50);
     scripted_reply(f->a, "+" ID "\r\n");
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply(f->a, ":3\r\n");
@@ -67,19 +67,19 @@ TEST(partial_writes_deliver_complete_requests, struct client_fixture *f)
 TEST(only_unsent_request_is_retried, struct client_fixture *f)
 {
     enum { LONG = 300, PART = 250, REST = 341 - PART, SHORT = 40 };
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     char body[LONG + 1], requests[2 * LONG], id[DISQ_ID_SIZE + 1];
 
     snprintf(body, sizeof(body), "%0*d", LONG, 0);
-    scripted_set_room(f->world, PART);
+    scripted_set_send_buffer(f->net, PART);
     assert_int_equal(disq_addjob_start(client, "q", body, LONG, NULL), 0);
     assert_int_equal(disq_process(client), DISQ_AGAIN);
     for (int i = 0; i < 3; i++)
         assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
-    scripted_set_room(f->world, 0);
+    scripted_set_send_buffer(f->net, 0);
     scripted_break_after(f->a, REST + SHORT + 10);
-    scripted_silence(f->a);
-    scripted_silence(f->a);
+    scripted_no_reply(f->a);
+    scripted_no_reply(f->a);
     scripted_reply(f->a, "+" ID "\r\n");
 
     for (int i = 0; i < 4; i++) {
@@ -94,7 +94,7 @@ TEST(only_unsent_request_is_retried, struct client_fixture *f)
 TEST(reply_is_valid_until_next_finish, struct client_fixture *f)
 {
     const struct disq_bytes time = {"TIME", 4};
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_reply *reply;
 
     for (int i = 0; i < 3; i++) {
@@ -114,7 +114,7 @@ TEST(reply_is_valid_until_next_finish, struct client_fixture *f)
 
 TEST(process_reports_status_of_first_call, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply_after(f->a, 1 * SECONDS, "+PONG\r\n");
@@ -125,7 +125,7 @@ TEST(process_reports_status_of_first_call, struct client_fixture *f)
     assert_true(disq_is_done(client));
     assert_int_equal(disq_pending(client), 2);
     assert_int_equal(disq_next_deadline(client), SCRIPTED_START_US + 5 * SECONDS); /* second call */
-    scripted_advance(f->world, 1 * SECONDS);
+    scripted_advance(f->net, 1 * SECONDS);
     /* The client reads the second reply even though the first call has not been finished. */
     assert_int_equal(disq_process(client), 0);
     assert_int_equal(disq_next_deadline(client), DISQ_NEVER);
@@ -175,7 +175,7 @@ TEST(event_sets_only_relevant_fields, struct client_fixture *f)
         [DISQ_EVENT_RESENT] = {false, true, false, DISQ_CLOSED},
         [DISQ_EVENT_DONE] = {false, false, true, 0},
     };
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     scripted_refuse(f->a, false);
     scripted_reply_after(f->b, 40 * MILLISECONDS, "+PONG\r\n");
@@ -199,7 +199,7 @@ TEST(event_sets_only_relevant_fields, struct client_fixture *f)
 /* Without recv_until, the client must fall back to polling even when it waits on a single connection. */
 TEST(resolve_and_recv_until_are_optional, struct client_fixture *f)
 {
-    struct disq_env env = *scripted_env(f->world);
+    struct disq_env env = *scripted_env(f->net);
     struct disq *client;
     int64_t length = 0;
 
@@ -211,17 +211,17 @@ TEST(resolve_and_recv_until_are_optional, struct client_fixture *f)
     assert_int_equal(disq_qlen(client, "q", 0, &length), 0);
     assert_int_equal(length, 7);
     assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_int_equal(fixture_ms(f), 1000 + 5000);
+    assert_int_equal(fixture_elapsed_ms(f), 1000 + 5000);
     disq_free(client);
 }
 
 TEST(error_text_tracks_latest_call, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     scripted_reply(f->a, "-ERR first\r\n");
     scripted_reply(f->a, "+PONG\r\n");
-    scripted_silence(f->a);
+    scripted_no_reply(f->a);
     scripted_reply(f->b, "+PONG\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_ERR);
@@ -274,7 +274,7 @@ static void on_ping(void *ctx, struct disq *client)
 
 TEST(each_call_invokes_its_own_callback, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log first = {{0}}, second = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
@@ -300,7 +300,7 @@ TEST(each_call_invokes_its_own_callback, struct client_fixture *f)
 
 TEST(failed_start_registers_no_callback, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
@@ -324,7 +324,7 @@ static void retry_ping(void *ctx, struct disq *client)
 
 TEST(free_invokes_remaining_callbacks, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
@@ -337,7 +337,7 @@ TEST(free_invokes_remaining_callbacks, struct client_fixture *f)
     f->client = NULL;
 
     assert_string_equal(log.text, "qlen 2|finish -12|start -12|"); /* -12 is DISQ_CANCELLED */
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_int_equal(scripted_open_count(f->net), 0);
 }
 
 /* Dispatches the callbacks of other completed calls, then frees the client. */
@@ -350,10 +350,10 @@ static void dispatch_and_free(void *ctx, struct disq *client)
 
 TEST(callback_can_dispatch_and_free_client, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
-    scripted_silence(f->a);
+    scripted_no_reply(f->a);
     scripted_reply(f->a, "+PONG\r\n:2\r\n");
     assert_int_equal(disq_on_done(client, disq_ping_start(client), dispatch_and_free, &log), 0);
     assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
@@ -379,7 +379,7 @@ static void free_client(void *ctx, struct disq *client)
 
 TEST(flush_waits_for_calls_started_by_callbacks, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply_after(f->a, 10 * MILLISECONDS, "+PONG\r\n");
@@ -389,12 +389,12 @@ TEST(flush_waits_for_calls_started_by_callbacks, struct client_fixture *f)
     assert_int_equal(disq_flush(client, DISQ_NO_TIMEOUT), 0);
     assert_string_equal(log.text, "qlen 2|");
     assert_int_equal(disq_pending(client), 0);
-    assert_int_equal(fixture_ms(f), 30);
+    assert_int_equal(fixture_elapsed_ms(f), 30);
 }
 
 TEST(flush_timeout_leaves_calls_pending, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply_after(f->a, 1 * SECONDS, "-ERR no\r\n");
@@ -404,16 +404,16 @@ TEST(flush_timeout_leaves_calls_pending, struct client_fixture *f)
     assert_int_equal(disq_flush(client, 0), DISQ_TIMEOUT);
     assert_string_equal(scripted_requests(f->a), "PING|PING|");
     assert_int_equal(disq_flush(client, 300), DISQ_TIMEOUT);
-    assert_int_equal(fixture_ms(f), 300);
+    assert_int_equal(fixture_elapsed_ms(f), 300);
     assert_int_equal(disq_flush(client, 5000), 0);
-    assert_int_equal(fixture_ms(f), 1000);
+    assert_int_equal(fixture_elapsed_ms(f), 1000);
     assert_int_equal(disq_finish(client), 0);
     assert_int_equal(disq_finish(client), DISQ_ERR);
 }
 
 TEST(flush_stops_when_callback_frees_client, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     assert_int_equal(disq_flush(NULL, 0), DISQ_INVALID);
     assert_int_equal(disq_flush(client, -2), DISQ_INVALID);
@@ -425,10 +425,10 @@ TEST(flush_stops_when_callback_frees_client, struct client_fixture *f)
 
 TEST(flush_fails_calls_when_waiting_fails, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
-    scripted_fail_wait(f->world, DISQ_NO_MEMORY);
+    scripted_fail_wait(f->net, DISQ_NO_MEMORY);
     assert_int_equal(disq_flush(client, 1000), 0);
     assert_int_equal(disq_finish(client), DISQ_MAYBE_SENT);
 }

@@ -128,28 +128,29 @@ TEST_NO_FIXTURE(omits_stack_traces_and_object_dumps)
 
 static struct trial failed_trial(const char *command, const char *error, bool was_resent)
 {
-    struct trial trial = {.result = TRIAL_FAILED, .victim = bytes_of(command), .was_resent = was_resent};
+    struct trial trial = {
+        .result = TRIAL_FAILED, .request_command = bytes_of(command), .was_resent = was_resent};
 
-    cause_write(&trial, bytes_of(error));
+    cause_set_signature(&trial, bytes_of(error));
     return trial;
 }
 
 /* Returns a failed trial in which the fault named `fault` was injected at `command`. */
 static struct trial failed_trial_with_fault(const char *fault, const char *command, const char *error)
 {
-    struct trial trial = {.result = TRIAL_FAILED, .victim = bytes_of(command)};
+    struct trial trial = {.result = TRIAL_FAILED, .request_command = bytes_of(command)};
 
     for (size_t i = 0; fault_kind(i) != NULL; i++)
         if (strcmp(fault_kind(i)->name, fault) == 0)
             trial.fault.kind = fault_kind(i);
     assert_non_null(trial.fault.kind);
-    cause_write(&trial, bytes_of(error));
+    cause_set_signature(&trial, bytes_of(error));
     return trial;
 }
 
 static bool same_cause(struct trial a, struct trial b)
 {
-    bool is_same = bytes_equal(buffer_bytes(&a.cause), buffer_bytes(&b.cause));
+    bool is_same = bytes_equal(buffer_bytes(&a.signature), buffer_bytes(&b.signature));
 
     trial_reset(&a);
     trial_reset(&b);
@@ -179,16 +180,16 @@ TEST_NO_FIXTURE(hang_fault_failures_are_grouped_across_commands)
 /* Hung trials are grouped regardless of output. Trials that lose jobs are grouped by failure summary. */
 TEST_NO_FIXTURE(grouping_depends_on_trial_result)
 {
-    struct trial hung = {.result = TRIAL_HUNG, .victim = bytes_of("GETJOB")}, other = hung;
-    struct trial lost = {.result = TRIAL_LOST, .victim = bytes_of("GETJOB")}, other_lost = lost;
+    struct trial hung = {.result = TRIAL_HUNG, .request_command = bytes_of("GETJOB")}, other = hung;
+    struct trial lost = {.result = TRIAL_LOST, .request_command = bytes_of("GETJOB")}, other_lost = lost;
 
-    cause_write(&hung, bytes_of("tea"));
-    cause_write(&other, bytes_of("cups"));
+    cause_set_signature(&hung, bytes_of("tea"));
+    cause_set_signature(&other, bytes_of("cups"));
     assert_true(same_cause(hung, other));
     buffer_add_text(&lost.failure_summary, "jobs added to queue tea: 1 instead of 2");
     buffer_add_text(&other_lost.failure_summary, "jobs added to queue cups: 1 instead of 2");
-    cause_write(&lost, bytes_of(""));
-    cause_write(&other_lost, bytes_of(""));
+    cause_set_signature(&lost, bytes_of(""));
+    cause_set_signature(&other_lost, bytes_of(""));
     assert_false(same_cause(lost, other_lost));
 }
 
@@ -202,12 +203,12 @@ TEST_NO_FIXTURE(lost_jobs_are_grouped_across_connection_errors)
                  {{"no tea", "no cups"}, false}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct trial lost[2] = {{.result = TRIAL_LOST, .victim = bytes_of("ADDJOB")},
-                                {.result = TRIAL_LOST, .victim = bytes_of("ADDJOB")}};
+        struct trial lost[2] = {{.result = TRIAL_LOST, .request_command = bytes_of("ADDJOB")},
+                                {.result = TRIAL_LOST, .request_command = bytes_of("ADDJOB")}};
 
         for (int k = 0; k < 2; k++) {
             buffer_add_text(&lost[k].failure_summary, "jobs added to queue a: 1 instead of 2");
-            cause_write(&lost[k], bytes_of(cases[i].errors[k]));
+            cause_set_signature(&lost[k], bytes_of(cases[i].errors[k]));
         }
         assert_int_equal(same_cause(lost[0], lost[1]), cases[i].is_same);
     }
@@ -331,10 +332,10 @@ TEST_NO_FIXTURE(hung_trials_are_grouped_by_missing_reply)
         late.fault.kind = strcmp(fault_kind(i)->name, "reply-late") == 0 ? fault_kind(i) : late.fault.kind;
         closed.fault.kind = strcmp(fault_kind(i)->name, "closed") == 0 ? fault_kind(i) : closed.fault.kind;
     }
-    cause_write(&hang, bytes_of(""));
-    cause_write(&late, bytes_of(""));
-    cause_write(&closed, bytes_of(""));
-    assert_false(bytes_equal(buffer_bytes(&hang.cause), buffer_bytes(&late.cause)));
+    cause_set_signature(&hang, bytes_of(""));
+    cause_set_signature(&late, bytes_of(""));
+    cause_set_signature(&closed, bytes_of(""));
+    assert_false(bytes_equal(buffer_bytes(&hang.signature), buffer_bytes(&late.signature)));
     assert_true(same_cause(late, closed));
     trial_reset(&hang);
 }
@@ -349,7 +350,7 @@ static void assert_reply(const char *bytes, size_t size, const char *expected)
     size_t found = 0;
 
     for (size_t i = 0; i <= strlen(bytes) && found == 0; i++)
-        found = resp3_read(&reader, (struct bytes){bytes, i});
+        found = resp3_scan_reply(&reader, (struct bytes){bytes, i});
     assert_int_equal(found, size);
     resp3_convert((struct bytes){bytes, size}, SIZE_MAX, &resp2);
     if (size > 0)

@@ -48,7 +48,7 @@ TEST_NO_FIXTURE(kill_terminates_client_and_descendants)
     struct sockaddr_in address = listen_on_free_port(&listener);
     pid_t sibling, pid;
 
-    if (!client_processes_are_known())
+    if (!client_processes_supported())
         skip();
     assert_int_equal(pipe(alive), 0);
     sibling = fork();
@@ -123,7 +123,7 @@ TEST_NO_FIXTURE(finds_client_with_ipv6_socket)
 
     address.sin6_port = listen_on_free_port(&listener).sin_port;
     inet_pton(AF_INET6, "::ffff:127.0.0.1", &address.sin6_addr);
-    if (!client_processes_are_known() || client < 0 ||
+    if (!client_processes_supported() || client < 0 ||
         connect(client, (struct sockaddr *)&address, sizeof(address)) != 0)
         skip();
     fd = accept(listener, NULL, NULL);
@@ -146,7 +146,7 @@ TEST_NO_FIXTURE(distinguishes_clients_with_same_source_port)
     int listeners[2], fds[2];
     pid_t pids[2];
 
-    if (!client_processes_are_known())
+    if (!client_processes_supported())
         skip();
     for (int i = 0; i < 2; i++) {
         struct sockaddr_in address = listen_on_free_port(&listeners[i]);
@@ -197,7 +197,7 @@ TEST_NO_FIXTURE(kills_process_tree_forked_from_thread)
     int listener, alive[2], fds[3];
     pthread_t thread;
 
-    if (!client_processes_are_known())
+    if (!client_processes_supported())
         skip();
     launcher.address = listen_on_free_port(&listener);
     assert_int_equal(pipe(launcher.exit_pipe), 0);

@@ -76,16 +76,16 @@ static void print_changes(struct script_runner *runner, FILE *out, int64_t since
             continue;
         fprintf(out, "; %c: ", 'a' + i);
         print_abbreviated(out, scripted_requests(servers[i]));
-        scripted_forget(servers[i]);
+        scripted_clear_requests(servers[i]);
     }
     if (f->events[0] != '\0')
         fputs("; ", out);
     print_abbreviated(out, f->events);
-    fixture_forget(f);
+    fixture_clear_events(f);
     print_node_change(out, "home", runner->home, disq_home(f->client));
     print_node_change(out, "reads from", runner->node, disq_node(f->client));
-    if (fixture_ms(f) != since_ms)
-        fprintf(out, "; %d ms", (int)(fixture_ms(f) - since_ms));
+    if (fixture_elapsed_ms(f) != since_ms)
+        fprintf(out, "; %d ms", (int)(fixture_elapsed_ms(f) - since_ms));
 }
 
 static void print_call_error(struct disq *client, FILE *out, int rc)
@@ -132,8 +132,7 @@ static void make_call(struct script_runner *runner, FILE *out, char **word, size
     int rc = -1;
 
     for (size_t i = 1; i < count && word[i][1] <= '9'; i++)
-        ids[i - 1] =
-            strcpy(copies[i], scripted_job_id(runner->fixture->world, word[i][0], atoi(word[i] + 1)));
+        ids[i - 1] = strcpy(copies[i], scripted_job_id(runner->fixture->net, word[i][0], atoi(word[i] + 1)));
     for (size_t i = 0; i < 3; i++)
         if (strcmp(word[0], ids_calls[i].name) == 0)
             rc = is_start ? ids_calls[i].start(client, ids, count - 1)
@@ -174,14 +173,14 @@ static void repeat_call(struct script_runner *runner, char **word, size_t count,
     int repeats = 0;
 
     for (int i = 0; i <= times; i++) {
-        int64_t before_ms = fixture_ms(runner->fixture);
+        int64_t before_ms = fixture_elapsed_ms(runner->fixture);
         size_t size;
         FILE *out = open_memstream(&text, &size);
 
         if (i < times) {
             make_call(runner, out, word, count, false);
             print_changes(runner, out, before_ms);
-            scripted_advance(runner->fixture->world, pause_us);
+            scripted_advance(runner->fixture->net, pause_us);
         }
         fclose(out);
         if (last != NULL && strcmp(last, text) != 0) {
@@ -234,9 +233,9 @@ static void add_reply(struct script_runner *runner, struct scripted_server *serv
         at += sprintf(at, "*%d\r\n", count_words(text + 4));
         for (char *job = strtok(text + 4, " "); job != NULL; job = strtok(NULL, " "))
             at += sprintf(at, "*3\r\n$1\r\nq\r\n$40\r\n%s\r\n$1\r\nx\r\n",
-                          scripted_job_id(runner->fixture->world, job[0], atoi(job + 1)));
+                          scripted_job_id(runner->fixture->net, job[0], atoi(job + 1)));
     } else if (text[0] == '+' && strchr("abc", text[1]) != NULL) {
-        sprintf(reply, "+%s\r\n", scripted_job_id(runner->fixture->world, text[1], atoi(text + 2)));
+        sprintf(reply, "+%s\r\n", scripted_job_id(runner->fixture->net, text[1], atoi(text + 2)));
     } else {
         sprintf(reply, "%s\r\n", text);
     }
@@ -244,9 +243,9 @@ static void add_reply(struct script_runner *runner, struct scripted_server *serv
         if (strcmp(text, "reset") == 0)
             scripted_reset(server);
         else if (strcmp(text, "silence") == 0)
-            scripted_silence(server);
+            scripted_no_reply(server);
         else if (strncmp(text, "cut ", 4) == 0)
-            scripted_cut(server, reply + 4);
+            scripted_reply_and_close(server, reply + 4);
         else
             scripted_reply_after(server, duration_us(delay), reply);
 }
@@ -254,8 +253,8 @@ static void add_reply(struct script_runner *runner, struct scripted_server *serv
 static struct scripted_server *find_server(struct script_runner *runner, char name)
 {
     if (name == 'd' && runner->d == NULL) {
-        runner->d = scripted_listen(runner->fixture->world, "d:1", 'a');
-        scripted_table(runner->d, "a a 1 1,b b 1 1,c c 1 1");
+        runner->d = scripted_listen(runner->fixture->net, "d:1", 'a');
+        scripted_set_node_list(runner->d, "a a 1 1,b b 1 1,c c 1 1");
     }
     return name == 'a'   ? runner->fixture->a
            : name == 'b' ? runner->fixture->b
@@ -285,10 +284,10 @@ static void run_node_line(struct script_runner *runner, char *line)
             at +=
                 sprintf(at, "%s%c %s 1 %s", at > rows ? "," : "", node[0],
                         node[1] == '@' ? node + 2 : (char[]){node[0], '\0'}, node[1] == '=' ? node + 2 : "1");
-        scripted_table(server, rows);
+        scripted_set_node_list(server, rows);
     } else if (strncmp(line + 2, "hello", 5) == 0) {
         snprintf(rows, sizeof(rows), "%s\r\n", line + 8);
-        scripted_hello(server, rows);
+        scripted_set_hello(server, rows);
     } else if (strncmp(line + 2, "refuses", 7) == 0) {
         scripted_refuse(server, line[9] != '\0');
     } else if (strcmp(line + 2, "freezes") == 0) {
@@ -312,7 +311,7 @@ static void create_client(struct script_runner *runner, char **word, size_t coun
         *value = '\0';
         assert_int_equal(disq_options_set(&options, word[i], value + 1), 0);
     }
-    (is_new ? fixture_client : fixture_connected)(runner->fixture, options);
+    (is_new ? fixture_client : fixture_connected_client)(runner->fixture, options);
     runner->home[0] = disq_home(runner->fixture->client)[0];
     runner->node[0] = disq_node(runner->fixture->client)[0];
 }
@@ -340,7 +339,7 @@ static void set_addresses(struct script_runner *runner, char **word, size_t coun
 
     for (size_t i = 0; i < count; i++)
         sprintf(addresses + strlen(addresses), "%s%s:1", i > 0 ? "," : "", word[i]);
-    scripted_name(runner->fixture->world, "name:1", addresses);
+    scripted_set_host(runner->fixture->net, "name:1", addresses);
 }
 
 static void run_line(struct script_runner *runner, char *line)
@@ -363,7 +362,7 @@ static void run_line(struct script_runner *runner, char *line)
         return;
     }
     if (strcmp(word[0], "wait") == 0) {
-        scripted_advance(runner->fixture->world, duration_us(word[1]));
+        scripted_advance(runner->fixture->net, duration_us(word[1]));
         return;
     }
     if (strcmp(word[0], "name") == 0) {
@@ -371,7 +370,7 @@ static void run_line(struct script_runner *runner, char *line)
         return;
     }
     if (strcmp(word[0], "random") == 0) {
-        scripted_set_random(runner->fixture->world, (uint64_t)atoi(word[1]));
+        scripted_set_random(runner->fixture->net, (uint64_t)atoi(word[1]));
         return;
     }
     if (runner->fixture->client == NULL)
@@ -386,7 +385,7 @@ static void run_line(struct script_runner *runner, char *line)
         disq_cancel(runner->fixture->client);
     } else if (strcmp(word[0], "dials") == 0) {
         fputs("  ", runner->out);
-        print_abbreviated(runner->out, scripted_dials(runner->fixture->world));
+        print_abbreviated(runner->out, scripted_dials(runner->fixture->net));
         fputs("\n", runner->out);
     } else if (strcmp(word[0], "origins") == 0) {
         struct disq_origin origins[3];

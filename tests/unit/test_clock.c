@@ -192,9 +192,9 @@ TEST(exact_clock_has_microsecond_precision, struct fixture *f)
 
 TEST(rejects_speed_out_of_range)
 {
-    assert_true(clock_can_have_speed(0.001) && clock_can_have_speed(1000));
-    assert_false(clock_can_have_speed(0.0009) || clock_can_have_speed(1001) || clock_can_have_speed(0) ||
-                 clock_can_have_speed(-1));
+    assert_true(clock_is_valid_speed(0.001) && clock_is_valid_speed(1000));
+    assert_false(clock_is_valid_speed(0.0009) || clock_is_valid_speed(1001) || clock_is_valid_speed(0) ||
+                 clock_is_valid_speed(-1));
 }
 
 /* Distant timers are stored separately from those due soon, but must still fire in the correct order. */

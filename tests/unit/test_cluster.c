@@ -146,7 +146,7 @@ TEST(tracks_start_of_fault_free_period)
 TEST(real_time_clock_starts_on_whole_second)
 {
     struct mockd *cluster = cluster_new(&(struct cluster_options){
-        .time = {.speed = 1, .since_1970_us = 1234 * SECONDS + 567000, .real_us = 5}});
+        .time = {.speed = 1, .unix_time_us = 1234 * SECONDS + 567000, .real_us = 5}});
 
     assert_int_equal(mockd_now_us(cluster), 1234 * SECONDS);
     mockd_free(cluster);
@@ -159,8 +159,9 @@ static bool is_on_this_network(void *ctx, const char *host)
 
 TEST_NO_FIXTURE(meet_accepts_alternate_local_address)
 {
-    struct mockd *cluster = cluster_new(&(struct cluster_options){
-        .options = {.nodes = 3, .no_join = true}, .is_here = is_on_this_network, .here_ctx = "10.0.0."});
+    struct mockd *cluster = cluster_new(&(struct cluster_options){.options = {.nodes = 3, .no_join = true},
+                                                                  .is_local_host = is_on_this_network,
+                                                                  .local_host_ctx = "10.0.0."});
 
     (void)state;
     send_request(cluster, "CLUSTER MEET 10.0.0.7 7712\r\n", NULL, 0);

@@ -16,7 +16,7 @@ static void assert_request(const char *sent, ssize_t size, size_t argc, const ch
 {
     struct redis_request request = {0};
 
-    assert_int_equal(redis_request_read(&request, bytes_of(sent)), size);
+    assert_int_equal(redis_request_parse(&request, bytes_of(sent)), size);
     if (size > 0) {
         assert_int_equal(request.argc, argc);
         assert_true(argc == 0 || bytes_is(request.argv[argc - 1], last));
@@ -59,9 +59,9 @@ TEST_NO_FIXTURE(inline_request_rejects_nul_byte)
 {
     struct redis_request request = {0};
 
-    assert_int_equal(redis_request_read(&request, (struct bytes){"GET a\0b\n", 8}), -1);
-    assert_int_equal(redis_request_read(&request, (struct bytes){"GET a\n\0", 7}), 6);
-    assert_int_equal(redis_request_read(&request, (struct bytes){"*1\r\n$3\r\na\0b\r\n", 13}), 13);
+    assert_int_equal(redis_request_parse(&request, (struct bytes){"GET a\0b\n", 8}), -1);
+    assert_int_equal(redis_request_parse(&request, (struct bytes){"GET a\n\0", 7}), 6);
+    assert_int_equal(redis_request_parse(&request, (struct bytes){"*1\r\n$3\r\na\0b\r\n", 13}), 13);
     assert_int_equal(request.argv[0].size, 3);
     redis_request_fini(&request);
 }
@@ -70,9 +70,9 @@ TEST_NO_FIXTURE(parser_discards_previous_arguments)
 {
     struct redis_request request = {0};
 
-    assert_int_equal(redis_request_read(&request, bytes_of("SET a b c d e f g h i\n")), 22);
+    assert_int_equal(redis_request_parse(&request, bytes_of("SET a b c d e f g h i\n")), 22);
     assert_int_equal(request.argc, 10);
-    assert_int_equal(redis_request_read(&request, bytes_of("GET a\n")), 6);
+    assert_int_equal(redis_request_parse(&request, bytes_of("GET a\n")), 6);
     assert_int_equal(request.argc, 2);
     assert_true(bytes_is(request.argv[0], "GET"));
     redis_request_fini(&request);
@@ -86,8 +86,8 @@ TEST_NO_FIXTURE(overlong_line_is_protocol_error)
 
     memset(line, 'a', sizeof(line));
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(redis_request_read(&request, (struct bytes){line, sizeof(line) - 1}), 0);
-        assert_int_equal(redis_request_read(&request, (struct bytes){line, sizeof(line)}), -1);
+        assert_int_equal(redis_request_parse(&request, (struct bytes){line, sizeof(line) - 1}), 0);
+        assert_int_equal(redis_request_parse(&request, (struct bytes){line, sizeof(line)}), -1);
         line[0] = '*';
     }
     redis_request_fini(&request);
@@ -119,14 +119,14 @@ TEST_NO_FIXTURE(sha1_matches_test_vectors)
     for (size_t i = 0; i < sizeof(letters); i++)
         letters[i] = (char)('a' + i % 26);
     for (size_t i = 0; i < ARRAY_LEN(vectors); i++) {
-        sha1_write((struct bytes){letters, vectors[i].size}, text);
+        sha1_hex((struct bytes){letters, vectors[i].size}, text);
         assert_string_equal(text, vectors[i].text);
     }
-    sha1_write(bytes_of("abc"), text);
+    sha1_hex(bytes_of("abc"), text);
     assert_string_equal(text, "a9993e364706816aba3e25717850c26c9cd0d89d");
-    sha1_write(bytes_of("abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq"), text);
+    sha1_hex(bytes_of("abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq"), text);
     assert_string_equal(text, "84983e441c3bd26ebaae4aa1f95129e5e54670f1");
-    sha1_write(bytes_of(""), text);
+    sha1_hex(bytes_of(""), text);
     assert_string_equal(text, "da39a3ee5e6b4b0d3255bfef95601890afd80709");
 }
 
@@ -146,11 +146,11 @@ TEST_NO_FIXTURE(eval_and_evalsha_share_script_name)
     char hash[SHA1_TEXT_SIZE];
     struct bytes name = eval_name(&scripts, &arena, "EVAL", "-- Adds a job.\nreturn 1", "x");
 
-    sha1_write(bytes_of("-- Adds a job.\nreturn 1"), hash);
+    sha1_hex(bytes_of("-- Adds a job.\nreturn 1"), hash);
     assert_true(bytes_has_prefix(name, "adds-a-job#"));
     assert_true(bytes_equal(eval_name(&scripts, &arena, "evalsha", hash, "x"), name));
-    assert_true(command_is(name, bytes_of("adds-a-job")));
-    assert_false(command_is(name, bytes_of("adds-a-job#0000")));
+    assert_true(command_matches(name, bytes_of("adds-a-job")));
+    assert_false(command_matches(name, bytes_of("adds-a-job#0000")));
     arena_fini(&arena);
 }
 
@@ -180,12 +180,13 @@ TEST_NO_FIXTURE(script_load_registers_script_name)
     struct arena arena = {0};
     char hash[SHA1_TEXT_SIZE];
 
-    sha1_write(load[2], hash);
+    sha1_hex(load[2], hash);
     assert_true(bytes_is(eval_name(&scripts, &arena, "evalsha", hash, "x"), "EVALSHA"));
     assert_true(bytes_is(command_name(&scripts, &arena, load, 3), "SCRIPT"));
     assert_true(bytes_has_prefix(eval_name(&scripts, &arena, "EVALSHA_RO", hash, "x"), "take#"));
     assert_true(bytes_has_prefix(
-        eval_name(&scripts, &arena, "evalsha", capitals(&arena, bytes_of(hash)).data, "x"), "take#"));
+        eval_name(&scripts, &arena, "evalsha", command_uppercase(&arena, bytes_of(hash)).data, "x"),
+        "take#"));
     assert_true(bytes_has_prefix(eval_name(&scripts, &arena, "eval_ro", "-- Look\nreturn 1", "x"), "look#"));
     arena_fini(&arena);
 }
@@ -293,13 +294,13 @@ TEST_NO_FIXTURE(command_names_can_be_abbreviated)
             assert_true(bytes_is(command_shorten(&arena, names[name], names, 5), rows[i].shortened[name]));
     }
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
-        if (command_is(bytes_of(wanted[i].name), bytes_of(wanted[i].wanted)) != wanted[i].matches)
+        if (command_matches(bytes_of(wanted[i].name), bytes_of(wanted[i].wanted)) != wanted[i].matches)
             fail_msg("%s should%s match %s", wanted[i].name, wanted[i].matches ? "" : " not",
                      wanted[i].wanted);
     assert_true(command_is_script(bytes_of("take#1111")));
     assert_false(command_is_script(bytes_of("GET")));
     assert_true(bytes_is(command_title(bytes_of("take#1111:fetch")), "take"));
-    assert_true(bytes_is(capitals(&arena, bytes_of("xAdd-1")), "XADD-1"));
+    assert_true(bytes_is(command_uppercase(&arena, bytes_of("xAdd-1")), "XADD-1"));
     arena_fini(&arena);
 }
 
@@ -359,7 +360,7 @@ static struct proxy_step parse_step(const char *text)
     struct buffer error = {0};
     struct proxy_step step;
 
-    assert_true(proxy_step_read(bytes_of(text), &step, &error));
+    assert_true(proxy_step_parse(bytes_of(text), &step, &error));
     return step;
 }
 
@@ -372,12 +373,12 @@ TEST_NO_FIXTURE(proxy_accepts_every_real_server_fault)
         struct buffer text = {0};
         struct proxy_step step;
 
-        if ((kind->where & REAL_SERVER) == 0)
+        if ((kind->scope & REAL_SERVER) == 0)
             continue;
         fault_print(&fault, &text);
         step = parse_step(text.data);
         assert_ptr_equal(fault_find(step.action->name), kind);
-        assert_int_equal(step.action->workers_only, (kind->where & WORKERS) != 0);
+        assert_int_equal(step.action->workers_only, (kind->scope & WORKERS) != 0);
         assert_true(bytes_equal(step.command, fault.command));
         assert_int_equal(step.after, fault.after);
         buffer_fini(&text);

@@ -117,11 +117,11 @@ TEST(partial_writes_resume_in_order, struct fixture *f)
     open_and_send(f);
     assert_true(bytes_is(buffer_bytes(&f->sent), "PING"));
     assert_int_equal(f->conn.out.size, 2);
-    assert_int_equal(conn_wants(&f->conn).events, DISQ_READABLE | DISQ_WRITABLE);
+    assert_int_equal(conn_poll_events(&f->conn).events, DISQ_READABLE | DISQ_WRITABLE);
 
     f->sends_left = 1;
     conn_process(&f->conn);
-    assert_int_equal(conn_wants(&f->conn).events, DISQ_READABLE);
+    assert_int_equal(conn_poll_events(&f->conn).events, DISQ_READABLE);
     assert_true(bytes_is(buffer_bytes(&f->sent), "PING\r\n"));
     assert_int_equal(f->conn.out.size, 0);
     assert_string_equal(conn_state_text(&f->conn), "no reply");
@@ -224,13 +224,13 @@ TEST(half_closed_connection_can_still_send, struct fixture *f)
     f->recv_data = "PING\r\n";
     f->recv_result = 0;
     conn_open(&f->conn, &f->env, "somewhere:1");
-    f->conn.may_end_first = true;
+    f->conn.allow_half_close = true;
     conn_process(&f->conn);
     assert_int_equal(f->conn.in.size, 6);
-    assert_int_equal(conn_wants(&f->conn).events, 0);
+    assert_int_equal(conn_poll_events(&f->conn).events, 0);
 
     conn_write(&f->conn, bytes_of("+PONG\r\n"));
-    assert_int_equal(conn_wants(&f->conn).events, DISQ_WRITABLE);
+    assert_int_equal(conn_poll_events(&f->conn).events, DISQ_WRITABLE);
     conn_process(&f->conn);
     assert_true(bytes_is(buffer_bytes(&f->sent), "+PONG\r\n"));
     assert_int_equal(f->conn.state, CONN_OPEN);
@@ -243,10 +243,10 @@ TEST(paused_connection_does_not_read, struct fixture *f)
     f->conn.is_paused = true;
     conn_process(&f->conn);
     assert_int_equal(f->conn.in.size, 0);
-    assert_int_equal(conn_wants(&f->conn).events, 0);
+    assert_int_equal(conn_poll_events(&f->conn).events, 0);
 
     f->conn.is_paused = false;
-    assert_int_equal(conn_wants(&f->conn).events, DISQ_READABLE);
+    assert_int_equal(conn_poll_events(&f->conn).events, DISQ_READABLE);
     conn_process(&f->conn);
     assert_int_equal(f->conn.in.size, 7);
 }

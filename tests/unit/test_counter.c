@@ -29,7 +29,7 @@ static void add(struct disq_counter *counter, const char *prefix, int64_t now_us
 
 static size_t node_count(struct disq_counter *counter, int64_t now_us)
 {
-    return disq_counter_keys(counter, now_us, NULL, 0);
+    return disq_counter_list_origins(counter, now_us, NULL, 0);
 }
 
 static void assert_origin(const struct disq_origin *origin, const char *prefix, int64_t jobs)
@@ -141,7 +141,7 @@ TEST(keys_truncates_to_output_capacity)
     add(*state, a, 0);
     add(*state, b, 0);
 
-    assert_int_equal(disq_counter_keys(*state, 0, origins, 2), 3);
+    assert_int_equal(disq_counter_list_origins(*state, 0, origins, 2), 3);
     assert_origin(&origins[0], c, 2);
     assert_origin(&origins[1], a, 1);
     assert_int_equal(origins[2].jobs, -1);

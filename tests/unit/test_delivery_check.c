@@ -54,7 +54,7 @@ static void start_addjob(struct delivery_check *check, int64_t now_us, const str
     struct job added = *job;
 
     added.timer.group = &node.group;
-    delivery_check_take(check, now_us, 2, ADDED_BY_CLIENT, &added.id);
+    delivery_check_on_event(check, now_us, 2, ADDED_BY_CLIENT, &added.id);
 }
 
 /* Records an ADDJOB and its reply. */
@@ -62,13 +62,13 @@ static void add_job(struct fixture *f, uint32_t retry_s, uint16_t repl)
 {
     start_addjob(f->delivery_check, 5,
                  &(struct job){.id = job_id, .retry_s = retry_s, .repl = repl, .etime_s = 1});
-    delivery_check_take(f->delivery_check, f->now_us, 0, ADDJOB_REPLIED, &job_id);
+    delivery_check_on_event(f->delivery_check, f->now_us, 0, ADDJOB_REPLIED, &job_id);
 }
 
 /* Records `event`. After an ACK, advances the clock until the ACK has reached every node. */
 static void record_event(struct fixture *f, enum node_event event)
 {
-    delivery_check_take(f->delivery_check, f->now_us, 0, event, &job_id);
+    delivery_check_on_event(f->delivery_check, f->now_us, 0, event, &job_id);
     if (event == ACKED_BY_CLIENT)
         f->now_us += LINK_DELAY_US + 1;
 }
@@ -97,7 +97,7 @@ TEST(expired_job_is_not_lost, struct fixture *f)
 TEST(job_with_all_replicas_discarded_is_not_lost)
 {
     add_job(*state, 1, 2);
-    record_event(*state, GONE_FORGOTTEN);
+    record_event(*state, GONE_DISCARDED);
     assert_int_equal(count_findings(*state, DELIVERY_LOST), 1);
 
     record_event(*state, GONE_EVICTED);
@@ -176,7 +176,7 @@ TEST(report_identifies_first_lost_job)
 
     for (; job.id.text[3] < 'a' + 4; job.id.text[3]++) {
         start_addjob(check, 5, &job);
-        delivery_check_take(check, 10, 0, ADDJOB_REPLIED, &job.id);
+        delivery_check_on_event(check, 10, 0, ADDJOB_REPLIED, &job.id);
     }
     delivery_check_report(check, 10, &report);
     assert_int_equal(report.found[DELIVERY_LOST], 4);
@@ -197,9 +197,9 @@ static size_t soak(struct cluster *cluster, int jobs, int ttl_s)
 
         snprintf(job.id.text, sizeof(job.id.text), "D-aaaaaaaa-%024" PRId64 "-05a", i);
         start_addjob(delivery_check, i * 1000000, &job);
-        delivery_check_take(delivery_check, 10, 0, ADDJOB_REPLIED, &job.id);
-        delivery_check_take(delivery_check, 10, 0, DELIVERED_TO_CLIENT, &job.id);
-        delivery_check_take(delivery_check, 10, 0, ACKED_BY_CLIENT, &job.id);
+        delivery_check_on_event(delivery_check, 10, 0, ADDJOB_REPLIED, &job.id);
+        delivery_check_on_event(delivery_check, 10, 0, DELIVERED_TO_CLIENT, &job.id);
+        delivery_check_on_event(delivery_check, 10, 0, ACKED_BY_CLIENT, &job.id);
     }
     size = delivery_check->count;
     delivery_check_report(delivery_check, (int64_t)jobs * 1000000, &report);

@@ -45,7 +45,7 @@ static void assert_file_contents(const char *path, const char *expected)
     struct disk disk = {0};
 
     assert_int_equal(host_file_load(&disk, DISK_JOBS, path), 0);
-    assert_int_equal(disk_has(&disk, DISK_JOBS), expected != NULL);
+    assert_int_equal(disk_file_exists(&disk, DISK_JOBS), expected != NULL);
     assert_true(expected == NULL || bytes_equal(disk_bytes(&disk, DISK_JOBS), bytes_of(expected)));
     disk_fini(&disk);
 }
@@ -80,15 +80,15 @@ TEST(file_without_path_stays_in_memory, struct fixture *f)
 {
     struct disk *disk = &f->disk;
 
-    assert_false(disk_has(disk, DISK_JOBS));
+    assert_false(disk_file_exists(disk, DISK_JOBS));
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("ab"));
     buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("cd"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     disk_truncate(disk, DISK_JOBS, 3);
     assert_true(bytes_equal(disk_bytes(disk, DISK_JOBS), bytes_of("abc")));
-    assert_false(disk_has(disk, DISK_NODES_CONF));
+    assert_false(disk_file_exists(disk, DISK_NODES_CONF));
     disk_delete(disk, DISK_JOBS);
-    assert_false(disk_has(disk, DISK_JOBS));
+    assert_false(disk_file_exists(disk, DISK_JOBS));
     assert_int_equal(disk_bytes(disk, DISK_JOBS).size, 0);
     assert_file_contents(f->path, NULL);
 }
@@ -211,22 +211,22 @@ TEST(file_claim_is_exclusive, struct fixture *f)
     assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     assert_int_equal(host_file_load(&other, DISK_JOBS, f->path), 0);
     for (int i = 0; i < 2; i++) {
-        assert_true(disk_claim(disk, DISK_JOBS));
-        assert_false(disk_claim(&other, DISK_JOBS));
+        assert_true(disk_lock(disk, DISK_JOBS));
+        assert_false(disk_lock(&other, DISK_JOBS));
         /* The claim also covers a replacement file at the same path. */
         assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
-        assert_false(disk_claim(&other, DISK_JOBS));
+        assert_false(disk_lock(&other, DISK_JOBS));
         unlink(f->path);
     }
-    assert_true(disk_claim(&other, DISK_JOBS));
-    assert_false(disk_claim(disk, DISK_JOBS));
+    assert_true(disk_lock(&other, DISK_JOBS));
+    assert_false(disk_lock(disk, DISK_JOBS));
     assert_int_equal(disk_replace(&other, DISK_JOBS, bytes_of("other\n")), 0);
     assert_file_contents(f->path, "other\n");
     disk_fini(&other);
-    assert_true(disk_claim(disk, DISK_JOBS));
+    assert_true(disk_lock(disk, DISK_JOBS));
     unlink(f->path);
     rmdir(f->directory);
-    assert_true(disk_claim(disk, DISK_JOBS)); /* the file cannot be created, so there is no conflict */
+    assert_true(disk_lock(disk, DISK_JOBS)); /* the file cannot be created, so there is no conflict */
 }
 
 TEST(nodes_conf_is_locked_exclusively, struct fixture *f)
@@ -240,7 +240,7 @@ TEST(nodes_conf_is_locked_exclusively, struct fixture *f)
 
         disk = (struct disk){0};
         assert_int_equal(host_file_load(&disk, DISK_NODES_CONF, f->path), 0);
-        assert_int_equal(disk_has(&disk, DISK_NODES_CONF), i == 2);
+        assert_int_equal(disk_file_exists(&disk, DISK_NODES_CONF), i == 2);
         assert_int_equal(access(f->path, F_OK), 0);
         assert_int_equal(host_file_load(&other, DISK_NODES_CONF, f->path), EWOULDBLOCK);
         if (i == 1)

@@ -34,7 +34,7 @@ TEST(ack_commands_validate_every_id, struct client_fixture *f)
         "D-aaaaaaaa-000000000000000000000007-05a",
         "D-aaaaaaaa-000000000000000000000007-05a1 ",
     };
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
         const char *const ids[] = {ID, invalid[i]};
@@ -108,7 +108,7 @@ TEST(calls_fail_on_null_or_invalid_client)
 
 TEST(oversized_body_returns_no_memory, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     assert_int_equal(disq_addjob(client, "q", "x", SIZE_MAX / 2, NULL, NULL), DISQ_NO_MEMORY);
     assert_client_usable(f);
@@ -116,7 +116,7 @@ TEST(oversized_body_returns_no_memory, struct client_fixture *f)
 
 TEST(finish_rejects_mismatched_result_type, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     assert_int_equal(disq_finish(client), DISQ_INVALID);
     assert_int_equal(disq_qlen_start(client, "q", 0), 0);
@@ -133,7 +133,7 @@ TEST(finish_rejects_mismatched_result_type, struct client_fixture *f)
 
 TEST(client_can_be_freed_with_pending_calls, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     assert_int_equal(disq_getjob_start(client, "q", NULL), 0);
     assert_int_equal(disq_ping_start(client), 0);
@@ -142,14 +142,14 @@ TEST(client_can_be_freed_with_pending_calls, struct client_fixture *f)
     disq_free(client);
     disq_free(NULL);
     f->client = NULL;
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_int_equal(scripted_open_count(f->net), 0);
 }
 
 TEST(output_pointers_may_be_null, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     assert_int_equal(disq_getjob(client, "q", NULL, NULL), 0);
     disq_job_free(client, NULL);
     disq_jobs_free(client, NULL);
@@ -159,7 +159,7 @@ TEST(output_pointers_may_be_null, struct client_fixture *f)
 TEST(client_copies_its_options, struct client_fixture *f)
 {
     char nodes[] = "b:1", password[] = "secret";
-    struct disq_env env = *scripted_env(f->world);
+    struct disq_env env = *scripted_env(f->net);
     struct disq_options options = {.nodes = nodes, .password = password, .env = &env};
 
     disq_free(f->client);
@@ -178,7 +178,7 @@ TEST(client_copies_its_options, struct client_fixture *f)
 /* The error message names the invalid argument and its value. */
 TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_bytes two[] = {{"q", 1}, {NULL, 1}};
 
 #define REJECTS(call, text)                                                                                  \
@@ -445,7 +445,7 @@ TEST(custom_env_accepts_any_nonempty_address, struct client_fixture *f)
     } rows[] = {{"A,any thing", 0}, {"A,,B", DISQ_INVALID}, {"A,", DISQ_INVALID}, {",A", DISQ_INVALID}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const struct disq_options options = {.nodes = rows[i].nodes, .env = scripted_env(f->world)};
+        const struct disq_options options = {.nodes = rows[i].nodes, .env = scripted_env(f->net)};
 
         assert_int_equal(disq_options_check(&options, NULL, 0), rows[i].rc);
     }
@@ -478,13 +478,13 @@ TEST(custom_recv_or_wait_disables_recv_until, struct client_fixture *f)
     assert_true(settings.env.recv_until == env.recv_until);
     disq_settings_fini(&settings);
 
-    env.recv = scripted_env(f->world)->recv;
+    env.recv = scripted_env(f->net)->recv;
     assert_int_equal(disq_settings_init(&settings, &(struct disq_options){.env = &env}, NULL), 0);
     assert_null(settings.env.recv_until);
     disq_settings_fini(&settings);
 
     disq_env_default(&env);
-    env.wait = scripted_env(f->world)->wait;
+    env.wait = scripted_env(f->net)->wait;
     assert_int_equal(disq_settings_init(&settings, &(struct disq_options){.env = &env}, NULL), 0);
     assert_null(settings.env.recv_until);
     disq_settings_fini(&settings);
@@ -498,13 +498,13 @@ TEST(url_sets_options, struct client_fixture *f)
     scripted_reply(f->a, "+OK\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_int_equal(fixture_ms(f), 1000);
+    assert_int_equal(fixture_elapsed_ms(f), 1000);
     assert_string_equal(scripted_requests(f->a), "AUTH p@@/ss|HELLO|PING|");
     scripted_refuse(f->a, false);
     scripted_refuse(f->b, false);
     scripted_refuse(f->c, false);
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-    assert_int_equal(fixture_ms(f), 1000);
+    assert_int_equal(fixture_elapsed_ms(f), 1000);
 }
 
 TEST(numeric_options_are_parsed_strictly)

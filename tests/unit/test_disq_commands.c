@@ -188,18 +188,18 @@ TEST(malformed_reply_is_protocol_error, struct client_fixture *f)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = fixture_connected(f, (struct disq_options){0});
+        struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
         scripted_reply(f->a, cases[i].reply);
         assert_int_equal(cases[i].call(client), DISQ_PROTOCOL);
-        assert_int_equal(scripted_open_count(f->world), 0);
+        assert_int_equal(scripted_open_count(f->net), 0);
         assert_string_equal(disq_error_text(client), disq_strerror(DISQ_PROTOCOL));
     }
 }
 
 TEST(time_returns_microseconds, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     int64_t unix_us = 0;
 
     scripted_reply(f->a, "*2\r\n$10\r\n1700000000\r\n$6\r\n999999\r\n");
@@ -214,7 +214,7 @@ TEST(time_returns_microseconds, struct client_fixture *f)
 
 TEST(invalid_arguments_send_nothing, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_reply *item;
     struct disq_show unused;
 
@@ -246,7 +246,7 @@ TEST(invalid_arguments_send_nothing, struct client_fixture *f)
 
 TEST(calls_send_expected_commands, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_jscan_options jobs = {
         .count = 7, .queue = "q", .states = DISQ_STATE_WAIT_REPL | DISQ_STATE_ACKED, .busyloop = true};
     const struct disq_qscan_options queues = {
@@ -269,7 +269,7 @@ TEST(calls_send_expected_commands, struct client_fixture *f)
 /* Every field has a distinct value, so that the test detects swapped fields. */
 TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_show show;
     struct disq_qstat qstat;
 
@@ -317,7 +317,7 @@ TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
 /* A node that holds only a job's acknowledgement replies with nil for most fields. */
 TEST(missing_fields_get_default_values, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_show show;
     struct disq_qstat qstat;
 
@@ -340,7 +340,7 @@ TEST(missing_fields_get_default_values, struct client_fixture *f)
 
 TEST(values_are_not_mistaken_for_field_names, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_show show;
     struct disq_qstat qstat;
 
@@ -359,7 +359,7 @@ TEST(values_are_not_mistaken_for_field_names, struct client_fixture *f)
 
 TEST(info_fields_are_found_by_name, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_reply *text;
     struct disq_bytes value;
 
@@ -376,7 +376,7 @@ TEST(info_fields_are_found_by_name, struct client_fixture *f)
 
 TEST(scan_fails_when_home_node_changes, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_scan *queues = disq_qscan(client, NULL);
     const struct disq_reply *item;
 
@@ -385,7 +385,7 @@ TEST(scan_fails_when_home_node_changes, struct client_fixture *f)
     assert_int_equal(disq_scan_next(queues, &item), 0);
     assert_string_equal(item->text, "x");
     scripted_refuse(f->a, false);
-    scripted_advance(f->world, 2 * SECONDS);
+    scripted_advance(f->net, 2 * SECONDS);
 
     assert_int_equal(disq_scan_next(queues, &item), DISQ_CLOSED);
     assert_null(item);
@@ -398,13 +398,13 @@ TEST(scan_detects_node_change_after_eof, struct client_fixture *f)
 {
     enum { READ_SIZE = 16384, FRAMING = 26 };
     char page[READ_SIZE + 1];
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_scan *queues = disq_qscan(client, NULL);
     const struct disq_reply *item;
 
     snprintf(page, sizeof(page), "*2\r\n$2\r\n17\r\n*1\r\n$%d\r\n%0*d\r\n", READ_SIZE - FRAMING,
              READ_SIZE - FRAMING, 0);
-    scripted_cut(f->a, page);
+    scripted_reply_and_close(f->a, page);
     scripted_reply(f->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
     assert_int_equal(disq_scan_next(queues, &item), 0);
     assert_string_equal(disq_home(client), "");
@@ -425,9 +425,9 @@ TEST(later_connections_use_new_password, struct client_fixture *f)
     scripted_reply(f->a, "+OK\r\n");
     assert_int_equal(disq_hello(client, NULL), 0);
     assert_int_equal(disq_auth(client, "secret"), 0);
-    scripted_forget(f->a);
+    scripted_clear_requests(f->a);
     scripted_close_all(f->a);
-    scripted_advance(f->world, 2 * SECONDS);
+    scripted_advance(f->net, 2 * SECONDS);
     scripted_reply(f->a, "+OK\r\n");
     scripted_reply(f->a, "+PONG\r\n");
 
@@ -437,7 +437,7 @@ TEST(later_connections_use_new_password, struct client_fixture *f)
 
 TEST(auth_preserves_calls_in_flight, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
 
     scripted_reply_after(f->b, 1 * SECONDS, ":1\r\n");
@@ -453,16 +453,16 @@ TEST(auth_preserves_calls_in_flight, struct client_fixture *f)
 
 TEST(auth_closes_other_connections, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
 
     scripted_reply(f->b, ":1\r\n");
     assert_int_equal(disq_nack(client, &id, 1, NULL), 0);
-    assert_int_equal(scripted_open_count(f->world), 2);
+    assert_int_equal(scripted_open_count(f->net), 2);
     scripted_reply(f->a, "+OK\r\n");
     assert_int_equal(disq_auth(client, "secret"), 0);
 
-    assert_int_equal(scripted_open_count(f->world), 1);
+    assert_int_equal(scripted_open_count(f->net), 1);
 }
 
 static bool map_private_address(void *ctx, const char *address, char *mapped)
@@ -478,14 +478,14 @@ TEST(map_address_rewrites_node_addresses, struct client_fixture *f)
     struct disq *client = fixture_client(f, (struct disq_options){.map_address = map_private_address});
     struct disq_hello hello;
 
-    scripted_table(f->a, "a - 1 1,b 10.0.0.b 7711 1,c c 1 5");
+    scripted_set_node_list(f->a, "a - 1 1,b 10.0.0.b 7711 1,c c 1 5");
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_string_equal(hello.nodes[0].address, "a:1");
     assert_string_equal(hello.nodes[1].address, "b:1");
     assert_string_equal(hello.nodes[2].address, "c:1");
     scripted_refuse(f->a, false);
     scripted_reply(f->b, "+PONG\r\n");
-    scripted_advance(f->world, 2 * SECONDS);
+    scripted_advance(f->net, 2 * SECONDS);
 
     assert_int_equal(disq_ping(client), 0);
     assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
@@ -493,11 +493,11 @@ TEST(map_address_rewrites_node_addresses, struct client_fixture *f)
 
 TEST(handshake_does_not_overwrite_hello_result, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
-    const char *id = scripted_job_id(f->world, 'b', 7);
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+    const char *id = scripted_job_id(f->net, 'b', 7);
     struct disq_hello hello;
 
-    scripted_table(f->b, "b b 1 1");
+    scripted_set_node_list(f->b, "b b 1 1");
     scripted_reply(f->a, ":1\r\n");
     scripted_reply(f->b, ":1\r\n");
 

@@ -17,8 +17,8 @@ TEST(parses_reply_arriving_byte_by_byte, struct client_fixture *f)
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_job *job;
 
-    scripted_set_chunk(f->world, 1);
-    scripted_job(f->a, 'a', 7);
+    scripted_set_chunk(f->net, 1);
+    scripted_reply_job(f->a, 'a', 7);
 
     assert_int_equal(disq_getjob(client, "mail", NULL, &job), 0);
     assert_int_equal(disq_hello(client, NULL), 0); /* must not invalidate the job */
@@ -30,12 +30,12 @@ TEST(parses_reply_arriving_byte_by_byte, struct client_fixture *f)
 
 TEST(deadline_covers_whole_reply, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 1000});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 1000});
 
     scripted_dribble(f->a, 300 * MILLISECONDS, "+PONG\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_int_equal(fixture_ms(f), 1000);
+    assert_int_equal(fixture_elapsed_ms(f), 1000);
 }
 
 /* ---- Unexpected reply types ---- */
@@ -112,18 +112,18 @@ TEST(wrong_reply_type_closes_connection, struct client_fixture *f)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = fixture_connected(f, (struct disq_options){0});
+        struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
         scripted_reply(f->a, cases[i].reply);
         assert_int_equal(cases[i].call(client), cases[i].rc);
-        assert_int_equal(scripted_open_count(f->world), 0);
+        assert_int_equal(scripted_open_count(f->net), 0);
         assert_string_equal(disq_error_text(client), disq_strerror(DISQ_PROTOCOL));
     }
 }
 
 TEST(unknown_reply_fields_are_ignored, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_job *job;
 
     scripted_reply(f->a, "*1\r\n*8\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$1\r\nx\r\n$4\r\nmood\r\n*1\r\n+good\r\n"
@@ -169,17 +169,17 @@ TEST(rejects_replies_that_are_not_resp2, struct client_fixture *f)
     };
 
     for (size_t i = 0; i < sizeof(replies) / sizeof(replies[0]); i++) {
-        struct disq *client = fixture_connected(f, (struct disq_options){0});
+        struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
         scripted_reply(f->a, replies[i]);
         assert_int_equal(command(client), DISQ_PROTOCOL);
-        assert_int_equal(scripted_open_count(f->world), 0);
+        assert_int_equal(scripted_open_count(f->net), 0);
     }
 }
 
 TEST(huge_bulk_length_is_not_preallocated, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     scripted_reply(f->a, "$2147483647\r\nx");
     assert_int_equal(qlen(client), DISQ_TIMEOUT);
@@ -201,14 +201,14 @@ TEST(endless_reply_times_out, struct client_fixture *f)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 200});
-        int64_t start_ms = fixture_ms(f);
+        struct disq *client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 200});
+        int64_t start_ms = fixture_elapsed_ms(f);
 
         scripted_reply(f->a, cases[i].head);
         scripted_flood(f->a, cases[i].flood);
         assert_int_equal(qlen(client), DISQ_TIMEOUT);
-        assert_in_range(fixture_ms(f) - start_ms, 200, 200 + DEADLINE_SLACK_MS);
-        assert_int_equal(scripted_open_count(f->world), 0);
+        assert_in_range(fixture_elapsed_ms(f) - start_ms, 200, 200 + DEADLINE_SLACK_MS);
+        assert_int_equal(scripted_open_count(f->net), 0);
         scripted_flood(f->a, NULL);
     }
 }
@@ -217,17 +217,17 @@ TEST(endless_hello_reply_times_out, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.connect_timeout_ms = 200});
 
-    scripted_hello(f->a, "*1000000\r\n");
+    scripted_set_hello(f->a, "*1000000\r\n");
     scripted_flood(f->a, ":1\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-    assert_in_range(fixture_ms(f), 200, 200 + DEADLINE_SLACK_MS);
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_in_range(fixture_elapsed_ms(f), 200, 200 + DEADLINE_SLACK_MS);
+    assert_int_equal(scripted_open_count(f->net), 0);
 }
 
 TEST(endless_reply_fails_later_pipelined_calls, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){.call_timeout_ms = 200});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 200});
 
     assert_int_equal(disq_qlen_start(client, "q", 0), 0);
     assert_int_equal(disq_enqueue_start(client, (const char *const[]){ID}, 1), 0);
@@ -237,17 +237,17 @@ TEST(endless_reply_fails_later_pipelined_calls, struct client_fixture *f)
     disq_wait(client);
     assert_int_equal(disq_finish(client), DISQ_TIMEOUT);
     assert_int_equal(disq_finish(client), DISQ_CLOSED);
-    assert_in_range(fixture_ms(f), 200, 200 + DEADLINE_SLACK_MS);
+    assert_in_range(fixture_elapsed_ms(f), 200, 200 + DEADLINE_SLACK_MS);
 }
 
 TEST(extra_bytes_after_hello_fail_handshake, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 3});
 
-    scripted_hello(f->a, "*2\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n:1\r\n");
+    scripted_set_hello(f->a, "*2\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n:1\r\n");
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
-    assert_string_equal(scripted_dials(f->world), "0.000 a:1|0.100 a:1|0.300 a:1|");
+    assert_string_equal(scripted_dials(f->net), "0.000 a:1|0.100 a:1|0.300 a:1|");
 }
 
 TEST(endless_line_is_protocol_error, struct client_fixture *f)
@@ -255,15 +255,15 @@ TEST(endless_line_is_protocol_error, struct client_fixture *f)
     static const char *const heads[] = {"+", "-ERR ", ":", "*", "$", "*1\r\n+"};
 
     for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++) {
-        struct disq *client = fixture_connected(f, (struct disq_options){0});
+        struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
         scripted_reply(f->a, heads[i]);
         scripted_flood(f->a, "1");
         assert_int_equal(qlen(client), DISQ_PROTOCOL);
-        assert_int_equal(scripted_open_count(f->world), 0);
+        assert_int_equal(scripted_open_count(f->net), 0);
         scripted_flood(f->a, NULL);
     }
-    assert_in_range(fixture_ms(f), 0, 6 * DEADLINE_SLACK_MS);
+    assert_in_range(fixture_elapsed_ms(f), 0, 6 * DEADLINE_SLACK_MS);
 }
 
 TEST(rejects_reply_with_too_many_elements, struct client_fixture *f)
@@ -282,17 +282,17 @@ TEST(rejects_reply_with_too_many_elements, struct client_fixture *f)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = fixture_connected(f, (struct disq_options){.elements_max = 19});
+        struct disq *client = fixture_connected_client(f, (struct disq_options){.elements_max = 19});
 
         scripted_reply(f->a, cases[i].reply);
         assert_int_equal(command(client), cases[i].rc);
     }
-    assert_int_equal(fixture_ms(f), 0);
+    assert_int_equal(fixture_elapsed_ms(f), 0);
 }
 
 TEST(rejects_oversized_reply, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){.reply_max_bytes = 1000});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.reply_max_bytes = 1000});
     char *reply = calloc(1, 3000);
 
     memset(reply, 'x', 2000);
@@ -300,11 +300,11 @@ TEST(rejects_oversized_reply, struct client_fixture *f)
     scripted_reply(f->a, reply);
 
     assert_int_equal(qlen(client), DISQ_PROTOCOL);
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_int_equal(scripted_open_count(f->net), 0);
     reply[1001] = '\0'; /* an incomplete reply also exceeds the limit */
     scripted_reply(f->a, reply);
     assert_int_equal(qlen(client), DISQ_PROTOCOL);
-    assert_int_equal(fixture_ms(f), 0);
+    assert_int_equal(fixture_elapsed_ms(f), 0);
     free(reply);
 }
 
@@ -312,7 +312,7 @@ TEST(rejects_oversized_reply, struct client_fixture *f)
  * that the last is `extra` bytes longer. */
 static struct disq *start_calls(struct client_fixture *f, int count, int size, int extra)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){.reply_max_bytes = 1000});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.reply_max_bytes = 1000});
     char *text = calloc((size_t)count, (size_t)(size + extra) + 1);
     char *at = text;
 
@@ -322,7 +322,7 @@ static struct disq *start_calls(struct client_fixture *f, int count, int size, i
         assert_int_equal(disq_command_start(client, &(struct disq_bytes){"X", 1}, 1), 0);
         at += sprintf(at, "$%d\r\n%0*d\r\n", body, body, 0);
         if (i + 1 < count)
-            scripted_silence(f->a);
+            scripted_no_reply(f->a);
     }
     scripted_reply(f->a, text);
     free(text);
@@ -355,7 +355,7 @@ TEST(rejects_reply_one_byte_over_limit)
 
 TEST(rejects_deeply_nested_arrays, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     char *reply = calloc(1, 10000 * 4 + 1);
 
     for (int i = 0; i < 10000; i++)
@@ -364,20 +364,20 @@ TEST(rejects_deeply_nested_arrays, struct client_fixture *f)
     free(reply);
 
     assert_int_equal(getjob(client), DISQ_PROTOCOL);
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_int_equal(scripted_open_count(f->net), 0);
 }
 
 TEST(large_reply_buffer_is_freed, struct client_fixture *f)
 {
     enum { BODY = 3000000 };
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     char *reply = calloc(1, BODY + 200);
     struct disq_job *job;
     int head = sprintf(reply, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$%d\r\n", BODY);
 
     memset(reply + head, 'x', BODY);
     strcpy(reply + head + BODY, "\r\n+PONG\r\n"); /* the next reply arrives in the same write */
-    scripted_silence(f->a);
+    scripted_no_reply(f->a);
     scripted_reply(f->a, reply);
     scripted_reply(f->a, "+PONG\r\n");
     free(reply);
@@ -403,7 +403,7 @@ TEST(hello_handles_large_node_list, struct client_fixture *f)
     end += sprintf(end, "*%d\r\n:1\r\n$40\r\n%040d\r\n", ROWS + 2, 0);
     for (int i = 0; i < ROWS; i++)
         end += sprintf(end, "*4\r\n$40\r\n%040d\r\n$4\r\na%03x\r\n$1\r\n1\r\n$1\r\n1\r\n", i, i & 0xfff);
-    scripted_hello(f->a, table);
+    scripted_set_hello(f->a, table);
     free(table);
 
     assert_int_equal(disq_hello(client, &hello), 0);
@@ -412,12 +412,12 @@ TEST(hello_handles_large_node_list, struct client_fixture *f)
 
 TEST(malformed_hello_reply_closes_connection, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
-    scripted_hello(f->a, "*2\r\n:1\r\n:2\r\n");
+    scripted_set_hello(f->a, "*2\r\n:1\r\n:2\r\n");
 
     assert_int_equal(hello(client), DISQ_PROTOCOL);
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_int_equal(scripted_open_count(f->net), 0);
 }
 
 TEST(error_replies_map_to_error_codes, struct client_fixture *f)
@@ -442,7 +442,7 @@ TEST(error_replies_map_to_error_codes, struct client_fixture *f)
         {"-NO x\r\n", DISQ_ERR},
         {"-NOREPL\r\n", DISQ_NOREPL},
     };
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         scripted_reply(f->a, cases[i].reply);
@@ -454,7 +454,7 @@ TEST(error_replies_map_to_error_codes, struct client_fixture *f)
 
 TEST(long_error_text_is_truncated, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     char reply[1001];
 
     memset(reply, 'E', sizeof(reply));

@@ -34,7 +34,7 @@ static void start_trial(struct fixture *f, const char *step)
 {
     struct buffer error = {0};
 
-    assert_true(exchanges_begin(&f->all, bytes_of(step), &error));
+    assert_true(exchanges_reset(&f->all, bytes_of(step), &error));
 }
 
 /* Records a space-separated request and its reply at `now_us`. An empty `reply` means no reply. */
@@ -49,7 +49,7 @@ static struct exchange *add_exchange_at(struct fixture *f, int64_t now_us, const
         argv[argc++] = bytes_cut(&rest, ' ');
     exchange = exchanges_add(&f->all, now_us, sender, argv, argc);
     if (reply[0] != '\0')
-        exchanges_end(&f->all, exchange, bytes_of(reply));
+        exchanges_complete(&f->all, exchange, bytes_of(reply));
     return exchange;
 }
 
@@ -187,7 +187,7 @@ TEST(fault_matches_script_by_title, struct fixture *f)
     const struct bytes argv[] = {bytes_of("EVAL"), bytes_of("-- Add it\nreturn 1"), bytes_of("0")};
 
     start_trial(f, "fault any on add-it : late");
-    exchanges_end(&f->all, exchanges_add(&f->all, 0, &test, argv, ARRAY_LEN(argv)), bytes_of(":1\r\n"));
+    exchanges_complete(&f->all, exchanges_add(&f->all, 0, &test, argv, ARRAY_LEN(argv)), bytes_of(":1\r\n"));
     assert_log(f, "# Hit by fault any on add-it : late\nA.1> add-it 0\n  late: 1\n");
 }
 
@@ -244,7 +244,7 @@ TEST(rejects_invalid_fault_steps, struct fixture *f)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct buffer error = {0};
 
-        assert_false(exchanges_begin(&f->all, bytes_of(cases[i][0]), &error));
+        assert_false(exchanges_reset(&f->all, bytes_of(cases[i][0]), &error));
         assert_int_equal(error.data[0], '-');
         if (strstr(error.data, cases[i][1]) == NULL)
             fail_msg("expected %s in %s", cases[i][1], error.data);
@@ -280,7 +280,7 @@ TEST(later_reply_replaces_earlier_reply, struct fixture *f)
 {
     struct exchange *exchange = add_exchange(f, "GET a", ":1\r\n");
 
-    exchanges_end(&f->all, exchange, bytes_of(":2\r\n"));
+    exchanges_complete(&f->all, exchange, bytes_of(":2\r\n"));
     assert_log(f, "A.1> GET a\n  2\n");
 }
 

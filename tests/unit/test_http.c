@@ -19,8 +19,8 @@ struct fixture {
     struct clock *clock;
     struct loop *loop;
     struct http_server *server;
-    struct task task;                        /* appends data periodically once all browsers connect */
-    struct http_answer *responses[BROWSERS]; /* NULL once the connection has closed */
+    struct task task;                          /* appends data periodically once all browsers connect */
+    struct http_response *responses[BROWSERS]; /* NULL once the connection has closed */
     int count;
     int next; /* round-robin counter that selects the next response */
     char *part;
@@ -30,7 +30,7 @@ struct fixture {
 
 static void on_response_closed(void *ctx)
 {
-    struct http_answer **response = ctx;
+    struct http_response **response = ctx;
 
     *response = NULL;
 }
@@ -45,25 +45,25 @@ static int64_t add_part(struct task *task)
         if (f->responses[i] != NULL)
             continue;
         host_stop(f->loop);
-        return TASK_OVER;
+        return TASK_DONE;
     }
     if (clock_now_us(f->clock) < f->add_at_us)
         return f->add_at_us;
     index = f->next++ % f->count;
     for (int parts = index == LARGEST ? 2 : 1; parts > 0; parts--) {
-        http_answer_add(f->responses[index], (struct bytes){f->part, PART_BYTES});
+        http_response_write(f->responses[index], (struct bytes){f->part, PART_BYTES});
         f->added += PART_BYTES;
     }
     f->add_at_us = clock_now_us(f->clock) + 3000;
     return f->add_at_us;
 }
 
-static void start_streaming_response(void *ctx, struct http_answer *response, struct bytes body)
+static void start_streaming_response(void *ctx, struct http_response *response, struct bytes body)
 {
     struct fixture *f = ctx;
 
     f->responses[f->count] = response;
-    http_answer_watch(response, on_response_closed, &f->responses[f->count]);
+    http_response_set_abort_cb(response, on_response_closed, &f->responses[f->count]);
     if (++f->count == BROWSERS)
         loop_start_task(f->loop, &f->task);
 }

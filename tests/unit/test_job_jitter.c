@@ -55,7 +55,7 @@ TEST_NO_FIXTURE(retry_and_ack_timers_have_jitter)
     }
     assert_in_range(collisions, 0, JOBS / 50); /* holders must rarely requeue a job at the same time */
     for (int k = 0; k < JOBS; k++) {
-        struct job_id id = job_id_new(&a->ids, &a->self->id, 600, false);
+        struct job_id id = job_id_new(&a->job_id_rng, &a->self->id, 600, false);
 
         assert_false(ack_by_command(a, &id));
         extend_range(&dummy, node_find_job(a, &id)->gc_at_ms - node_now_ms(a) - 1000);

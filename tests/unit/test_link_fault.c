@@ -74,8 +74,11 @@ static void end_links(void *ctx)
 {
 }
 
-static const struct bus_transport transport = {
-    .open = open_link, .close = close_link, .send = deliver, .is_behind = has_backlog, .end = end_links};
+static const struct bus_transport transport = {.open = open_link,
+                                               .close = close_link,
+                                               .send = deliver,
+                                               .has_backlog = has_backlog,
+                                               .shutdown = end_links};
 
 static int set_up(void **state)
 {
@@ -201,7 +204,7 @@ TEST(remote_links_bypass_faults_and_delay, struct net *net)
                        "0000 fault 1 begins delay\n"
                        "0000 A=>10.0.0.1:7711 comes #3\n");
 
-    bus_lose(channel.connection);
+    bus_report_lost(channel.connection);
     assert_true(bus_is_dead(&channel));
     advance(net, 0);
     assert_false(bus_is_open(&channel));

@@ -95,7 +95,7 @@ static void on_accept(struct loop *loop, void *ctx, int fd)
 static struct listener *listen_on(struct fixture *f, const char *hosts, int port)
 {
     char error[256] = "";
-    struct listener *listener = listener_at_port(f->loop, hosts, port, on_accept, error, sizeof(error));
+    struct listener *listener = listener_bind(f->loop, hosts, port, on_accept, error, sizeof(error));
 
     assert_string_equal(error, "");
     return listener;
@@ -168,14 +168,14 @@ TEST(error_names_unusable_address, struct fixture *f)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         snprintf(expected, sizeof(expected), "cannot listen on %s", rows[i].error);
-        assert_null(listener_at_port(f->loop, rows[i].hosts, 0, on_accept, error, sizeof(error)));
+        assert_null(listener_bind(f->loop, rows[i].hosts, 0, on_accept, error, sizeof(error)));
         assert_string_equal(error, expected);
     }
     listener = listen_on(f, ADDRESSES_16, 0);
     snprintf(expected, sizeof(expected), "cannot listen on 127.0.0.16 port %d: Address already in use",
              listener->port);
     assert_null(
-        listener_at_port(f->loop, "127.0.0.17,-127.0.0.16", listener->port, on_accept, error, sizeof(error)));
+        listener_bind(f->loop, "127.0.0.17,-127.0.0.16", listener->port, on_accept, error, sizeof(error)));
     assert_string_equal(error, expected); /* an optional address that is in use is still an error */
     listener_free(listener);
 }
@@ -228,7 +228,7 @@ TEST(listener_matches_only_bound_addresses, struct fixture *f)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct listener *listener = listen_on(f, rows[i].hosts, 0);
 
-        assert_int_equal(listener_hears(listener, rows[i].host), rows[i].is_bound);
+        assert_int_equal(listener_is_bound_to(listener, rows[i].host), rows[i].is_bound);
         listener_free(listener);
     }
 }

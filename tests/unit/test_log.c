@@ -18,7 +18,7 @@ static void on_event(void *ctx, const char *line)
 {
     struct fixture *f = ctx;
 
-    assert_true(f->log.is_telling);
+    assert_true(f->log.in_callback);
     buffer_printf(&f->lines, "%s\n", line);
 }
 

@@ -200,7 +200,7 @@ static int64_t run_wait(struct task *task)
     if (clock_now_us(wait->f->clock) < wait->until_us)
         return wait->until_us;
     host_stop(wait->f->loop);
-    return TASK_OVER;
+    return TASK_DONE;
 }
 
 TEST(virtual_clock_advances_to_task_deadline, struct fixture *f)
@@ -235,7 +235,7 @@ static int64_t arm_immediate_timer(struct task *task)
 
     if (wait->runs++ == 1)
         clock_arm(wait->f->clock, &wait->f->timer, 0);
-    return TASK_WAITS;
+    return TASK_WAITING;
 }
 
 TEST(immediate_timer_armed_by_task_fires, struct fixture *f)
@@ -281,14 +281,14 @@ TEST(virtual_clock_advances_only_when_idle, struct fixture *f)
 /* The clock must stop short of the timer, because a replay fires timers first at each instant. */
 TEST(real_clock_stops_just_before_timer, struct fixture *f)
 {
-    loop_keep_time(f->loop, 9000);
+    loop_sync_clock(f->loop, 9000);
     assert_int_equal(clock_now_us(f->clock), START_US); /* a virtual clock is not affected */
 
     clock_follow(f->clock, START_US, 9000, 1);
     clock_arm(f->clock, &f->timer, START_US + 5000);
-    loop_keep_time(f->loop, 13000);
+    loop_sync_clock(f->loop, 13000);
     assert_int_equal(clock_now_us(f->clock), START_US + 4000);
-    loop_keep_time(f->loop, 20000);
+    loop_sync_clock(f->loop, 20000);
     assert_int_equal(clock_now_us(f->clock), START_US + 4999);
     assert_int_equal(f->fired, 0);
     loop_serve_at(f->loop, 20000);
@@ -321,7 +321,7 @@ static int64_t request_rerun(struct task *task)
 
     if (++wait->runs < 3)
         loop_run_tasks_soon(wait->f->loop);
-    return TASK_WAITS;
+    return TASK_WAITING;
 }
 
 TEST(task_can_request_rerun, struct fixture *f)
@@ -365,7 +365,7 @@ TEST_NO_FIXTURE(pipelines_are_not_interleaved)
 static int64_t count_run(struct task *task)
 {
     container_of(task, struct wait_task, task)->runs++;
-    return TASK_WAITS;
+    return TASK_WAITING;
 }
 
 struct request_task {
@@ -408,7 +408,7 @@ TEST_NO_FIXTURE(busy_clients_do_not_starve_tasks)
     enum { CLIENTS = 100 };
     struct loop *loop = loop_new();
     struct mockd *cluster =
-        cluster_new(&(struct cluster_options){.loop = loop, .time = {.speed = 1, .since_1970_us = 1000000}});
+        cluster_new(&(struct cluster_options){.loop = loop, .time = {.speed = 1, .unix_time_us = 1000000}});
     struct wait_task wait = {.task.run = count_run};
 
     loop_start_task(loop, &wait.task);
@@ -460,7 +460,7 @@ TEST_NO_FIXTURE(timers_fire_before_simultaneous_requests)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){
-        .loop = loop, .time = {.speed = 1, .since_1970_us = 1000000, .is_exact = true}});
+        .loop = loop, .time = {.speed = 1, .unix_time_us = 1000000, .is_exact = true}});
     struct mockd_conn *conn = mockd_connect(cluster, "A");
     char reply[100] = "";
 

@@ -89,14 +89,14 @@ TEST_NO_FIXTURE(host_rejects_ports_and_separators)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_int_equal(address_is_host(rows[i].host), rows[i].is_valid);
+        assert_int_equal(address_is_valid_host(rows[i].host), rows[i].is_valid);
 }
 
 TEST(join_updates_address_of_known_node, struct nodes *nodes)
 {
-    struct peer *b = nodes_seen(nodes, A, B);
+    struct peer *b = nodes_find_peer(nodes, A, B);
 
-    peer_move(b, (struct address){.bus_index = -1, .port = 7799, .host = "127.0.0.1"});
+    peer_set_address(b, (struct address){.bus_index = -1, .port = 7799, .host = "127.0.0.1"});
     membership_join(nodes->at[A], nodes->at[B]);
     assert_int_equal(b->address.bus_index, B);
     assert_int_equal(nodes->at[A]->known_count, COUNT);
@@ -177,7 +177,7 @@ TEST_WITH(handshake_updates_address_of_known_node, set_up_unjoined, tear_down, s
     struct peer *peer = add_stale_peer(nodes, A, B);
 
     peer->has_no_address = true;
-    assert_true(handshake_with(nodes->at[A], bytes_of("127.0.0.1"), 7712));
+    assert_true(handshake_start_with_ip(nodes->at[A], bytes_of("127.0.0.1"), 7712));
     nodes_advance(nodes, 150);
 
     assert_int_equal(peer->address.bus_index, B);
@@ -219,8 +219,8 @@ TEST_WITH(first_ping_or_meet_sets_own_address, set_up_unjoined, tear_down, struc
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct message *message = message_new(rows[i].type);
 
-        strcpy(message->reached, rows[i].reached);
-        message_send(nodes->at[B], nodes_seen(nodes, B, A), message);
+        strcpy(message->local_host, rows[i].reached);
+        message_send(nodes->at[B], nodes_find_peer(nodes, B, A), message);
         nodes_advance(nodes, 1);
         assert_string_equal(nodes->at[A]->self->address.host, rows[i].host);
         assert_int_equal(nodes->at[A]->messages_received, i + 1);

@@ -110,14 +110,14 @@ static void add_job(struct fixture *f, int state)
     if (state == GONE)
         return;
     job = new_job(f, A, state == JOB_QUEUED ? JOB_ACTIVE : (enum job_state)state);
-    node_add_job(job, ADDED_COPY);
+    node_add_job(job, ADDED_REPLICA);
     if (state == JOB_QUEUED)
         job_enqueue(job, QUEUED_BY_REQUEST);
 }
 
 static struct message *new_message(struct fixture *f, enum message_type type, uint32_t number)
 {
-    struct message *message = message_about_job(type, &f->id, 0, number);
+    struct message *message = message_new_for_job(type, &f->id, 0, number);
     struct job *job;
 
     if (type != MSG_REPLJOB && type != MSG_YOURJOBS)

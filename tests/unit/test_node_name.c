@@ -83,7 +83,7 @@ TEST_NO_FIXTURE(equal_passwords_share_placeholder)
     struct buffer out = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(passwords); i++) {
-        name_password(&names, bytes_of(passwords[i]), &out);
+        password_print_placeholder(&names, bytes_of(passwords[i]), &out);
         buffer_add_char(&out, ' ');
     }
 

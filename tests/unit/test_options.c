@@ -88,43 +88,43 @@ TEST_NO_FIXTURE(value_parsers_enforce_limits)
         bool ok;
         int64_t got;
     } rows[] = {
-        {option_read_number, "1", true, 1},
-        {option_read_number, "18446744073709551615", true, -1},
-        {option_read_number, "18446744073709551616", false, 0},
-        {option_read_number, "0", false, 0},
-        {option_read_number, "", false, 0},
-        {option_read_number, "-1", false, 0},
-        {option_read_number, "+1", false, 0},
-        {option_read_number, " 1", false, 0},
-        {option_read_number, "1 ", false, 0},
-        {option_read_jobs, "1", true, 1},
-        {option_read_jobs, "1024", true, 1024},
-        {option_read_jobs, "1025", false, 0},
-        {option_read_jobs, "0", false, 0},
-        {option_read_faults, "1", true, 1},
-        {option_read_faults, "2", true, 2},
-        {option_read_faults, "3", false, 0},
-        {option_read_duration, "1us", true, 1},
-        {option_read_duration, "5", false, 0},
-        {option_read_duration, "5m", true, 300000000},
-        {option_read_duration, "0s", false, 0},
-        {option_read_duration, "0ms", false, 0},
-        {option_read_duration, "", false, 0},
-        {option_read_duration, "-5s", false, 0},
-        {option_read_junit, "junit", true, 1},
-        {option_read_junit, "plain", true, 0},
-        {option_read_junit, "tap", false, 0},
-        {option_read_dir, "/tmp", true, -1},
-        {option_read_dir, "/no/such/folder", false, 0},
-        {option_read_dir, "/dev/null", false, 0},
-        {cli_read_text, "", false, 0},
+        {option_parse_number, "1", true, 1},
+        {option_parse_number, "18446744073709551615", true, -1},
+        {option_parse_number, "18446744073709551616", false, 0},
+        {option_parse_number, "0", false, 0},
+        {option_parse_number, "", false, 0},
+        {option_parse_number, "-1", false, 0},
+        {option_parse_number, "+1", false, 0},
+        {option_parse_number, " 1", false, 0},
+        {option_parse_number, "1 ", false, 0},
+        {option_parse_jobs, "1", true, 1},
+        {option_parse_jobs, "1024", true, 1024},
+        {option_parse_jobs, "1025", false, 0},
+        {option_parse_jobs, "0", false, 0},
+        {option_parse_max_faults, "1", true, 1},
+        {option_parse_max_faults, "2", true, 2},
+        {option_parse_max_faults, "3", false, 0},
+        {option_parse_duration, "1us", true, 1},
+        {option_parse_duration, "5", false, 0},
+        {option_parse_duration, "5m", true, 300000000},
+        {option_parse_duration, "0s", false, 0},
+        {option_parse_duration, "0ms", false, 0},
+        {option_parse_duration, "", false, 0},
+        {option_parse_duration, "-5s", false, 0},
+        {option_parse_format, "junit", true, 1},
+        {option_parse_format, "plain", true, 0},
+        {option_parse_format, "tap", false, 0},
+        {option_parse_dir, "/tmp", true, -1},
+        {option_parse_dir, "/no/such/folder", false, 0},
+        {option_parse_dir, "/dev/null", false, 0},
+        {cli_parse_string, "", false, 0},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         int64_t got = 0;
         bool ok = rows[i].read(rows[i].value, &got);
 
-        if (ok != rows[i].ok || (ok && rows[i].read != option_read_dir && got != rows[i].got))
+        if (ok != rows[i].ok || (ok && rows[i].read != option_parse_dir && got != rows[i].got))
             fail_msg("\"%s\": parser returned %d with value %ld", rows[i].value, ok, (long)got);
     }
 }

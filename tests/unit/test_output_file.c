@@ -100,8 +100,8 @@ TEST(overwrites_only_files_of_same_kind, struct fixture *f)
 
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         write_file(f->path, others[i]);
-        assert_string_equal(write_output(f->path, &report, NEWER), report.refusal);
-        assert_string_equal(write_output(f->path, &output_event_log, LOG), output_event_log.refusal);
+        assert_string_equal(write_output(f->path, &report, NEWER), report.mismatch_error);
+        assert_string_equal(write_output(f->path, &output_event_log, LOG), output_event_log.mismatch_error);
         assert_content(f->path, others[i]);
     }
     write_file(f->path, bytes_of(""));

@@ -49,7 +49,7 @@ static bool parses(struct fixture *f, const char *text)
     f->cursor.at = text;
     f->cursor.end = text + strlen(text);
     f->cursor.error_at = NULL;
-    return pattern_take(&f->pattern, &f->cursor);
+    return pattern_parse(&f->pattern, &f->cursor);
 }
 
 static bool matches(struct fixture *f, const char *expected, const char *reply)
@@ -387,7 +387,7 @@ TEST(literal_pattern_converts_to_reply, struct fixture *f)
     f->cursor.names = NULL;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct buffer reply = {0};
-        bool is_reply = parses(f, rows[i].text) && pattern_reply(&f->pattern, &f->cursor, &reply);
+        bool is_reply = parses(f, rows[i].text) && pattern_to_reply(&f->pattern, &f->cursor, &reply);
 
         buffer_add_text(&reply, "");
         if (is_reply != (rows[i].reply != NULL))

@@ -68,7 +68,7 @@ static void load_requests(struct fixture *f, const char *sent)
         reply.items = arena_grow(arena, reply.items, reply.count, sizeof(map));
         reply.items[reply.count] = map;
     }
-    plan_read_requests(&f->plan, &reply, &(struct value){.items = writes, .count = ARRAY_LEN(writes)});
+    plan_load_requests(&f->plan, &reply, &(struct value){.items = writes, .count = ARRAY_LEN(writes)});
 }
 
 /* Builds a plan with the given --only filter and asserts that its trials have the given titles. */
@@ -77,7 +77,7 @@ static void assert_plan(struct fixture *f, const char *only, const char *titles)
     f->plan.only = only;
     f->plan.trials = NULL;
     f->plan.count = 0;
-    plan_make(&f->plan);
+    plan_build(&f->plan);
     buffer_fini(&f->titles);
     for (size_t i = 0; i < f->plan.count; i++)
         buffer_printf(&f->titles, "%s%s", i > 0 ? ", " : "", f->plan.trials[i].title);
@@ -121,8 +121,8 @@ TEST(connect_fault_triggers_on_preceding_request, struct fixture *f)
     assert_plan(f, "connect,hang", "hang at connect 1, hang at connect 2, hang at connect 3");
     assert_step(f, 0, "fault any conn=1 : hang");
     assert_true(bytes_is(f->plan.trials[0].command, "connect"));
-    assert_true(bytes_is(f->plan.trials[0].victim, "HELLO")); /* the connection's first request */
-    assert_true(bytes_is(f->plan.trials[1].victim, "GETJOB"));
+    assert_true(bytes_is(f->plan.trials[0].request_command, "HELLO")); /* the connection's first request */
+    assert_true(bytes_is(f->plan.trials[1].request_command, "GETJOB"));
     assert_step(f, 1, "fault any conn=2 : hang");
     assert_plan(
         f, "closed",
@@ -349,7 +349,7 @@ TEST(each_fault_generates_expected_step, struct fixture *f)
         f->plan.only = cases[i].only;
         f->plan.trials = NULL;
         f->plan.count = 0;
-        plan_make(&f->plan);
+        plan_build(&f->plan);
         for (size_t k = 0; k < f->plan.count; k++)
             if (f->plan.trials[k].number == 2)
                 buffer_printf(&steps, "%s\n", f->plan.trials[k].step);

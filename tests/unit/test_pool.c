@@ -15,7 +15,7 @@ TEST(empty_hello_address_defaults_to_connected_address, struct client_fixture *f
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
 
-    scripted_table(f->a, "a - 1 1,b b 1 1,c - 1 1");
+    scripted_set_node_list(f->a, "a - 1 1,b b 1 1,c - 1 1");
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.node_count, 3);
@@ -51,11 +51,11 @@ TEST(rejects_malformed_hello_replies, struct client_fixture *f)
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
         struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 1});
 
-        scripted_hello(f->a, tables[i]);
-        fixture_forget(f);
+        scripted_set_hello(f->a, tables[i]);
+        fixture_clear_events(f);
         assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
         assert_string_equal(f->events, "unreachable a:1 protocol|");
-        assert_int_equal(scripted_open_count(f->world), 0);
+        assert_int_equal(scripted_open_count(f->net), 0);
     }
 }
 
@@ -67,7 +67,7 @@ TEST(rejects_overlong_address, struct client_fixture *f)
 
     memset(table + strlen(table), 'x', 255);
     strcat(table, "\r\n$1\r\n1\r\n$1\r\n1\r\n");
-    scripted_hello(f->a, table);
+    scripted_set_hello(f->a, table);
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
 }
@@ -77,7 +77,7 @@ TEST(ipv6_address_is_bracketed, struct client_fixture *f)
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
 
-    scripted_table(f->a, "a ::1 65535 32767");
+    scripted_set_node_list(f->a, "a ::1 65535 32767");
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_string_equal(hello.nodes[0].address, "[::1]:65535");
@@ -90,8 +90,9 @@ TEST(ignores_unknown_hello_fields, struct client_fixture *f)
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello hello;
 
-    scripted_hello(f->a, "*3\r\n:2\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*5\r\n"
-                         "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n:1\r\n:7\r\n*0\r\n");
+    scripted_set_hello(f->a,
+                       "*3\r\n:2\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*5\r\n"
+                       "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n:1\r\n:7\r\n*0\r\n");
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.version, 2);
@@ -102,15 +103,15 @@ TEST(ignores_unknown_hello_fields, struct client_fixture *f)
 
 TEST(new_id_at_known_address_replaces_node, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     scripted_refuse(f->a, false);
     scripted_refuse(f->b, false);
     scripted_refuse(f->c, false);
     scripted_accept(f->a);
-    scripted_table(f->a, "b a 1 1");
+    scripted_set_node_list(f->a, "b a 1 1");
     scripted_reply(f->a, "+PONG\r\n");
-    scripted_advance(f->world, 2 * SECONDS);
+    scripted_advance(f->net, 2 * SECONDS);
 
     assert_int_equal(disq_ping(client), 0);
     assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
@@ -125,17 +126,17 @@ TEST(failed_handshake_keeps_existing_connection, struct client_fixture *f)
     char *table = malloc(ROWS * ROW_MAX);
     size_t used;
 
-    scripted_name(f->world, "n:1", "a:1,a:1");
-    client = fixture_connected(f, (struct disq_options){.nodes = "n:1"});
+    scripted_set_host(f->net, "n:1", "a:1,a:1");
+    client = fixture_connected_client(f, (struct disq_options){.nodes = "n:1"});
     used = (size_t)sprintf(table, "*%d\r\n:1\r\n$40\r\n%s\r\n", ROWS + 2, disq_home(client));
     for (int i = 0; i < ROWS; i++)
         used += (size_t)sprintf(table + used, "*4\r\n$40\r\n%040d\r\n$1\r\nx\r\n$1\r\n1\r\n$1\r\n1\r\n", i);
-    scripted_hello(f->b, table);
+    scripted_set_hello(f->b, table);
     free(table);
     scripted_reply(f->a, ":1\r\n");
 
     assert_int_equal(disq_nack(client, &id, 1, NULL), 0);
-    assert_int_equal(scripted_open_count(f->world), 1);
+    assert_int_equal(scripted_open_count(f->net), 1);
     assert_string_equal(scripted_requests(f->a), "NACK D-bbbbbbbb-000000000000000000000007-05a1|");
 }
 
@@ -152,20 +153,20 @@ static void set_hello_nodes(struct scripted_server *server, int first, int count
         snprintf(id, sizeof(id), "%040d", i);
         at += sprintf(at, row, id);
     }
-    scripted_hello(server, text);
+    scripted_set_hello(server, text);
     free(text);
 }
 
 TEST(removed_nodes_are_forgotten, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected(f, (struct disq_options){0});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     for (int i = 0; i < 5; i++) {
         set_hello_nodes(f->a, 2000 * i, 2000);
         assert_int_equal(disq_hello(client, NULL), 0);
     }
     scripted_close_all(f->a);
-    scripted_silence(f->a);
+    scripted_no_reply(f->a);
     scripted_reply(f->a, "+PONG\r\n");
     assert_int_equal(disq_ping(client), 0);
 }

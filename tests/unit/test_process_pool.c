@@ -43,7 +43,7 @@ static void on_progress(void *ctx, uint64_t started)
 
 static int setup(void **state)
 {
-    *state = shared_new(sizeof(struct tally));
+    *state = shared_memory_new(sizeof(struct tally));
     return 0;
 }
 
@@ -55,7 +55,7 @@ static int teardown(void **state)
 static struct process_pool make_pool(struct tally *tally, uint64_t count)
 {
     return (struct process_pool){
-        .count = count, .ctx = tally, .try = task, .on_failure = on_failure, .on_progress = on_progress};
+        .count = count, .ctx = tally, .run_task = task, .on_failure = on_failure, .on_progress = on_progress};
 }
 
 #define SET_UP    setup
@@ -88,10 +88,10 @@ TEST(stops_at_first_failure_or_deadline, struct tally *tally)
     struct process_pool pool = make_pool(tally, 1);
 
     tally->failing = 5;
-    pool.ends_early = true;
+    pool.stop_on_failure = true;
     assert_int_equal(process_pool_run(&pool, 1, 1000), 5);
     assert_int_equal(tally->failed, 5);
-    pool.over_at_us = 1; /* a deadline in the past */
+    pool.deadline_us = 1; /* a deadline in the past */
     assert_int_equal(process_pool_run(&pool, 1, 1000), 0);
 }
 
@@ -109,7 +109,7 @@ TEST(workers_produce_no_output)
     FILE *output = tmpfile();
     char text[20] = "";
 
-    pool.try = noisy_task;
+    pool.run_task = noisy_task;
     fflush(stdout);
     dup2(fileno(output), STDOUT_FILENO);
     dup2(fileno(output), STDERR_FILENO);

@@ -24,7 +24,7 @@ static void push_jobs(struct fixture *f, uint64_t distinct_ctimes)
 
         job->ctime_ns = (int64_t)rng_below(&rng, distinct_ctimes);
         job->etime_s = (uint32_t)node_now_s(node) + 1000;
-        node_add_job(job, ADDED_COPY);
+        node_add_job(job, ADDED_REPLICA);
         queue_push(f->queue, job);
         f->jobs[i] = job;
     }
@@ -110,7 +110,7 @@ TEST(needjobs_exports_at_most_half_of_queue, struct fixture *f)
 
     push_jobs(f, 40);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct message *message = message_about_queue(MSG_NEEDJOBS, bytes_of("q"), rows[i].requested);
+        struct message *message = message_new_for_queue(MSG_NEEDJOBS, bytes_of("q"), rows[i].requested);
 
         federation_on_needjobs(node, sender, message);
         message->base.free(&message->base);

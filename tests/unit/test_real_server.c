@@ -95,7 +95,7 @@ static const char *run_stub(struct fixture *f, const char *rules)
 {
     snprintf(f->spawn, sizeof(f->spawn), "exec %s {port} %s", self, rules);
     f->error.size = 0;
-    if (real_server_renew(&f->server, &f->error))
+    if (real_server_reset(&f->server, &f->error))
         return "";
     return f->error.data;
 }
@@ -122,7 +122,7 @@ static void early_exit_is_reported_with_output(void **state)
                  i == 4 ? strchr(f->server.address, ':') + 1 : "");
         strcpy(f->spawn, rows[i].spawn);
         f->error.size = 0;
-        assert_false(real_server_renew(&f->server, &f->error));
+        assert_false(real_server_reset(&f->server, &f->error));
         assert_string_equal(f->error.data, expected);
     }
     assert_true(real_now_us() - start_us < (int64_t)ARRAY_LEN(rows) * 20000000);
@@ -224,10 +224,11 @@ static void failed_save_is_reported(void **state)
 static void failed_maxmemory_setup_is_reported(void **state)
 {
     run_stub(*state, "SET '-ERR no;'");
-    assert_error(*state, real_server_fill,
+    assert_error(*state, real_server_limit_memory,
                  "CONFIG SET maxmemory-policy noeviction failed on the --spawn server: ERR no");
     run_stub(*state, "noeviction '+OK;' SET '-ERR no;'");
-    assert_error(*state, real_server_fill, "CONFIG SET maxmemory 1 failed on the --spawn server: ERR no");
+    assert_error(*state, real_server_limit_memory,
+                 "CONFIG SET maxmemory 1 failed on the --spawn server: ERR no");
 }
 
 static void failover_keeps_server_without_replicaof(void **state)
@@ -252,7 +253,7 @@ static bool set_is_write_command(struct real_server *server)
 
 static bool unlisted_client_is_blocked(struct real_server *server)
 {
-    return real_server_blocks(server, server->port_holder);
+    return real_server_is_client_blocked(server, server->port_holder);
 }
 
 static void queries_interpret_server_replies(void **state)
@@ -262,13 +263,13 @@ static void queries_interpret_server_replies(void **state)
         const char *rules;
         bool expected;
     } rows[] = {
-        {real_server_has_changed, "INFO '$39;# x;rdb_changes_since_last_save:1;a:0;;'", true},
-        {real_server_has_changed, "INFO '$39;# x;rdb_changes_since_last_save:0;a:1;;'", false},
-        {real_server_has_changed, "INFO '-ERR oh;'", false},
-        {real_server_has_log, "appendonly '*2;$10;appendonly;$3;yes;'", true},
-        {real_server_has_log, "appendonly '*2;$10;appendonly;$2;no;'", false},
-        {real_server_has_log, "appendonly '*0;'", false},
-        {real_server_has_log, "appendonly '-ERR unknown command;'", false},
+        {real_server_has_unsaved_changes, "INFO '$39;# x;rdb_changes_since_last_save:1;a:0;;'", true},
+        {real_server_has_unsaved_changes, "INFO '$39;# x;rdb_changes_since_last_save:0;a:1;;'", false},
+        {real_server_has_unsaved_changes, "INFO '-ERR oh;'", false},
+        {real_server_has_aof, "appendonly '*2;$10;appendonly;$3;yes;'", true},
+        {real_server_has_aof, "appendonly '*2;$10;appendonly;$2;no;'", false},
+        {real_server_has_aof, "appendonly '*0;'", false},
+        {real_server_has_aof, "appendonly '-ERR unknown command;'", false},
         {set_is_write_command, "COMMAND '*1;*4;$3;set;:-3;*2;+write;+denyoom;:1;'", true},
         {set_is_write_command, "COMMAND '*1;*4;$3;set;:-3;*2;+denyoom;+write;:1;'", true},
         {set_is_write_command, "COMMAND '*1;*4;$3;set;:-3;*2;+readonly;+fast;:1;'", false},
@@ -312,7 +313,7 @@ static void blocked_client_is_found_by_address(void **state)
     }
     assert_string_equal(run_stub(f, rules.data), "");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_int_equal(real_server_blocks(&f->server, f->server.port_holder), rows[i].blocks);
+        assert_int_equal(real_server_is_client_blocked(&f->server, f->server.port_holder), rows[i].blocks);
     buffer_fini(&rules);
 }
 

@@ -53,7 +53,7 @@ static int set_up_nodes(void **state, int nodes)
     assert_true(node_ports_reserve(f->listeners, f->options.nodes, error));
     cluster_options = (struct cluster_options){.options = f->options, .time = host_time(1)};
     cluster_options.time.is_exact = true;
-    node_ports_describe(f->listeners, &cluster_options);
+    node_ports_configure_cluster(f->listeners, &cluster_options);
     f->cluster = cluster_new(&cluster_options);
     node_ports_open(f->listeners, f->cluster);
     *state = f;
@@ -87,7 +87,7 @@ static int tear_down(void **state)
 
 static int64_t now_us(void)
 {
-    return host_time(1).since_1970_us;
+    return host_time(1).unix_time_us;
 }
 
 static void on_ready(evutil_socket_t fd, short what, void *revents)

@@ -111,7 +111,7 @@ TEST_NO_FIXTURE(parses_only_complete_tokens)
         struct bytes bytes = bytes_of(rows[i].bytes);
         struct token token = {0};
 
-        assert_int_equal(token_take(&bytes, &token), rows[i].result);
+        assert_int_equal(token_parse(&bytes, &token), rows[i].result);
         assert_true(bytes_is(bytes, rows[i].rest));
         if (rows[i].result != 1)
             continue;

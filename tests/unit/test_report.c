@@ -192,7 +192,7 @@ TEST(last_events_omit_routine_bus_messages, struct fixture *f)
 
 TEST(terminal_output_is_colored, struct fixture *f)
 {
-    f->report.has_colours = true;
+    f->report.use_color = true;
     run_and_report(f, "waits.scn", passing);
     run_and_report(f, "fails.scn", failing);
 

@@ -110,7 +110,7 @@ static struct client_fixture *reset_fixture(void **state)
 {
     fixture_teardown(state);
     fixture_setup(state);
-    fixture_connected(*state, (struct disq_options){0});
+    fixture_connected_client(*state, (struct disq_options){0});
     return *state;
 }
 
@@ -123,7 +123,7 @@ TEST(dead_connection_is_detected_before_sending)
         struct client_fixture *f = reset_fixture(state);
 
         scripted_close_all(f->a);
-        scripted_advance(f->world, 1 * SECONDS);
+        scripted_advance(f->net, 1 * SECONDS);
         scripted_reply(f->a, calls[i].reply);
 
         assert_int_equal(calls[i].invoke(f->client), 0);
@@ -181,7 +181,7 @@ static void check_lost_reply(void **state, void (*lose_reply)(struct scripted_se
             assert_memory_equal(requests + size, "HELLO|", 6);
             assert_string_equal(requests + size + 6, calls[i].request);
         }
-        assert_int_equal(scripted_open_count(f->world), calls[i].loss_error == 0);
+        assert_int_equal(scripted_open_count(f->net), calls[i].loss_error == 0);
     }
 }
 
@@ -192,18 +192,18 @@ static void reset_connection(struct scripted_server *server)
 
 static void close_before_reply(struct scripted_server *server)
 {
-    scripted_cut(server, "");
+    scripted_reply_and_close(server, "");
 }
 
 static void close_mid_reply(struct scripted_server *server)
 {
-    scripted_cut(server, "*");
+    scripted_reply_and_close(server, "*");
 }
 
 /* Loses the reply by making the node's host unreachable. */
 static void make_unreachable(struct scripted_server *server)
 {
-    scripted_vanish(server);
+    scripted_unreachable(server);
 }
 
 TEST(unreachable_node_retries_only_safe_calls)
@@ -252,7 +252,7 @@ static ssize_t send_handshake_only(void *ctx, int handle, const void *bytes, siz
 TEST(unsent_request_fails_with_closed_error)
 {
     struct client_fixture *f = reset_fixture(state);
-    struct disq_env env = *scripted_env(f->world);
+    struct disq_env env = *scripted_env(f->net);
 
     env.send = send_handshake_only;
     for (int i = 0; i < CALL_COUNT; i++) {
@@ -273,7 +273,7 @@ static ssize_t send_one_request(void *ctx, int handle, const void *bytes, size_t
 
 TEST(maybe_sent_error_survives_failed_retries, struct client_fixture *f)
 {
-    struct disq_env env = *scripted_env(f->world);
+    struct disq_env env = *scripted_env(f->net);
     struct disq *client;
 
     env.send = send_one_request;
@@ -325,18 +325,18 @@ TEST(retried_getjob_keeps_original_deadline)
     scripted_reply_after(f->b, 60 * SECONDS, "*-1\r\n");
 
     assert_int_equal(disq_getjob(f->client, "mail", &options, &job), DISQ_TIMEOUT);
-    assert_int_equal(fixture_ms(f), 4500);
+    assert_int_equal(fixture_elapsed_ms(f), 4500);
 }
 
 TEST(wait_error_aborts_call)
 {
     struct client_fixture *f = reset_fixture(state);
 
-    scripted_fail_wait(f->world, DISQ_NO_MEMORY);
+    scripted_fail_wait(f->net, DISQ_NO_MEMORY);
     assert_int_equal(disq_ping(f->client), DISQ_NO_MEMORY);
-    scripted_fail_wait(f->world, 0);
+    scripted_fail_wait(f->net, 0);
     scripted_reply(f->a, "+PONG\r\n");
-    scripted_advance(f->world, 2 * SECONDS);
+    scripted_advance(f->net, 2 * SECONDS);
 
     assert_int_equal(disq_ping(f->client), 0);
     assert_string_equal(scripted_requests(f->a), "PING|HELLO|PING|");
@@ -348,7 +348,7 @@ TEST(wait_error_does_not_invite_unsafe_retry)
         struct client_fixture *f = reset_fixture(state);
         bool is_safe = calls[i].loss_error == 0 && calls[i].invoke != call_addjob_allow_resend;
 
-        scripted_fail_wait(f->world, DISQ_NO_MEMORY);
+        scripted_fail_wait(f->net, DISQ_NO_MEMORY);
 
         assert_int_equal(calls[i].invoke(f->client), is_safe                              ? DISQ_NO_MEMORY
                                                      : calls[i].loss_error == DISQ_CLOSED ? DISQ_CLOSED
@@ -369,7 +369,7 @@ TEST(cancel_closes_connection_with_pending_reply)
     assert_int_equal(disq_poll_handles(f->client, NULL, 0), 0);
     assert_int_equal(disq_process(f->client), 0);
     assert_int_equal(disq_finish(f->client), DISQ_CANCELLED);
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_int_equal(scripted_open_count(f->net), 0);
     disq_cancel(f->client);
 }
 

@@ -80,7 +80,7 @@ TEST(blocked_client_cannot_be_redefined, struct fixture *f)
     assert_error(
         f, "cluster 1\nrepeat 2\nclient w nodes=A\nw: getjob q\n  blocked\nend\nA> ADDJOB q b 0\nw<\n  _\n",
         4, "w<");
-    assert_int_equal(f->run.failure.found->line, 3);
+    assert_int_equal(f->run.failure.detected_at->line, 3);
     assert_passes(
         f, "cluster 1\nrepeat 2\nclient w nodes=A\nw: getjob q\n  blocked\nA> ADDJOB q b 0\nw<\n  _\nend\n");
 }

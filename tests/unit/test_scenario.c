@@ -181,7 +181,7 @@ TEST_NO_FIXTURE(repeat_variables_are_scoped_to_loop)
     struct scenario *s =
         parse("cluster 1\nrepeat 3 as i\nrepeat 2\nA> PING ${i}\n  $x\nend\nend\nA> PING\n  $x\n");
 
-    assert_int_equal(s->steps[1].turns, 3);
+    assert_int_equal(s->steps[1].iterations, 3);
     assert_true(bytes_is(s->steps[1].counter, "i"));
     assert_int_equal(s->steps[1].end, 5);
     assert_int_equal(s->steps[2].end, 4);

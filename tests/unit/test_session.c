@@ -201,14 +201,14 @@ TEST(unsent_reply_limit_pauses_input, struct fixture *f)
         send_large_ping(f, SESSION_UNSENT_MAX / 2);
     send_input(f, "PING\r\n");
     run_until_idle(f);
-    assert_true(session_is_backed_up(session) && !session_takes_input(session));
+    assert_true(session_is_backed_up(session) && !session_accepts_input(session));
     assert_true(session_unread(session) > 0);
 
     f->peer->send_limit = SIZE_MAX;
     loop_wake(f->cluster->loop, session);
     run_until_idle(f);
     assert_int_equal(session_unread(session), 0);
-    assert_true(session_takes_input(session));
+    assert_true(session_accepts_input(session));
 }
 
 TEST(session_yields_between_large_replies, struct fixture *f)
@@ -306,14 +306,14 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
     assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
     send_input(f, "PI");
     for (size_t size = 2; size < SESSION_WAITING_MAX; size++) {
-        assert_true(session_takes_input(session));
+        assert_true(session_accepts_input(session));
         session_feed(session, "x", 1);
     }
-    assert_false(session_takes_input(session));
+    assert_false(session_accepts_input(session));
     assert_int_equal(session_unread(session), SESSION_WAITING_MAX);
     assert_int_equal(mockd_step(f->cluster, "thaw A"), 0);
     run_until_idle(f);
-    assert_true(session_takes_input(session));
+    assert_true(session_accepts_input(session));
 }
 
 TEST(log_records_requests_and_replies, struct fixture *f)
@@ -367,13 +367,13 @@ TEST(log_records_unread_requests_and_disconnects, struct fixture *f)
     run_until_idle(f);
     send_input(f, "PING three\r\n"); /* queued behind GETJOB, so not logged as waiting */
     run_until_idle(f);
-    session_lose(&f->peer->session);
+    session_report_lost(&f->peer->session);
     run_until_idle(f);
     assert_true(f->is_freed);
     f->is_freed = false;
     f->peer = connect_peer(f->cluster, &f->is_freed);
     session_reset(&f->peer->session);
-    session_lose(&f->peer->session); /* must not override the reset */
+    session_report_lost(&f->peer->session); /* must not override the reset */
     run_until_idle(f);
     buffer_add(&f->log, "", 1);
 
@@ -435,12 +435,12 @@ static void observe_output(void *ctx, struct session *session, struct bytes outp
     buffer_printf(ctx, "< %zu\n", output.size);
 }
 
-/* Records a session change, ignoring repeated SESSION_IN_LINE and SESSION_SENT notifications. */
+/* Records a session change, ignoring repeated SESSION_DEFERRED and SESSION_SENT notifications. */
 static void observe_change(void *ctx, struct session *session, enum session_change change)
 {
     static const char *const names[] = {
-        [SESSION_OPENED] = "opened",   [SESSION_IN_LINE] = "in line", [SESSION_READ] = "read",
-        [SESSION_FAULTED] = "faulted", [SESSION_SENT] = "sent",       [SESSION_CLOSED] = "closed"};
+        [SESSION_OPENED] = "opened",   [SESSION_DEFERRED] = "in line", [SESSION_READ] = "read",
+        [SESSION_FAULTED] = "faulted", [SESSION_SENT] = "sent",        [SESSION_CLOSED] = "closed"};
     struct buffer *events = ctx;
     const char *last = (const char *)memrchr(events->data, '\n', events->size - 1) + 1;
 
@@ -448,7 +448,8 @@ static void observe_change(void *ctx, struct session *session, enum session_chan
         assert_int_equal(session->sent, session->client.out.size);
     if (change == SESSION_READ)
         assert_int_equal(session_unread(session), 0);
-    if (change == SESSION_SENT ? last[0] == '<' : change != SESSION_IN_LINE || strcmp(last, "in line\n") != 0)
+    if (change == SESSION_SENT ? last[0] == '<'
+                               : change != SESSION_DEFERRED || strcmp(last, "in line\n") != 0)
         buffer_printf(events, "%s\n", names[change]);
 }
 

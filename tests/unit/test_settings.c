@@ -39,16 +39,16 @@ static char *describe(const struct settings *settings, const struct settings *de
     NUMBER(cluster.nodes);
     NUMBER(cluster.base_port);
     NUMBER(cluster.seed);
-    NUMBER(is_seed_given);
+    NUMBER(has_explicit_seed);
     NUMBER(cluster.no_join);
     NUMBER(cluster.clock);
     NUMBER(cluster.idle_timeout_us);
     NUMBER(cluster.check_delivery);
     NUMBER(cluster.record);
-    NUMBER(takes_steps);
+    NUMBER(control_enabled);
     TEXT(listening.hosts);
     TEXT(listening.announced);
-    NUMBER(listening.ends_loop);
+    NUMBER(listening.stop_on_shutdown);
     NUMBER(listening.has_bus);
     NUMBER(control_port);
     NUMBER(web_port);
@@ -59,13 +59,13 @@ static char *describe(const struct settings *settings, const struct settings *de
     TEXT(directory);
     TEXT(log_path);
     TEXT(nodes_conf_name);
-    TEXT(jobs_name);
+    TEXT(aof_name);
     TEXT(record_path);
     NUMBER(ready_fd);
-    NUMBER(is_background);
+    NUMBER(daemonize);
     TEXT(pidfile);
-    NUMBER(is_bound_to_parent);
-    NUMBER(shows_help);
+    NUMBER(exit_with_parent);
+    NUMBER(show_help);
     return text.data;
 }
 
@@ -112,14 +112,15 @@ TEST_NO_FIXTURE(mockd_defaults_to_one_node_on_loopback)
     static const struct row no_args = {
         {NULL},
         "cluster.nodes=1 cluster.base_port=7711 cluster.seed=1 listening.hosts=127.0.0.1,-::1 "
-        "listening.ends_loop=1 listening.has_bus=1 control_port=-1 web_port=-1 control_hosts=127.0.0.1,-::1 "
-        "nodes_conf_name=nodes.conf jobs_name=disque.aof ready_fd=-1 "};
+        "listening.stop_on_shutdown=1 listening.has_bus=1 control_port=-1 web_port=-1 "
+        "control_hosts=127.0.0.1,-::1 "
+        "nodes_conf_name=nodes.conf aof_name=disque.aof ready_fd=-1 "};
     const struct settings zeroed = {0};
     struct settings settings;
     char *text;
 
     settings_init(&settings);
-    assert_true(settings_read_options(&settings, row_argv(&no_args)));
+    assert_true(settings_parse_args(&settings, row_argv(&no_args)));
     text = describe(&settings, &zeroed);
     assert_text(&no_args, text);
     free(text);
@@ -127,12 +128,12 @@ TEST_NO_FIXTURE(mockd_defaults_to_one_node_on_loopback)
 
 TEST_NO_FIXTURE(each_option_sets_expected_fields)
 {
-#define STEPS "cluster.check_delivery=1 cluster.record=1 takes_steps=1 "
+#define STEPS "cluster.check_delivery=1 cluster.record=1 control_enabled=1 "
     static const struct row rows[] = {
         {{"--nodes", "1000"}, "cluster.nodes=1000 "},
         {{"--port", "0"}, "cluster.base_port=0 "},
-        {{"--port=0", "--seed=2"}, "cluster.base_port=0 cluster.seed=2 is_seed_given=1 "},
-        {{"-h"}, "shows_help=1 "},
+        {{"--port=0", "--seed=2"}, "cluster.base_port=0 cluster.seed=2 has_explicit_seed=1 "},
+        {{"-h"}, "show_help=1 "},
         {{"--port", "55535"}, "cluster.base_port=55535 "},
         {{"--port", "55534", "--nodes", "2"}, "cluster.nodes=2 cluster.base_port=55534 "},
         {{"--port", "65535", "--bus", "no"}, "cluster.base_port=65535 listening.has_bus=0 "},
@@ -143,10 +144,10 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
         {{"--bus", "yes"}, ""},
         {{"--joined", "no"}, "cluster.no_join=1 "},
         {{"--joined", "yes"}, ""},
-        {{"--seed", "1"}, "is_seed_given=1 "},
-        {{"--seed", "9223372036854775807"}, "cluster.seed=9223372036854775807 is_seed_given=1 "},
+        {{"--seed", "1"}, "has_explicit_seed=1 "},
+        {{"--seed", "9223372036854775807"}, "cluster.seed=9223372036854775807 has_explicit_seed=1 "},
         {{"--nodes", "3", "--seed", "2", "--joined", "no"},
-         "cluster.nodes=3 cluster.seed=2 is_seed_given=1 cluster.no_join=1 "},
+         "cluster.nodes=3 cluster.seed=2 has_explicit_seed=1 cluster.no_join=1 "},
         {{"--control", "0"}, STEPS "control_port=0 "},
         {{"--control", "65535"}, STEPS "control_port=65535 "},
         {{"--web", "0"}, STEPS "web_port=0 "},
@@ -166,17 +167,17 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
         {{"--record", "r"}, "cluster.record=1 record_path=r "},
         {{"--ready-fd", "2"}, "ready_fd=2 "},
         {{"--pidfile", "p", "--daemonize", "--exit-with-parent"},
-         "is_background=1 pidfile=p is_bound_to_parent=1 "},
+         "daemonize=1 pidfile=p exit_with_parent=1 "},
     };
     struct settings settings, defaults;
 
     settings_init(&defaults);
-    assert_true(settings_read_options(&defaults, (char *[]){NULL}));
+    assert_true(settings_parse_args(&defaults, (char *[]){NULL}));
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char *text;
 
         settings_init(&settings);
-        assert_true(settings_read_options(&settings, row_argv(&rows[i])));
+        assert_true(settings_parse_args(&settings, row_argv(&rows[i])));
         text = describe(&settings, &defaults);
         assert_text(&rows[i], text);
         free(text);
@@ -223,7 +224,7 @@ TEST_NO_FIXTURE(rejects_invalid_options)
         bool parsed;
 
         settings_init(&settings);
-        parsed = settings_read_options(&settings, row_argv(&rows[i]));
+        parsed = settings_parse_args(&settings, row_argv(&rows[i]));
         end_capture(&capture, text, sizeof(text));
         assert_false(parsed);
         assert_memory_equal(text, "mockd: ", 7);
@@ -241,7 +242,7 @@ static void assert_server_settings(const struct row *row, const struct settings 
     char *text;
 
     settings_init(&settings);
-    assert_int_equal(disque_server_read(&server, &settings, row_argv(row)), -1);
+    assert_int_equal(disque_server_parse_args(&server, &settings, row_argv(row)), -1);
     assert_ptr_equal(settings.server, &server);
     text = describe(&settings, defaults);
     assert_text(row, text);
@@ -254,8 +255,9 @@ TEST_NO_FIXTURE(disque_server_defaults_to_all_interfaces)
     static const struct row no_args = {
         {NULL},
         "cluster.nodes=1 cluster.base_port=7711 cluster.seed=7711 listening.hosts=0.0.0.0 -:: "
-        "listening.ends_loop=1 listening.has_bus=1 control_port=-1 web_port=-1 control_hosts=127.0.0.1,-::1 "
-        "directory=. nodes_conf_name=nodes.conf jobs_name=disque.aof ready_fd=-1 "};
+        "listening.stop_on_shutdown=1 listening.has_bus=1 control_port=-1 web_port=-1 "
+        "control_hosts=127.0.0.1,-::1 "
+        "directory=. nodes_conf_name=nodes.conf aof_name=disque.aof ready_fd=-1 "};
 
     assert_server_settings(&no_args, &(struct settings){0});
 }
@@ -266,12 +268,12 @@ TEST_NO_FIXTURE(disque_server_accepts_disque_and_mockd_options)
         {{"--port", "7712"}, "cluster.base_port=7712 cluster.seed=7712 "},
         {{"--port", "55535"}, "cluster.base_port=55535 cluster.seed=55535 "},
         {{"--bind", "127.0.0.1", "::1"}, "listening.hosts=127.0.0.1 ::1 "},
-        {{"--cluster-config-file", "n", "--appendfilename", "a"}, "nodes_conf_name=n jobs_name=a "},
+        {{"--cluster-config-file", "n", "--appendfilename", "a"}, "nodes_conf_name=n aof_name=a "},
         {{"--pidfile", "p"}, ""},
-        {{"--daemonize", "yes"}, "is_background=1 pidfile=/var/run/disque.pid "},
-        {{"--pidfile", "p", "--daemonize", "yes"}, "is_background=1 pidfile=p "},
+        {{"--daemonize", "yes"}, "daemonize=1 pidfile=/var/run/disque.pid "},
+        {{"--pidfile", "p", "--daemonize", "yes"}, "daemonize=1 pidfile=p "},
         {{"--seed", "5", "--port", "7712", "--nodes", "2"},
-         "cluster.nodes=2 cluster.base_port=7712 cluster.seed=5 is_seed_given=1 "},
+         "cluster.nodes=2 cluster.base_port=7712 cluster.seed=5 has_explicit_seed=1 "},
         {{"--port", "7712", "--control", "0", "--hz", "20"},
          "cluster.base_port=7712 cluster.seed=7712 " STEPS "control_port=0 "},
         {{"--clock", "auto", "--announce", "a"},
@@ -281,7 +283,7 @@ TEST_NO_FIXTURE(disque_server_accepts_disque_and_mockd_options)
     struct settings defaults;
 
     settings_init(&defaults);
-    assert_int_equal(disque_server_read(&server, &defaults, (char *[]){NULL}), -1);
+    assert_int_equal(disque_server_parse_args(&server, &defaults, (char *[]){NULL}), -1);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_server_settings(&rows[i], &defaults);
     disque_server_fini(&server);
@@ -289,11 +291,11 @@ TEST_NO_FIXTURE(disque_server_accepts_disque_and_mockd_options)
 
 TEST_NO_FIXTURE(program_name_selects_disque_server_mode)
 {
-    assert_true(disque_server_is("disque-server"));
-    assert_true(disque_server_is("/usr/bin/disque-server"));
-    assert_false(disque_server_is("mockd"));
-    assert_false(disque_server_is("disque-server/mockd"));
-    assert_false(disque_server_is("my-disque-server"));
+    assert_true(is_invoked_as_disque_server("disque-server"));
+    assert_true(is_invoked_as_disque_server("/usr/bin/disque-server"));
+    assert_false(is_invoked_as_disque_server("mockd"));
+    assert_false(is_invoked_as_disque_server("disque-server/mockd"));
+    assert_false(is_invoked_as_disque_server("my-disque-server"));
 }
 
 RUN_TESTS

@@ -166,8 +166,8 @@ static void wait_for_cpu_usage(struct subprocess *program, const char *line, int
     do {
         poll(NULL, 0, 1);
         usage = (struct cpu_usage){0};
-        subprocess_observe(program->supervisor, &usage);
-    } while (usage.ran_us < ran_us || usage.is_ready != is_ready);
+        subprocess_add_cpu_usage(program->supervisor, &usage);
+    } while (usage.cpu_time_us < ran_us || usage.is_runnable != is_ready);
     subprocess_kill(program);
     while (!subprocess_has_exited(program))
         poll(NULL, 0, 1);

@@ -67,18 +67,18 @@ static void load_scenario(struct fixture *f, const char *steps)
 /* Returns the job outcome when the permanent fault `line` is injected before the given step (1-based). */
 static enum job_outcome outcome_with_fault(const struct fixture *f, int step, const char *line)
 {
-    struct injection injection = {.step = step, .client = -1, .lasts_us = INT64_MAX};
+    struct injection injection = {.step = step, .client = -1, .duration_us = INT64_MAX};
 
     snprintf(injection.line, sizeof(injection.line), "%s", line);
-    return attempt(&f->subject, &injection, 1, NULL, NULL);
+    return attempt_run(&f->subject, &injection, 1, NULL, NULL);
 }
 
 /* Returns the job outcome when the client with index `client` is killed before the given step. */
 static enum job_outcome outcome_with_killed_client(const struct fixture *f, int step, int client)
 {
-    const struct injection injection = {.step = step, .client = client, .lasts_us = INT64_MAX};
+    const struct injection injection = {.step = step, .client = client, .duration_us = INT64_MAX};
 
-    return attempt(&f->subject, &injection, 1, NULL, NULL);
+    return attempt_run(&f->subject, &injection, 1, NULL, NULL);
 }
 
 TEST(attempt_returns_worst_observed_outcome)
@@ -87,7 +87,7 @@ TEST(attempt_returns_worst_observed_outcome)
 
     load_scenario(
         f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 2\n  $job\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, NULL, 0, NULL, NULL), JOB_OUTCOME_ONCE);
+    assert_int_equal(attempt_run(&f->subject, NULL, 0, NULL, NULL), JOB_OUTCOME_ONCE);
     assert_int_equal(outcome_with_fault(f, 1, "crash A"), JOB_OUTCOME_NOT_ADDED);
     assert_int_equal(outcome_with_fault(f, 1, "fault A : execute-then reset"),
                      JOB_OUTCOME_DUPLICATE); /* the job ID is never received */
@@ -107,25 +107,25 @@ TEST(attempt_returns_worst_observed_outcome)
 TEST(unconfirmed_job_is_not_counted_as_lost)
 {
     static const struct injection injections[] = {
-        {.step = 1, .client = -1, .lasts_us = INT64_MAX, .line = "fault A : execute-then reset"},
-        {.step = 4, .client = 1, .lasts_us = INT64_MAX}};
+        {.step = 1, .client = -1, .duration_us = INT64_MAX, .line = "fault A : execute-then reset"},
+        {.step = 4, .client = 1, .duration_us = INT64_MAX}};
     struct fixture *f = *state;
 
     load_scenario(f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 0\n  $job\nA.w> GETJOB FROM q\n  _\nwait 1s\nA.w> "
                      "ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, &injections[1], 1, NULL, NULL), JOB_OUTCOME_LOST);
-    assert_int_equal(attempt(&f->subject, injections, 2, NULL, NULL), JOB_OUTCOME_NOT_ADDED);
+    assert_int_equal(attempt_run(&f->subject, &injections[1], 1, NULL, NULL), JOB_OUTCOME_LOST);
+    assert_int_equal(attempt_run(&f->subject, injections, 2, NULL, NULL), JOB_OUTCOME_NOT_ADDED);
 }
 
 TEST(transcript_is_passing_scenario)
 {
-    struct injection injection = {.step = 2, .client = -1, .lasts_us = INT64_MAX, .line = "crash A"};
+    struct injection injection = {.step = 2, .client = -1, .duration_us = INT64_MAX, .line = "crash A"};
     struct fixture *f = *state;
     char *script = NULL;
 
     load_scenario(
         f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 2\n  $job\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $job\n  1\n");
-    assert_int_equal(attempt(&f->subject, &injection, 1, NULL, &script), JOB_OUTCOME_LOST);
+    assert_int_equal(attempt_run(&f->subject, &injection, 1, NULL, &script), JOB_OUTCOME_LOST);
     assert_non_null(strstr(script, "\ncrash A\n"));
     assert_true(scenario_passes(script));
     assert_non_null(strstr(strstr(script, "\nrestart A\n"),
@@ -302,7 +302,7 @@ TEST(clients_and_workers_continue_after_fault)
          JOB_OUTCOME_AFTER_ACK,
          NULL},
         {"A> ADDJOB q a 0 REPLICATE 2 RETRY 2\n  $a\nB> GETJOB FROM q\n  _\nB> ACKJOB $a\n  1\n",
-         {{.step = 2, .at_us = 2000, .line = "freeze A", .lasts_us = 3000000},
+         {{.step = 2, .at_us = 2000, .line = "freeze A", .duration_us = 3000000},
           {.step = 2, .at_us = 2000, .line = "crash B"}},
          JOB_OUTCOME_ONCE,
          NULL},
@@ -317,11 +317,11 @@ TEST(clients_and_workers_continue_after_fault)
 
         for (size_t j = 0; j < count; j++) {
             injections[j].client -= injections[j].line[0] != '\0';
-            injections[j].lasts_us = injections[j].lasts_us > 0 ? injections[j].lasts_us : INT64_MAX;
+            injections[j].duration_us = injections[j].duration_us > 0 ? injections[j].duration_us : INT64_MAX;
         }
         load_scenario_with_cluster(f, "cluster 2 reply_timeout=10s", rows[i].steps);
-        outcome = attempt(&f->subject, injections, count, NULL, &script);
-        assert_int_equal(attempt(&f->subject, injections, count, NULL, NULL),
+        outcome = attempt_run(&f->subject, injections, count, NULL, &script);
+        assert_int_equal(attempt_run(&f->subject, injections, count, NULL, NULL),
                          outcome); /* the result must be reproducible */
         if (outcome != rows[i].outcome || !scenario_passes(script) ||
             (rows[i].excerpt != NULL && strstr(script, rows[i].excerpt) == NULL))
@@ -430,9 +430,9 @@ TEST(started_clients_are_killed_between_steps)
     struct injection_points points = {0};
 
     load_scenario(f, "A> ADDJOB q b 0\n  $job\nA.w> GETJOB FROM q\nwait 1s\nA.w> PING\n");
-    attempt(&f->subject, NULL, 0, &points, NULL);
+    attempt_run(&f->subject, NULL, 0, &points, NULL);
     for (size_t i = 0, step = 0; i < points.count; i++) { /* `step` indexes the start of the current step */
-        step = points.list[i].what == TARGET_CLIENT ? i : step;
+        step = points.list[i].target == TARGET_CLIENT ? i : step;
         assert_int_equal(points.list[i].at_us, points.list[step].at_us + points.list[i].after_us);
     }
     assert_true(points.list[points.count - 1].at_us >= 1000000); /* the last point follows `wait 1s` */
@@ -443,8 +443,8 @@ TEST(started_clients_are_killed_between_steps)
 
     /* A client that has already been killed is no longer a target. */
     points = (struct injection_points){0};
-    attempt(&f->subject, &(struct injection){.step = 3, .client = 1, .lasts_us = INT64_MAX}, 1, &points,
-            NULL);
+    attempt_run(&f->subject, &(struct injection){.step = 3, .client = 1, .duration_us = INT64_MAX}, 1,
+                &points, NULL);
     assert_string_equal(format_injections(f, &points, CLIENT_KILLED),
                         "2 A close\n3 A close\n3 A.w close\n4 A close\n5 A close\n");
     arena_fini(&points.arena);
@@ -452,7 +452,7 @@ TEST(started_clients_are_killed_between_steps)
     /* A `repeat` block counts as a single step. */
     points = (struct injection_points){0};
     load_scenario(f, "A> PING\nrepeat 2\nA> ADDJOB q b 0\nend\nA> PING\n");
-    attempt(&f->subject, NULL, 0, &points, NULL);
+    attempt_run(&f->subject, NULL, 0, &points, NULL);
     assert_string_equal(format_injections(f, &points, CLIENT_KILLED), "2 A close\n5 A close\n6 A close\n");
     arena_fini(&points.arena);
 }
@@ -515,7 +515,7 @@ TEST(injection_points_depend_on_fault_kind)
 
     load_scenario(
         f, "A> ADDJOB q b 0 REPLICATE 2 RETRY 2\n  $job\nwait 1s\nrepeat 1\nB> QLEN q\nend\ndone $job\n");
-    attempt(&f->subject, NULL, 0, &points, NULL);
+    attempt_run(&f->subject, NULL, 0, &points, NULL);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *actual = format_injections(f, &points, rows[i].kinds);
 
@@ -530,7 +530,7 @@ TEST_NO_FIXTURE(durations_end_just_before_and_after_events)
 {
     static const int64_t events_us[] = {900, 1100, 1102, 1300, 2001, 2100};
     static const int64_t expected_us[] = {99, 101, 103, 299, 301, 1000};
-    const struct injection injection = {.at_us = 1000, .lasts_us = 1000};
+    const struct injection injection = {.at_us = 1000, .duration_us = 1000};
     struct injection_points points = {0};
     struct durations durations;
 
@@ -549,11 +549,11 @@ TEST_NO_FIXTURE(durations_end_just_before_and_after_events)
 
 TEST_NO_FIXTURE(injections_are_totally_ordered)
 {
-    const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .lasts_us = 9};
+    const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .duration_us = 9};
     struct injection second = first;
 
     assert_false(injection_follows(&first, &second));
-    second.lasts_us = 8;
+    second.duration_us = 8;
     assert_true(injection_follows(&first, &second));
     strcpy(second.line, "crash A");
     assert_false(injection_follows(&first, &second));
@@ -573,7 +573,7 @@ TEST_NO_FIXTURE(progress_estimates_remaining_time)
     } rows[] = {{1, "1 of 4 faults, 1 min 30.000 s left"},
                 {3, "3 of 4 faults, 10.000 s left"},
                 {4, "4 of 4 faults, 0.000 s left"}};
-    const struct search search = {.injections.count = 4, .run_us = 1000000};
+    const struct search search = {.injections.count = 4, .pass_start_us = 1000000};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct buffer progress = {0};

@@ -22,8 +22,8 @@ static void run_sweep(struct sweep_fixture *f, const struct behavior *script, co
 {
     int actual;
 
-    f->acts = script;
-    actual = sweep_in(f, arguments);
+    f->behaviors = script;
+    actual = sweep_fixture_run(f, arguments);
     if (actual != status)
         fail_msg("%s: exit status %d:\n%s%s", arguments, actual, f->output.data, f->errors.data);
 }
@@ -57,27 +57,27 @@ TEST_NO_FIXTURE(baseline_run_must_pass)
         const char *errors;
     } cases[] = {
         {"",
-         {DISQUE, .status = 3 << 8, .prints = "oh\nno\n"},
+         {DISQUE, .status = 3 << 8, .output = "oh\nno\n"},
          "./test failed with no fault injected: exit status 3\n  oh\n  no"},
         {"",
          {DISQUE, .status = 11},
          "./test failed with no fault injected: killed by signal 11 (Segmentation fault)"},
         {"", {DISQUE, .error = 2}, "cannot run ./test: No such file or directory"},
-        {"", {.sends = "", .prints = "oh\n"}, NO_COMMANDS "\n  oh"},
+        {"", {.sends = "", .output = "oh\n"}, NO_COMMANDS "\n  oh"},
         {"",
-         {.sends = "", .prints = "oh\n", .status = FAILS},
+         {.sends = "", .output = "oh\n", .status = FAILS},
          "./test failed with no fault injected: exit status 1\n  oh\n" NO_COMMANDS},
         {"--spawn x{port}",
          {.sends = ""},
          "./test sent no commands to the server; it must connect to {port} or REDIS_URL, set to "
          "redis://127.0.0.1:1"},
         {"",
-         {DISQUE, .takes_ms = -1},
+         {DISQUE, .duration_ms = -1},
          "./test failed with no fault injected: still running after 1 min 0.110 s of real time; the test is "
          "stuck or needs a longer --timeout; it must exit on its own"},
-        {"", {DISQUE, .floods_after_ms = 50}, "./test sent too many requests; try a shorter test"},
+        {"", {DISQUE, .overflow_at_ms = 50}, "./test sent too many requests; try a shorter test"},
         {"--timeout 2s",
-         {DISQUE, .takes_ms = -1, .asks = "1:ADDJOB"}, /* activity does not extend the timeout */
+         {DISQUE, .duration_ms = -1, .poll_request = "1:ADDJOB"}, /* activity does not extend the timeout */
          "./test failed with no fault injected: still running after 2.110 s of real time; the test is stuck "
          "or needs a longer --timeout; it must exit on its own"},
     };
@@ -129,12 +129,12 @@ TEST_NO_FIXTURE(job_comparison_requires_stable_baseline)
 
 TEST_NO_FIXTURE(free_slot_starts_next_trial)
 {
-    static const struct behavior script[] = {{.fault = "reply-lost at ADDJOB", DISQUE, .takes_ms = 120},
+    static const struct behavior script[] = {{.fault = "reply-lost at ADDJOB", DISQUE, .duration_ms = 120},
                                              {DISQUE}};
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 2 --only closed,reply-lost,ADDJOB,GETJOB", 0);
-    assert_string_equal(strstr(f.ended.data, "closed"),
+    assert_string_equal(strstr(f.finished.data, "closed"),
                         "closed at ADDJOB 1: 100 to 150\nclosed at GETJOB 1: 150 to 200\n"
                         "reply-lost at ADDJOB 1: 100 to 220\n"
                         "reply-lost at GETJOB 1: 200 to 250\n");
@@ -144,16 +144,16 @@ TEST_NO_FIXTURE(free_slot_starts_next_trial)
 /* With a simulated cluster, an idle run is probably hung, so it does not count toward --jobs. */
 TEST_NO_FIXTURE(idle_run_does_not_count_toward_jobs)
 {
-    static const struct behavior script[] = {{.fault = "closed at ADDJOB", DISQUE, .takes_ms = 4000},
+    static const struct behavior script[] = {{.fault = "closed at ADDJOB", DISQUE, .duration_ms = 4000},
                                              {DISQUE}};
-    static const struct behavior real[] = {{.fault = "closed at SET", REDIS, .takes_ms = 4000}, {REDIS}};
+    static const struct behavior real[] = {{.fault = "closed at SET", REDIS, .duration_ms = 4000}, {REDIS}};
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 1 --only closed,ADDJOB,GETJOB", 0);
-    assert_string_equal(strstr(f.ended.data, "closed"),
+    assert_string_equal(strstr(f.finished.data, "closed"),
                         "closed at GETJOB 1: 1500 to 1550\nclosed at ADDJOB 1: 100 to 4100\n");
     run_sweep(&f, real, "--jobs 1 --spawn x{port} --only closed", 0);
-    assert_string_equal(strstr(f.ended.data, "closed"),
+    assert_string_equal(strstr(f.finished.data, "closed"),
                         "closed at SET 1: 100 to 4100\nclosed at GET 1: 4100 to 4150\n");
     sweep_fixture_fini(&f);
 }
@@ -161,18 +161,18 @@ TEST_NO_FIXTURE(idle_run_does_not_count_toward_jobs)
 /* The first `hang` trial for a command runs early. If it hangs, the remaining ones can be skipped. */
 TEST_NO_FIXTURE(first_hang_trial_runs_first)
 {
-    static const struct behavior hangs[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .takes_ms = -1},
-                                            {.sends = "1:ADDJOB 1:ADDJOB"}};
+    static const struct behavior hangs[] = {
+        {.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .duration_ms = -1}, {.sends = "1:ADDJOB 1:ADDJOB"}};
     static const struct behavior fails[] = {{.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .status = FAILS},
                                             {.sends = "1:ADDJOB 1:ADDJOB"}};
     struct sweep_fixture f = {0};
 
     run_sweep(&f, hangs, "--jobs 1 --only closed,hang,ADDJOB", 1);
-    assert_string_equal(f.begun.data, "-, -, hang at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
+    assert_string_equal(f.started.data, "-, -, hang at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
     assert_contains(&f.output, "\nhang     1 hung\nclosed   ok\n");
     assert_contains(&f.output, "\n3 runs in ");
     run_sweep(&f, fails, "--jobs 1 --only closed,hang,ADDJOB", 1);
-    assert_string_equal(f.begun.data,
+    assert_string_equal(f.started.data,
                         "-, -, hang at ADDJOB 1, closed at ADDJOB 1, hang at ADDJOB 2, closed at ADDJOB 2");
     sweep_fixture_fini(&f);
 }
@@ -244,68 +244,78 @@ TEST_NO_FIXTURE(run_without_progress_times_out)
         int64_t advanced_ms;
         struct behavior baseline; /* defaults to a 50 ms run */
     } cases[] = {
-        {"", {DISQUE, .takes_ms = -1}, "100 to 10610, killed\n", "5400: advance 120000ms\n", 10500, {0}},
-        {"", {DISQUE, .takes_ms = 10400}, "100 to 10500\n", "5400: advance 120000ms\n", 10300, {0}},
+        {"", {DISQUE, .duration_ms = -1}, "100 to 10610, killed\n", "5400: advance 120000ms\n", 10500, {0}},
+        {"", {DISQUE, .duration_ms = 10400}, "100 to 10500\n", "5400: advance 120000ms\n", 10300, {0}},
         {"--timeout 2s",
-         {DISQUE, .takes_ms = -1},
+         {DISQUE, .duration_ms = -1},
          "100 to 2610, killed\n",
          "1400: advance 120000ms\n",
          2500,
          {0}},
         /* Printing output counts as progress, but polling for jobs does not. */
         {"",
-         {DISQUE, .takes_ms = -1, .asks = "1:GETJOB"},
+         {DISQUE, .duration_ms = -1, .poll_request = "1:GETJOB"},
          "100 to 10610, killed\n",
          "5400: advance 120000ms\n",
          10500,
          {0}},
         {"",
-         {DISQUE, .takes_ms = -1, .chats_for_ms = 5000},
+         {DISQUE, .duration_ms = -1, .print_duration_ms = 5000},
          "100 to 15310, killed\n",
          "10100: advance 120000ms\n",
          15200,
          {0}},
-        {"--timeout 2s", {DISQUE, .takes_ms = 5000, .asks = "1:ADDJOB"}, "100 to 5100\n", "", 4900, {0}},
+        {"--timeout 2s",
+         {DISQUE, .duration_ms = 5000, .poll_request = "1:ADDJOB"},
+         "100 to 5100\n",
+         "",
+         4900,
+         {0}},
         /* A run that keeps making progress is still subject to an overall time limit. */
-        {"", {DISQUE, .takes_ms = -1, .chats_for_ms = 90000}, "100 to 60710, killed\n", "", 60600, {0}},
+        {"",
+         {DISQUE, .duration_ms = -1, .print_duration_ms = 90000},
+         "100 to 60710, killed\n",
+         "",
+         60600,
+         {0}},
         /* Commands that are unknown to Disque do not count as progress. */
         {"",
-         {DISQUE, .takes_ms = -1, .asks = "1:"},
+         {DISQUE, .duration_ms = -1, .poll_request = "1:"},
          "100 to 10610, killed\n",
          "5400: advance 120000ms\n",
          10500,
          {0}},
         /* If the test makes progress and stalls again, the clock jumps again to trigger redelivery. */
         {"",
-         {DISQUE, .takes_ms = -1, .chats_from_ms = 6000, .chats_for_ms = 100},
+         {DISQUE, .duration_ms = -1, .print_start_ms = 6000, .print_duration_ms = 100},
          "100 to 16410, killed\n",
          "5400: advance 120000ms\n11200: advance 120000ms\n",
          16300,
          {0}},
         /* The timeout is extended by the baseline duration, excluding time lost to machine load. */
         {"",
-         {DISQUE, .takes_ms = -1},
+         {DISQUE, .duration_ms = -1},
          "6000 to 25410, killed\n",
          "12800: advance 120000ms\n",
          19400,
-         {DISQUE, .takes_ms = 3000}},
+         {DISQUE, .duration_ms = 3000}},
         {"",
-         {DISQUE, .takes_ms = -1},
+         {DISQUE, .duration_ms = -1},
          "6000 to 17010, killed\n",
          "5800: advance 120000ms\n",
          11000,
-         {DISQUE, .takes_ms = 3000, .is_held_up = true}},
+         {DISQUE, .duration_ms = 3000, .is_starved = true}},
         /* A slow test that keeps polling for jobs is not considered starved of CPU, so it times out. */
         {"",
-         {DISQUE, .takes_ms = -1, .asks = "1:GETJOB", .is_held_up = true},
+         {DISQUE, .duration_ms = -1, .poll_request = "1:GETJOB", .is_starved = true},
          "100 to 30410, killed\n",
          "20100: advance 20100ms\n25200: advance 120000ms\n",
          10200,
          {0}},
         /* A test that floods the server with requests is killed early. */
-        {"", {DISQUE, .takes_ms = -1, .floods_after_ms = 3000}, "100 to 3110, killed\n", "", 3000, {0}},
+        {"", {DISQUE, .duration_ms = -1, .overflow_at_ms = 3000}, "100 to 3110, killed\n", "", 3000, {0}},
         /* Time spent waiting for a CPU does not count toward the timeout. */
-        {"", {DISQUE, .takes_ms = 15000, .is_held_up = true}, "100 to 15100\n", "", 0, {0}},
+        {"", {DISQUE, .duration_ms = 15000, .is_starved = true}, "100 to 15100\n", "", 0, {0}},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -318,8 +328,9 @@ TEST_NO_FIXTURE(run_without_progress_times_out)
         script[0].fault = "closed";
         snprintf(arguments, sizeof(arguments), "--only closed,GETJOB %s", cases[i].arguments);
         run_sweep(&f, script, arguments, strstr(cases[i].ended, "killed") != NULL);
-        assert_string_equal(strstr(f.ended.data, "closed") + strlen("closed at GETJOB 1: "), cases[i].ended);
-        assert_string_equal(f.asked.data, cases[i].asked);
+        assert_string_equal(strstr(f.finished.data, "closed") + strlen("closed at GETJOB 1: "),
+                            cases[i].ended);
+        assert_string_equal(f.commands.data, cases[i].asked);
         assert_int_equal(f.advanced_ms, cases[i].advanced_ms);
         sweep_fixture_fini(&f);
     }
@@ -328,24 +339,26 @@ TEST_NO_FIXTURE(run_without_progress_times_out)
 /* Later trials time out after twice the duration of the first `hang` trial, plus three seconds. */
 TEST_NO_FIXTURE(first_hang_trial_shortens_later_timeouts)
 {
-    static const struct behavior script[] = {
-        {.fault = "hang", DISQUE, .takes_ms = 1000}, {.fault = "closed", DISQUE, .takes_ms = -1}, {DISQUE}};
-    static const struct behavior getjob_only[] = {{.fault = "hang at GETJOB", DISQUE, .takes_ms = 1000},
-                                                  {.fault = "closed at GETJOB", DISQUE, .takes_ms = -1},
+    static const struct behavior script[] = {{.fault = "hang", DISQUE, .duration_ms = 1000},
+                                             {.fault = "closed", DISQUE, .duration_ms = -1},
+                                             {DISQUE}};
+    static const struct behavior getjob_only[] = {{.fault = "hang at GETJOB", DISQUE, .duration_ms = 1000},
+                                                  {.fault = "closed at GETJOB", DISQUE, .duration_ms = -1},
                                                   {DISQUE}};
-    static const struct behavior slow[] = {
-        {.fault = "hang", DISQUE, .takes_ms = 3000}, {.fault = "closed", DISQUE, .takes_ms = -1}, {DISQUE}};
+    static const struct behavior slow[] = {{.fault = "hang", DISQUE, .duration_ms = 3000},
+                                           {.fault = "closed", DISQUE, .duration_ms = -1},
+                                           {DISQUE}};
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 1 --only hang,closed,GETJOB", 1);
-    assert_string_equal(strstr(f.ended.data, "hang"),
+    assert_string_equal(strstr(f.finished.data, "hang"),
                         "hang at GETJOB 1: 100 to 1100\nclosed at GETJOB 1: 1100 to 6610, killed\n");
     /* A `hang` trial for a different command does not affect the timeout. */
     run_sweep(&f, getjob_only, "--jobs 1 --only hang,closed", 1);
-    assert_contains(&f.ended, "closed at GETJOB 1: 1250 to 6760, killed\n");
+    assert_contains(&f.finished, "closed at GETJOB 1: 1250 to 6760, killed\n");
     /* The default timeout applies if the `hang` trial is still running. */
     run_sweep(&f, slow, "--jobs 1 --only hang,closed,GETJOB", 1);
-    assert_string_equal(strstr(f.ended.data, "hang"),
+    assert_string_equal(strstr(f.finished.data, "hang"),
                         "hang at GETJOB 1: 100 to 3100\nclosed at GETJOB 1: 1500 to 12010, killed\n");
     sweep_fixture_fini(&f);
 }
@@ -353,15 +366,15 @@ TEST_NO_FIXTURE(first_hang_trial_shortens_later_timeouts)
 /* The clock must advance, or a client that sleeps until the node recovers would wait forever. */
 TEST_NO_FIXTURE(clock_advances_while_connections_are_refused)
 {
-    static const struct behavior script[] = {{.fault = "refused", DISQUE, .takes_ms = 3000},
-                                             {DISQUE, .takes_ms = 500}};
+    static const struct behavior script[] = {{.fault = "refused", DISQUE, .duration_ms = 3000},
+                                             {DISQUE, .duration_ms = 500}};
     struct sweep_fixture f = {0};
 
     /* The baseline's first request is seen at 100 ms, so scn allows 200 ms for a connection attempt. */
     run_sweep(&f, script, "--only refused", 0);
-    assert_string_equal(f.ended.data, ": 0 to 500\n: 500 to 1000\nrefused at connect 1: 1000 to 4000\n");
+    assert_string_equal(f.finished.data, ": 0 to 500\n: 500 to 1000\nrefused at connect 1: 1000 to 4000\n");
     assert_int_equal(f.advanced_ms, 2900 - 300);
-    assert_string_equal(f.asked.data, "");
+    assert_string_equal(f.commands.data, "");
     sweep_fixture_fini(&f);
 }
 
@@ -373,10 +386,10 @@ TEST_NO_FIXTURE(real_server_run_has_total_timeout)
         struct behavior behavior;
         const char *ended;
     } cases[] = {
-        {"", {REDIS, .takes_ms = -1, .chats_for_ms = 90000}, "100 to 20310, killed\n"},
-        {"--timeout 2s", {REDIS, .takes_ms = -1}, "100 to 2210, killed\n"},
-        {"", {REDIS, .takes_ms = 35000, .is_held_up = true}, "100 to 35100\n"},
-        {"", {REDIS, .takes_ms = -1, .is_held_up = true}, "100 to 40410, killed\n"},
+        {"", {REDIS, .duration_ms = -1, .print_duration_ms = 90000}, "100 to 20310, killed\n"},
+        {"--timeout 2s", {REDIS, .duration_ms = -1}, "100 to 2210, killed\n"},
+        {"", {REDIS, .duration_ms = 35000, .is_starved = true}, "100 to 35100\n"},
+        {"", {REDIS, .duration_ms = -1, .is_starved = true}, "100 to 40410, killed\n"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -387,15 +400,15 @@ TEST_NO_FIXTURE(real_server_run_has_total_timeout)
         script[0].fault = "closed";
         snprintf(arguments, sizeof(arguments), "--spawn x{port} --only closed,GET %s", cases[i].arguments);
         run_sweep(&f, script, arguments, strstr(cases[i].ended, "killed") != NULL);
-        assert_true(bytes_has_prefix(bytes_of(strstr(f.ended.data, "100 to ")), cases[i].ended));
-        assert_string_equal(f.asked.data, "");
+        assert_true(bytes_has_prefix(bytes_of(strstr(f.finished.data, "100 to ")), cases[i].ended));
+        assert_string_equal(f.commands.data, "");
         sweep_fixture_fini(&f);
     }
 }
 
 /* ---- Isolated reruns (real server only) ---- */
 
-#define FAILING .fault = "closed", REDIS, .status = FAILS, .prints = "Error: no\n"
+#define FAILING .fault = "closed", REDIS, .status = FAILS, .output = "Error: no\n"
 
 TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
 {
@@ -421,7 +434,7 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
          "✗ race in 1 run: Error: no; in isolation, it passed 1 time with this fault and then failed "
          "again\n"},
         {"closed,SET",
-         {{FAILING, .from = 1, .to = 1}, {FAILING, .takes_ms = -1}, {REDIS}},
+         {{FAILING, .from = 1, .to = 1}, {FAILING, .duration_ms = -1}, {REDIS}},
          SET1 ", " SET1,
          "\nclosed   1 hung\n"},
         /* Only one failure per group is rerun. If that rerun passes, the next failure is also rerun. */
@@ -443,7 +456,7 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
 
         snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
         run_sweep(&f, cases[i].script, arguments, strstr(cases[i].expected, "flaky") == NULL);
-        assert_string_equal(f.begun.data + strlen("-, -, "), cases[i].begun);
+        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].begun);
         assert_contains(&f.output, cases[i].expected);
         sweep_fixture_fini(&f);
     }
@@ -454,13 +467,13 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
 TEST_NO_FIXTURE(skipped_trials_run_after_flaky_hang)
 {
     static const struct behavior script[] = {
-        {.fault = "hang at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
-        {.fault = "reply-late at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .takes_ms = -1},
+        {.fault = "hang at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .duration_ms = -1},
+        {.fault = "reply-late at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .duration_ms = -1},
         {.sends = "1:SET 1:SET"}};
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
-    assert_ends_with(&f.ended, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
+    assert_ends_with(&f.finished, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
     assert_contains(&f.output, "hang         1 flaky\nreply-late   1 flaky\n");
     assert_contains(&f.output, ": 2 passed, 0 failed, 2 flaky\n");
     sweep_fixture_fini(&f);
@@ -521,7 +534,7 @@ TEST_NO_FIXTURE(only_one_unreplaced_worker_trial_is_rerun)
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 1 --spawn x{port} --only worker-killed", 0);
-    assert_string_equal(f.begun.data,
+    assert_string_equal(f.started.data,
                         "-, -, worker-killed at GET 1, worker-killed at TTL 1, worker-killed at GET 1");
     assert_ends_with(&f.output, ": 0 passed, 0 failed, 2 not restarted\n");
     sweep_fixture_fini(&f);
@@ -532,12 +545,12 @@ TEST_NO_FIXTURE(only_one_unreplaced_worker_trial_is_rerun)
 /* The report must include the results collected before the signal arrived. */
 TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
 {
-    static const struct behavior script[] = {{.fault = "closed", REDIS, .status = FAILS, .takes_ms = 10},
+    static const struct behavior script[] = {{.fault = "closed", REDIS, .status = FAILS, .duration_ms = 10},
                                              {REDIS}};
     static const struct behavior fails[] = {{REDIS, .status = FAILS}};
     static const struct behavior passes[] = {{REDIS}},
                                  hangs[] = {
-                                     {.fault = "hang at SET 1", .sends = "1:SET 1:SET", .takes_ms = -1},
+                                     {.fault = "hang at SET 1", .sends = "1:SET 1:SET", .duration_ms = -1},
                                      {.sends = "1:SET 1:SET"}};
     static const struct {
         const struct behavior *script;
@@ -574,7 +587,7 @@ TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
             assert_string_equal(f.errors.data, cases[i].expected);
         else
             assert_ends_with(&f.output, cases[i].expected);
-        assert_true(f.was_stopped);
+        assert_true(f.signal_delivered);
         sweep_fixture_fini(&f);
     }
 }
@@ -601,7 +614,7 @@ TEST_NO_FIXTURE(budget_prioritizes_likely_job_losses)
         snprintf(arguments, sizeof(arguments),
                  "--jobs 1 --spawn x{port} --only closed,reply-lost --budget %s", cases[i].budget);
         run_sweep(&f, script, arguments, 1);
-        assert_string_equal(f.begun.data + strlen("-, -, "), cases[i].begun);
+        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].begun);
         assert_contains(&f.output, cases[i].totals);
         sweep_fixture_fini(&f);
     }
@@ -611,7 +624,7 @@ TEST_NO_FIXTURE(budget_prioritizes_likely_job_losses)
 TEST_NO_FIXTURE(new_failure_groups_are_printed_immediately)
 {
     static const struct behavior script[] = {
-        {.fault = "closed", REDIS, .status = FAILS, .prints = "Error: no\n"},
+        {.fault = "closed", REDIS, .status = FAILS, .output = "Error: no\n"},
         {.fault = "reply-lost at SET", .from = 1, .to = 1, REDIS, .status = FAILS},
         {REDIS}};
     struct sweep_fixture f = {0};
@@ -626,8 +639,8 @@ TEST_NO_FIXTURE(new_failure_groups_are_printed_immediately)
 /* This models ioredis, which retries a rejected command in a tight loop. */
 TEST_NO_FIXTURE(busy_looping_run_is_killed_early)
 {
-    static const struct behavior script[] = {{.fault = "closed", REDIS, .takes_ms = -1, .is_computing = true},
-                                             {REDIS}};
+    static const struct behavior script[] = {
+        {.fault = "closed", REDIS, .duration_ms = -1, .is_cpu_bound = true}, {REDIS}};
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 1 --spawn x{port} --only closed,GET", 1);
@@ -640,7 +653,7 @@ TEST_NO_FIXTURE(busy_looping_run_is_killed_early)
 TEST_NO_FIXTURE(ignored_sighup_does_not_stop_sweep)
 {
     static const struct behavior behavior = {REDIS};
-    struct sweep_fixture f = {.stop_ms = 120, .signal = SIGHUP, .is_ignored = true};
+    struct sweep_fixture f = {.stop_ms = 120, .signal = SIGHUP, .ignore_signal = true};
 
     run_sweep(&f, &behavior, "--jobs 1 --only closed", 0);
     assert_ends_with(&f.output, ": 2 passed, 0 failed\n");
@@ -660,7 +673,7 @@ TEST_NO_FIXTURE(report_describes_failure)
     } cases[] = {
         {"--only closed,ADDJOB",
          {DISQUE},
-         {.sends = "1:ADDJOB", .prints = "tea is late\n"},
+         {.sends = "1:ADDJOB", .output = "tea is late\n"},
          1,
          "\n    Test output after closed at ADDJOB 1:\n        tea is late\n"},
         {"--only closed,ADDJOB", {DISQUE}, {DISQUE, .is_missed = true}, 0, "\nclosed   1 missed\n"},
@@ -671,19 +684,19 @@ TEST_NO_FIXTURE(report_describes_failure)
          "\n✗ lost in 1 run: jobs added to queue a: 0 instead of 1\n"},
         {"--only closed,ADDJOB",
          {DISQUE},
-         {.sends = "1:ADDJOB", .status = FAILS, .why = "note A.1: oh"},
+         {.sends = "1:ADDJOB", .status = FAILS, .why_reply = "note A.1: oh"},
          1,
          "\n✗ failed in 1 run: exit status 1" AFTER(
              "closed at ADDJOB 1", "jobs added to queue a: 0 instead of 1\n        A.1: oh")},
         {"--only closed,ADDJOB",
          {DISQUE},
-         {DISQUE, .status = FAILS, .prints = "begin\nno tea\n"},
+         {DISQUE, .status = FAILS, .output = "begin\nno tea\n"},
          1,
          "\n✗ failed in 1 run: no tea\n    closed at ADDJOB 1\n\n    Test output after closed at ADDJOB 1:\n"
          "        begin\n        no tea\n"},
         {"--only closed,ADDJOB",
-         {DISQUE, .prints = "begin\n"},
-         {DISQUE, .status = FAILS, .prints = "begin\nno tea\n"},
+         {DISQUE, .output = "begin\n"},
+         {DISQUE, .status = FAILS, .output = "begin\nno tea\n"},
          1,
          " closed at ADDJOB 1:\n        no tea\n"},
         {"--only all-refused",
@@ -920,7 +933,7 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
          TRANSCRIPT "\npassed\n",
          ""},
         {"--fault fault~any~on~ADDJOB~:~close",
-         {DISQUE, .status = FAILS, .why = "leftover D-1: A has it"},
+         {DISQUE, .status = FAILS, .why_reply = "leftover D-1: A has it"},
          1,
          "closed at ADDJOB 1",
          TRANSCRIPT "job D-1 was left over: A has it\n\nfailed: exit status 1\n",
@@ -971,9 +984,9 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
         struct sweep_fixture f = {0};
 
         run_sweep(&f, script, cases[i].arguments, cases[i].status);
-        assert_string_equal(f.begun.data + strlen("-, -, "), cases[i].begun);
+        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].begun);
         assert_string_equal(f.output.data, cases[i].output);
-        assert_string_equal(f.asked.data, cases[i].asked);
+        assert_string_equal(f.commands.data, cases[i].asked);
         sweep_fixture_fini(&f);
     }
 #undef TRANSCRIPT

@@ -56,18 +56,18 @@ static struct trial *add_trial(struct fixture *f, const char *fault, const char 
     struct trial trial = {
         .fault = {.kind = find_fault_kind(fault), .command = bytes_of(command), .after = number - 1},
         .command = bytes_of(command),
-        .victim = bytes_of(command),
+        .request_command = bytes_of(command),
         .number = number,
         .result = result,
         .took_us = 1000000};
     struct buffer title = {0}, step = {0};
 
     buffer_printf(&title, "%s at %s %d", fault, command, (int)number);
-    trial.title = arena_take(&plan->arena, &title).data;
+    trial.title = arena_move_buffer(&plan->arena, &title).data;
     fault_print(&trial.fault, &step);
-    trial.step = arena_take(&plan->arena, &step).data;
+    trial.step = arena_move_buffer(&plan->arena, &step).data;
     buffer_add_text(&trial.failure_summary, summary);
-    buffer_add_text(&trial.cause, summary);
+    buffer_add_text(&trial.signature, summary);
     plan->trials = arena_grow(&plan->arena, plan->trials, plan->count, sizeof(trial));
     plan->trials[plan->count] = trial;
     return &plan->trials[plan->count++];
@@ -98,14 +98,14 @@ TEST(table_has_cell_per_fault_and_command, struct fixture *f)
     add_trial(f, "reply-lost", "ADDJOB", 2, TRIAL_HUNG, "no end");
     add_trial(f, "reply-lost", "ADDJOB", 3, TRIAL_ADDED_TWICE, "2 jobs");
     add_trial(f, "reply-lost", "GETJOB", 1, TRIAL_MISSED, "");
-    add_trial(f, "reply-lost", "GETJOB", 2, TRIAL_FAILED, "it is known")->is_accepted = true;
+    add_trial(f, "reply-lost", "GETJOB", 2, TRIAL_FAILED, "it is known")->is_allowed = true;
     add_trial(f, "hang", "GETJOB", 1, TRIAL_SKIPPED, "");
     add_trial(f, "hang", "GETJOB", 2, TRIAL_SKIPPED, "");
     add_trial(f, "hang", "ADDJOB", 1, TRIAL_PASSED, "");
     add_trial(f, "hang", "ADDJOB", 2, TRIAL_PASSED, "");
     add_trial(f, "hang", "connect", 1, TRIAL_HUNG, "");
     add_trial(f, "hang", "connect", 2, TRIAL_SKIPPED, "");
-    add_trial(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "")->is_accepted = true;
+    add_trial(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "")->is_allowed = true;
 
     assert_true(bytes_has_prefix(bytes_of(write_report(f)),
                                  "             connect  ADDJOB                 GETJOB\n"
@@ -169,7 +169,7 @@ TEST(failures_are_sorted_by_severity, struct fixture *f)
     add_trial(f, "closed", "D", 1, TRIAL_FAILED, "d");
     add_trial(f, "closed", "E", 1, TRIAL_LOST, "e");
     add_trial(f, "closed", "F", 1, TRIAL_ADDED_TWICE, "f");
-    add_trial(f, "closed", "G", 1, TRIAL_LOST, "g")->is_accepted = true;
+    add_trial(f, "closed", "G", 1, TRIAL_LOST, "g")->is_allowed = true;
     add_trial(f, "closed", "H", 1, TRIAL_FLAKY, "h");
     results_find_groups(&f->sweep.plan);
 
@@ -204,9 +204,9 @@ TEST(failure_group_includes_example, struct fixture *f)
 {
     struct trial *trial = add_trial(f, "closed", "ADDJOB", 2, TRIAL_FAILED, "exit status 1");
 
-    buffer_add_text(&trial->output, "1\n2\n3\n4\n5\n6\n7\n8\n");
+    buffer_add_text(&trial->new_output, "1\n2\n3\n4\n5\n6\n7\n8\n");
     buffer_add_text(&trial->job_diagnoses, "a job is lost\n");
-    buffer_add_text(&trial->transcript, "A.1> PING\n  closed\n");
+    buffer_add_text(&trial->short_transcript, "A.1> PING\n  closed\n");
     write_report(f);
     assert_output(f, "\n\n    Test output after closed at ADDJOB 2:\n        1\n        2\n");
     assert_output(f, "\n        8\n\n    Jobs after closed at ADDJOB 2:\n        a job is lost\n\n"
@@ -214,12 +214,12 @@ TEST(failure_group_includes_example, struct fixture *f)
                      "    scn sweep --fault 'fault any on ADDJOB after 1 : close' -- ./test '{nodes}'\n");
 
     /* Only the last eight lines of output are shown. */
-    buffer_add_text(&trial->output, "9\n");
+    buffer_add_text(&trial->new_output, "9\n");
     f->sweep.options.cluster = "5 loss=1%";
     write_report(f);
     assert_output(f, "ADDJOB 2:\n        ... (1 line omitted)\n        2\n");
     assert_output(f, "scn sweep --cluster '5 loss=1%' --fault");
-    buffer_add_text(&trial->output, "10\n");
+    buffer_add_text(&trial->new_output, "10\n");
     f->sweep.options.cluster = DEFAULT_CLUSTER;
     f->sweep.options.spawn = "redis-server --port {port}";
     write_report(f);
@@ -239,7 +239,7 @@ TEST(inconclusive_results_are_explained, struct fixture *f)
     add_trial(f, "closed", "B", 2, TRIAL_MISSED, "");
     buffer_printf(&expected,
                   "\n\nmissed: %s\n    closed at A 1, B 2\n\nskipped: %s\n    hang at C 3\n\n3 runs in ",
-                  trial_result_meaning(TRIAL_MISSED), trial_result_meaning(TRIAL_SKIPPED));
+                  trial_result_description(TRIAL_MISSED), trial_result_description(TRIAL_SKIPPED));
     write_report(f);
     assert_output(f, expected.data);
     buffer_fini(&expected);
@@ -255,7 +255,7 @@ TEST(totals_count_runs_and_known_failures, struct fixture *f)
 
     add_trial(f, "closed", "A", 2, TRIAL_PASSED, "");
     add_trial(f, "closed", "B", 1, TRIAL_LOST, "b");
-    add_trial(f, "closed", "B", 2, TRIAL_RACE, "b")->is_accepted = true;
+    add_trial(f, "closed", "B", 2, TRIAL_RACE, "b")->is_allowed = true;
     add_trial(f, "hang", "C", 1, TRIAL_SKIPPED, "");
     add_trial(f, "hang", "C", 2, TRIAL_CANCELLED, "");
     write_report(f);
@@ -296,7 +296,7 @@ TEST(junit_has_testcase_per_fault_and_command, struct fixture *f)
     add_trial(f, "closed", "B", 1, TRIAL_FAILED, "b1");
     add_trial(f, "closed", "B", 2, TRIAL_LOST, "b2");
     add_trial(f, "closed", "B", 3, TRIAL_HUNG, "b3");
-    add_trial(f, "closed", "C", 1, TRIAL_FAILED, "it is known")->is_accepted = true;
+    add_trial(f, "closed", "C", 1, TRIAL_FAILED, "it is known")->is_allowed = true;
     add_trial(f, "hang", "C", 1, TRIAL_MISSED, "");
     add_trial(f, "closed", "D", 1, TRIAL_FAILED, "d1");
     add_trial(f, "closed", "D", 2, TRIAL_PASSED, "");
@@ -352,15 +352,15 @@ TEST(html_report_includes_all_trials, struct fixture *f)
     f->sweep.start_us = real_now_us() - INT64_C(7200000000);
     f->sweep.is_unconfirmed = true;
     add_trial(f, "closed", "GETJOB", 1, TRIAL_PASSED, "");
-    add_trial(f, "closed", "GETJOB", 2, TRIAL_FAILED, "no job")->is_accepted = true;
+    add_trial(f, "closed", "GETJOB", 2, TRIAL_FAILED, "no job")->is_allowed = true;
     trial = add_trial(f, "reply-lost", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs");
     trial->was_resent = true;
     trial->request = &requests[3];
-    buffer_add_text(&trial->cause, " of orders");
+    buffer_add_text(&trial->signature, " of orders");
     buffer_add_text(&trial->job_diagnoses, "sent again");
-    buffer_add_text(&trial->output, "oh");
-    buffer_add_text(&trial->printed, "oh no");
-    buffer_add_text(&trial->excerpt, "A.1> PING");
+    buffer_add_text(&trial->new_output, "oh");
+    buffer_add_text(&trial->output_tail, "oh no");
+    buffer_add_text(&trial->html_transcript, "A.1> PING");
     write_html_report(f);
 
     assert_output(f, "<script type=\"application/json\" class=\"run-data\">{\"took_us\": 72");
@@ -397,7 +397,7 @@ static void assert_fault_flags(struct fixture *f, const char *fault, const char 
 {
     struct buffer line = {0};
 
-    buffer_printf(&line, "{\"name\": \"%s\", \"what\": \"%s\"%s}", fault, find_fault_kind(fault)->what,
+    buffer_printf(&line, "{\"name\": \"%s\", \"what\": \"%s\"%s}", fault, find_fault_kind(fault)->description,
                   flags);
     assert_output(f, line.data);
     buffer_fini(&line);
@@ -455,7 +455,7 @@ static bool entry_allows(struct fixture *f, const char *entry, enum trial_result
     add_trial(f, "reply-lost", "ADDJOB", 2, result, "");
     if (!allow_list_apply(&f->sweep.plan, bytes_of(entry), ',', "here", &error))
         fail_msg("%s: %s", entry, error.data);
-    return f->sweep.plan.trials[0].is_accepted;
+    return f->sweep.plan.trials[0].is_allowed;
 }
 
 TEST(entry_matches_result_fault_and_command, struct fixture *f)

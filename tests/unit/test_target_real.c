@@ -279,7 +279,7 @@ static void send_n(const char *address, const char *request, size_t count)
     disq_env_default(&env);
     for (size_t i = 0; i < count; i++)
         buffer_add_text(&requests, request);
-    assert_true(conn_ask(&env, address, buffer_bytes(&requests), count, 60000000, &arena, &reply));
+    assert_true(conn_query(&env, address, buffer_bytes(&requests), count, 60000000, &arena, &reply));
     assert_int_not_equal(reply.kind, VALUE_ERROR);
     arena_fini(&arena);
     buffer_fini(&requests);

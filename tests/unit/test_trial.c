@@ -2,22 +2,22 @@
 #include "tests/explore/trial.h"
 #include "tests/support/test.h"
 
-static struct verdict run_trial(const char *steps)
+static struct scenario_result run_trial(const char *steps)
 {
     struct buffer scenario = {0};
-    struct verdict verdict;
+    struct scenario_result result;
 
     buffer_printf(&scenario, "cluster 1\nA> ADDJOB q x 0\n  $job\n%s\n", steps);
-    trial_run(&scenario, 0, &verdict);
+    trial_run(&scenario, 0, &result);
     buffer_fini(&scenario);
-    return verdict;
+    return result;
 }
 
 TEST_NO_FIXTURE(passing_scenario_has_empty_verdict)
 {
-    struct verdict verdict = run_trial("A> QLEN q\n  1");
+    struct scenario_result result = run_trial("A> QLEN q\n  1");
 
-    assert_string_equal(verdict.name, "");
+    assert_string_equal(result.name, "");
 }
 
 /* The two scenarios in each pair must get the same failure title, and each pair's title must be unique. */
@@ -37,18 +37,18 @@ TEST_NO_FIXTURE(failures_are_grouped_by_command_and_mismatch)
         {"expect A PING", "expect A INFO"},
     };
     enum { COUNT = sizeof(groups) / sizeof(groups[0]) };
-    struct verdict verdicts[COUNT];
+    struct scenario_result results[COUNT];
 
     for (size_t i = 0; i < COUNT; i++) {
-        struct verdict other = run_trial(groups[i][1]);
+        struct scenario_result other = run_trial(groups[i][1]);
 
-        verdicts[i] = run_trial(groups[i][0]);
-        assert_string_not_equal(verdicts[i].name, "");
-        if (strcmp(verdicts[i].title, other.title) != 0)
-            fail_msg("expected equal titles, got \"%s\" and \"%s\"", verdicts[i].title, other.title);
+        results[i] = run_trial(groups[i][0]);
+        assert_string_not_equal(results[i].name, "");
+        if (strcmp(results[i].title, other.title) != 0)
+            fail_msg("expected equal titles, got \"%s\" and \"%s\"", results[i].title, other.title);
         for (size_t j = 0; j < i; j++)
-            if (strcmp(verdicts[i].title, verdicts[j].title) == 0)
-                fail_msg("%s and\n%s have the same title: %s", groups[i][0], groups[j][0], verdicts[i].title);
+            if (strcmp(results[i].title, results[j].title) == 0)
+                fail_msg("%s and\n%s have the same title: %s", groups[i][0], groups[j][0], results[i].title);
     }
 }
 

@@ -54,7 +54,7 @@ static void assert_jobs(struct fixture *f, const char *baseline, const char *tri
     const struct value a = make_jobs(f, baseline), b = make_jobs(f, trial);
 
     buffer_fini(&f->text);
-    assert_int_equal(verdict_of_jobs(&a, &b, &f->text), result);
+    assert_int_equal(verdict_compare_jobs(&a, &b, &f->text), result);
     assert_string_equal(buffer_bytes(&f->text).data, reasons);
 }
 
@@ -110,7 +110,7 @@ TEST(identical_diagnoses_are_merged, struct fixture *f)
         "leftover D-1: A has queued it\nlost D-4: A crashed\nleftover D-2: A has queued it\n"
         "duplicate D-2: A has queued it\nleftover D-3: A has queued it\nleftover D-5: B has queued it\nnote "
         "A.1: it was slow");
-    verdict_add_reasons(&f->text, &reasons, &known);
+    verdict_add_diagnoses(&f->text, &reasons, &known);
     assert_string_equal(f->text.data, "job \"tea\" was left over: A has queued it. Also affected: D-2, D-3\n"
                                       "job D-4 was lost: A crashed\n"
                                       "job D-2 was redelivered: A has queued it\n"
@@ -214,8 +214,8 @@ TEST(excerpt_limits_request_count, struct fixture *f)
     transcript = split_lines(f, input.data);
     verdict_add_excerpt(&f->text, &transcript, STEP, 2);
     assert_true(bytes_has_prefix(buffer_bytes(&f->text), "A.1> QLEN q2\n"));
-    assert_string_equal(strstr(f->text.data, HIT_BY),
-                        HIT "A.1> ADDJOB q a\n  closed\n" SENT_AGAIN "\nA.2> ADDJOB q a\n  $job\n# 2 more\n");
+    assert_string_equal(strstr(f->text.data, HIT_BY), HIT "A.1> ADDJOB q a\n  closed\n" RESEND_MARKER
+                                                          "\nA.2> ADDJOB q a\n  $job\n# 2 more\n");
     buffer_fini(&input);
 }
 

@@ -189,7 +189,7 @@ TEST_NO_FIXTURE(promptly_acked_job_has_no_diagnosis)
 TEST_WITH(diagnosis_cites_its_events, setup, teardown, struct fixture *f)
 {
     struct buffer out = {0}, address = {0};
-    const struct job_history history = {.shown = &address};
+    const struct job_history history = {.citations = &address};
     size_t count;
     const struct event *events = log_events(&f->log, &count),
                        *requeue = event_first(events, events + count, FILTER(EVENT_JOB, "queued", "RETRY"));

@@ -147,7 +147,7 @@ TEST_NO_FIXTURE(decodes_every_message_type)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct recording recording = recording_read(rows[i].recording);
+        struct recording recording = recording_load(rows[i].recording);
         const struct buffer *bytes = &recording.messages[rows[i].number].bytes;
         struct message *message = wire_read((struct bytes){bytes->data, bytes->size});
         struct buffer text = {0};
@@ -183,7 +183,7 @@ TEST_NO_FIXTURE(recorded_messages_round_trip)
     size_t count = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(recordings); i++) {
-        struct recording recording = recording_read(recordings[i]);
+        struct recording recording = recording_load(recordings[i]);
 
         for (size_t k = 0; k < recording.count; k++)
             assert_roundtrip(&recording.messages[k]);
@@ -263,7 +263,7 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
 
 TEST_NO_FIXTURE(unknown_holders_are_skipped)
 {
-    struct recording recording = recording_read("addjob-ackjob"); /* the job is held by A, B and C */
+    struct recording recording = recording_load("addjob-ackjob"); /* the job is held by A, B and C */
     const struct buffer *bytes = &recording.messages[0].bytes;
     struct message *message = wire_read((struct bytes){bytes->data, bytes->size});
     struct nodes *reader = nodes_new(1, 1);
@@ -323,7 +323,7 @@ static bool is_ignored(const char *data, size_t size)
 TEST_NO_FIXTURE(truncated_or_padded_message_is_ignored)
 {
     for (size_t i = 0; i < ARRAY_LEN(recordings); i++) {
-        struct recording recording = recording_read(recordings[i]);
+        struct recording recording = recording_load(recordings[i]);
 
         for (size_t k = 0; k < recording.count; k++) {
             struct buffer *bytes = &recording.messages[k].bytes;
@@ -351,7 +351,7 @@ enum corruption { CORRUPT_DECREMENT, CORRUPT_INCREMENT, CORRUPT_MAX, CORRUPTION_
 /* Parses the recorded message after corrupting the given field. */
 static struct message *parse_corrupted(const struct field *field, enum corruption corruption)
 {
-    struct recording recording = recording_read(field->recording);
+    struct recording recording = recording_load(field->recording);
     const struct buffer *bytes = &recording.messages[field->message].bytes;
     bool is_in_job = field->offset >= FIRST_JOB; /* job fields are little-endian */
     char *number = bytes->data + field->offset;

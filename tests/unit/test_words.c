@@ -45,7 +45,7 @@ static bool split(struct fixture *f, const char *line)
     f->cursor.at = line;
     f->cursor.end = line + strlen(line);
     f->cursor.error_at = NULL;
-    return words_take(&f->words, &f->cursor, false);
+    return words_parse(&f->words, &f->cursor, false);
 }
 
 static struct bytes word(struct fixture *f, size_t i)
@@ -139,7 +139,7 @@ TEST(key_value_pair_parses_as_option, struct fixture *f)
 
     f->cursor.at = line;
     f->cursor.end = line + strlen(line);
-    assert_true(words_take(&f->words, &f->cursor, true));
+    assert_true(words_parse(&f->words, &f->cursor, true));
 
     assert_int_equal(f->words.count, 9);
     assert_true(word_is(&f->words.list[1], "mail") && !word_is(&f->words.list[1], "mai"));
@@ -221,7 +221,7 @@ TEST(step_values_keep_quotes, struct fixture *f)
 
         f->words = (struct words){0};
         f->cursor = (struct cursor){line, line + strlen(line), &f->arena, &f->names, true, NULL, ""};
-        if (!words_take_step(&f->words, &f->cursor))
+        if (!words_parse_step(&f->words, &f->cursor))
             fail_msg("%s: %s", line, f->cursor.error);
         for (; i < f->words.count; i++)
             if (rows[row].words[i] == NULL || !bytes_is(word(f, i), rows[row].words[i]))
@@ -247,7 +247,7 @@ TEST(step_error_reports_column, struct fixture *f)
 
         f->words = (struct words){0};
         f->cursor = (struct cursor){line, line + strlen(line), &f->arena, &f->names, true, NULL, ""};
-        assert_false(words_take_step(&f->words, &f->cursor));
+        assert_false(words_parse_step(&f->words, &f->cursor));
         assert_int_equal(f->cursor.error_at - line + 1, rows[i].column);
     }
 }
@@ -269,12 +269,13 @@ TEST(number_must_be_within_range, struct fixture *f)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         f->cursor.error_at = NULL;
-        assert_int_equal(cursor_number(&f->cursor, bytes_of(rows[i].text), "count", -2, 3, &number),
-                         rows[i].is_valid);
+        assert_int_equal(
+            cursor_parse_bounded_integer(&f->cursor, bytes_of(rows[i].text), "count", -2, 3, &number),
+            rows[i].is_valid);
     }
     f->cursor.error_at = NULL;
-    assert_false(cursor_number(&f->cursor, bytes_of("4"), "count", -2, 3, &number));
-    assert_false(cursor_number(&f->cursor, bytes_of("5"), "other", -2, 3, &number));
+    assert_false(cursor_parse_bounded_integer(&f->cursor, bytes_of("4"), "count", -2, 3, &number));
+    assert_false(cursor_parse_bounded_integer(&f->cursor, bytes_of("5"), "other", -2, 3, &number));
     assert_non_null(strstr(f->cursor.error, "count")); /* only the first error is kept */
     assert_non_null(strstr(strstr(f->cursor.error, "-2 to 3"), "\"4\""));
 }

@@ -402,13 +402,13 @@ static struct disq_worker *setup_worker(struct client_fixture *f, struct disq *c
 TEST(acks_are_pipelined_with_next_getjob, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 2};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){.batch = 1});
-    int sends = scripted_send_count(f->world);
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){.batch = 1});
+    int sends = scripted_send_count(f->net);
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a, ":1\r\n");
-    scripted_job(f->a, 'a', 2);
+    scripted_reply_job(f->a, 'a', 2);
     scripted_reply(f->a, ":1\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
@@ -416,7 +416,7 @@ TEST(acks_are_pipelined_with_next_getjob, struct client_fixture *f)
                         "GETJOB TIMEOUT 1000 COUNT 1 FROM mail|ACKJOB " ID(
                             1) "|"
                                "GETJOB TIMEOUT 1000 COUNT 1 FROM mail|ACKJOB " ID(2) "|");
-    assert_int_equal(scripted_send_count(f->world) - sends, 3);
+    assert_int_equal(scripted_send_count(f->net) - sends, 3);
 }
 
 static void assert_counts(const struct disq_worker *worker, struct disq_worker_counts expected)
@@ -453,14 +453,14 @@ TEST(each_outcome_sends_matching_command, struct client_fixture *f)
                                                             .delay_s = 9,
                                                             .timeout_ms = 30}};
         struct disq_worker *worker =
-            setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler, options);
+            setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler, options);
         char text[1024], *end = text + sprintf(text, "*4\r\n");
 
         for (int job = 1; job <= 4; job++)
             end += sprintf(end,
                            "*7\r\n$4\r\nmail\r\n$40\r\n%s\r\n$2\r\nx%d\r\n$5\r\nnacks\r\n:%d\r\n"
                            "$21\r\nadditional-deliveries\r\n:%d\r\n",
-                           scripted_job_id(f->world, 'a', job), job, job < 4 ? 1 : rows[i].nacks,
+                           scripted_job_id(f->net, 'a', job), job, job < 4 ? 1 : rows[i].nacks,
                            job < 4 ? 1 : rows[i].additional_deliveries);
         scripted_reply(f->a, text);
         scripted_reply(f->a, ":1\r\n");
@@ -484,17 +484,17 @@ TEST(each_outcome_sends_matching_command, struct client_fixture *f)
 TEST(worker_survives_node_failure, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 2};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){.batch = 1});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){.batch = 1});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reset(f->a); /* drops the pipelined ACKJOB and GETJOB */
-    scripted_silence(f->a);
+    scripted_no_reply(f->a);
     assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
     assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
     scripted_refuse(f->a, false);
     scripted_reply(f->b, ":0\r\n");
-    scripted_job(f->b, 'b', 2);
+    scripted_reply_job(f->b, 'b', 2);
     scripted_reply(f->b, ":1\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
@@ -515,19 +515,19 @@ TEST(worker_backs_off_while_disconnected, struct client_fixture *f)
     for (int i = 0; i < 8; i++) {
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
         if (disq_worker_next_deadline(worker) != DISQ_NEVER)
-            scripted_advance(f->world, disq_worker_next_deadline(worker) - scripted_now_us(f->world));
+            scripted_advance(f->net, disq_worker_next_deadline(worker) - scripted_now_us(f->net));
     }
-    assert_string_equal(scripted_dials(f->world), "0.000 a:1|0.100 a:1|0.300 a:1|0.700 a:1|");
+    assert_string_equal(scripted_dials(f->net), "0.000 a:1|0.100 a:1|0.300 a:1|0.700 a:1|");
     scripted_accept(f->a);
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a, ":1\r\n");
     scripted_reply(f->a, "-LOADING Disque is loading the dataset in memory\r\n");
-    scripted_job(f->a, 'a', 2);
+    scripted_reply_job(f->a, 'a', 2);
     scripted_reply(f->a, ":1\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
     assert_int_equal(handler.count, 2);
-    assert_int_equal(fixture_ms(f), 700 + 800 + 100);
+    assert_int_equal(fixture_elapsed_ms(f), 700 + 800 + 100);
 }
 
 TEST(only_permanent_errors_stop_worker, struct client_fixture *f)
@@ -547,12 +547,12 @@ TEST(only_permanent_errors_stop_worker, struct client_fixture *f)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct handler handler = {.stop_after = 1};
-        struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                                  (struct disq_worker_options){0});
+        struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                                  &handler, (struct disq_worker_options){0});
 
         scripted_reply(f->a, rows[i].reply);
         if (rows[i].rc == 0) {
-            scripted_job(f->a, 'a', 1);
+            scripted_reply_job(f->a, 'a', 1);
             scripted_reply(f->a, ":1\r\n");
         }
         assert_int_equal(disq_worker_run(worker), rows[i].rc);
@@ -566,10 +566,10 @@ TEST(only_permanent_errors_stop_worker, struct client_fixture *f)
 TEST(no_job_is_handled_after_fatal_error, struct client_fixture *f)
 {
     struct handler handler = {0};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a,
                    "-NOAUTH Authentication required.\r\n"
                    "*1\r\n*3\r\n$4\r\nmail\r\n$40\r\n" ID(2) "\r\n$1\r\nx\r\n"); /* second GETJOB's reply */
@@ -581,62 +581,62 @@ TEST(no_job_is_handled_after_fatal_error, struct client_fixture *f)
 TEST(wait_error_stops_worker, struct client_fixture *f)
 {
     struct handler handler = {0};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
 
-    scripted_fail_wait(f->world, DISQ_NO_MEMORY);
+    scripted_fail_wait(f->net, DISQ_NO_MEMORY);
 
     assert_int_equal(disq_worker_run(worker), DISQ_NO_MEMORY);
     disq_worker_free(worker); /* a GETJOB is still in flight */
     f->worker = NULL;
-    assert_int_equal(scripted_open_count(f->world), 0);
+    assert_int_equal(scripted_open_count(f->net), 0);
 }
 
 TEST(failed_ack_is_retried, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 1};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a, "-MISCONF Errors writing to the AOF file: full\r\n");
     scripted_reply(f->a, ":1\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
     assert_string_equal(scripted_requests(f->a),
                         "GETJOB TIMEOUT 1000 COUNT 16 FROM mail|ACKJOB " ID(1) "|ACKJOB " ID(1) "|");
-    assert_int_equal(fixture_ms(f), 100);
+    assert_int_equal(fixture_elapsed_ms(f), 100);
 }
 
 TEST(success_cancels_backoff, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 2};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a, "-MISCONF Errors writing to the AOF file: full\r\n");
-    scripted_job(f->a, 'a', 2); /* reply to the GETJOB pipelined after the ACKJOB */
+    scripted_reply_job(f->a, 'a', 2); /* reply to the GETJOB pipelined after the ACKJOB */
     scripted_reply(f->a, ":2\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_int_equal(fixture_ms(f), 0);
+    assert_int_equal(fixture_elapsed_ms(f), 0);
 }
 
 TEST(running_worker_retries_ack_indefinitely, struct client_fixture *f)
 {
     enum { FAILURES = 5 };
     struct handler handler = {.stop_after = 2};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
     const char *at;
     int acks = 0;
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     for (int i = 0; i < 2 * FAILURES; i++) /* a GETJOB follows each ACKJOB */
         scripted_reply(f->a, "-MISCONF Errors writing to the AOF file: full\r\n");
     scripted_reply(f->a, ":1\r\n");
-    scripted_job(f->a, 'a', 2);
+    scripted_reply_job(f->a, 'a', 2);
     scripted_reply(f->a, ":1\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
@@ -648,15 +648,15 @@ TEST(running_worker_retries_ack_indefinitely, struct client_fixture *f)
 TEST(stopping_worker_abandons_failing_acks, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 1};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     for (int i = 0; i < 10; i++)
         scripted_reply(f->a, "-MISCONF Errors writing to the AOF file: full\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_int_equal(fixture_ms(f), 100 + 200 + 400);
+    assert_int_equal(fixture_elapsed_ms(f), 100 + 200 + 400);
     assert_int_equal(disq_worker_counts(worker).done, 1);
     assert_int_equal(disq_worker_counts(worker).unacked, 0);
 }
@@ -665,11 +665,11 @@ TEST(stopping_worker_abandons_failing_acks, struct client_fixture *f)
 TEST(stopping_worker_attempts_discovery_once, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 1};
-    struct disq *client =
-        fixture_connected(f, (struct disq_options){.call_timeout_ms = 1000, .connect_timeout_ms = 2000});
+    struct disq *client = fixture_connected_client(
+        f, (struct disq_options){.call_timeout_ms = 1000, .connect_timeout_ms = 2000});
     struct disq_worker *worker = setup_worker(f, client, &handler, (struct disq_worker_options){0});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     while (handler.job == NULL)
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
     scripted_freeze(f->a);
@@ -677,28 +677,28 @@ TEST(stopping_worker_attempts_discovery_once, struct client_fixture *f)
     scripted_freeze(f->c);
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_in_range(fixture_ms(f), 3000, 1000 + 1500 + 2000 + 100);
+    assert_in_range(fixture_elapsed_ms(f), 3000, 1000 + 1500 + 2000 + 100);
 }
 
 TEST(stopping_worker_acks_job_after_outage, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
-    struct disq *client = fixture_connected(f, (struct disq_options){.connect_attempts = 1});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.connect_attempts = 1});
     struct disq_worker *worker =
         setup_worker(f, client, &handler, (struct disq_worker_options){.no_heartbeat = true});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     while (handler.job == NULL)
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
     scripted_refuse(f->a, false);
     scripted_refuse(f->b, false);
     scripted_refuse(f->c, false);
-    while (fixture_ms(f) <= 1500) { /* the next backoff lasts until 3100 ms */
+    while (fixture_elapsed_ms(f) <= 1500) { /* the next backoff lasts until 3100 ms */
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
-        scripted_advance(f->world, disq_worker_next_deadline(worker) - scripted_now_us(f->world));
+        scripted_advance(f->net, disq_worker_next_deadline(worker) - scripted_now_us(f->net));
     }
     scripted_accept(f->a);
-    scripted_forget(f->a);
+    scripted_clear_requests(f->a);
     scripted_reply(f->a, ":1\r\n");
 
     disq_worker_stop(worker);
@@ -710,17 +710,17 @@ TEST(stopping_worker_acks_job_after_outage, struct client_fixture *f)
 /* Stops the waiting worker 3.25 s from now and returns its shutdown time in milliseconds. */
 static int64_t measure_stop_ms(struct client_fixture *f, struct disq_worker *worker)
 {
-    int64_t stop_at_us = scripted_now_us(f->world) + 3250 * MILLISECONDS;
+    int64_t stop_at_us = scripted_now_us(f->net) + 3250 * MILLISECONDS;
 
     while (disq_worker_step(worker) == DISQ_AGAIN) {
-        int64_t now_us = scripted_now_us(f->world);
+        int64_t now_us = scripted_now_us(f->net);
         int64_t deadline_us = disq_worker_next_deadline(worker);
 
         if (now_us <= stop_at_us && deadline_us > stop_at_us)
             disq_worker_stop(worker);
-        scripted_advance(f->world, deadline_us - now_us);
+        scripted_advance(f->net, deadline_us - now_us);
     }
-    return (scripted_now_us(f->world) - stop_at_us) / 1000;
+    return (scripted_now_us(f->net) - stop_at_us) / 1000;
 }
 
 /* The worker is stopped between discovery rounds, during a backoff, and while a node is unresponsive. */
@@ -750,21 +750,21 @@ TEST(disconnected_worker_stops_within_poll_ms, struct client_fixture *f)
 TEST(stopping_worker_handles_in_flight_jobs, struct client_fixture *f)
 {
     struct handler handler = {0};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
 
     scripted_reply_after(f->a, 500 * MILLISECONDS, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID(1) "\r\n$1\r\nx\r\n");
     scripted_reply_after(f->a, 200 * MILLISECONDS, ":1\r\n");
     assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
     disq_worker_stop(worker);
     assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
-    scripted_advance(f->world, 500 * MILLISECONDS);
+    scripted_advance(f->net, 500 * MILLISECONDS);
     assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
     assert_string_equal(handler.bodies, "x|");
     assert_counts(worker, (struct disq_worker_counts){.done = 1, .held = 1}); /* ACKJOB is pending */
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_int_equal(fixture_ms(f), 700);
+    assert_int_equal(fixture_elapsed_ms(f), 700);
     assert_string_equal(scripted_requests(f->a), "GETJOB TIMEOUT 1000 COUNT 16 FROM mail|ACKJOB " ID(1) "|");
     assert_counts(worker, (struct disq_worker_counts){.done = 1});
 }
@@ -773,8 +773,8 @@ TEST(endless_reply_does_not_block_stop, struct client_fixture *f)
 {
     static const int64_t reply_ms = 100 + 1500; /* GETJOB timeout plus grace period */
     struct handler handler = {0};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){.poll_ms = 100});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){.poll_ms = 100});
 
     scripted_reply(f->a, "$1000000000\r\n");
     scripted_flood(f->a, "x");
@@ -782,22 +782,22 @@ TEST(endless_reply_does_not_block_stop, struct client_fixture *f)
     disq_worker_stop(worker);
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_in_range(fixture_ms(f), reply_ms, reply_ms + 130); /* allow one more batch of 1 ms reads */
+    assert_in_range(fixture_elapsed_ms(f), reply_ms, reply_ms + 130); /* allow one more batch of 1 ms reads */
 }
 
 TEST(immediate_empty_reply_delays_next_getjob, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 1};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
 
     for (int i = 0; i < 5; i++)
         scripted_reply(f->a, i % 2 == 0 ? "*-1\r\n" : "*0\r\n");
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a, ":1\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_int_equal(fixture_ms(f), 500);
+    assert_int_equal(fixture_elapsed_ms(f), 500);
 }
 
 /* A blocked GETJOB delays ACKJOB and WORKING, so it must time out by the next heartbeat. */
@@ -814,10 +814,10 @@ TEST(getjob_times_out_by_next_heartbeat, struct client_fixture *f)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
         struct disq_worker *worker = setup_worker(
-            f, fixture_connected(f, (struct disq_options){0}), &handler,
+            f, fixture_connected_client(f, (struct disq_options){0}), &handler,
             (struct disq_worker_options){.batch = 1, .in_flight = 3, .poll_ms = rows[i].poll_ms});
 
-        scripted_job(f->a, 'a', 1);
+        scripted_reply_job(f->a, 'a', 1);
         for (int step = 0; step < 4; step++)
             assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
         assert_int_equal(handler.count, 1);
@@ -831,12 +831,12 @@ TEST(failed_nack_or_move_leaves_job_unacked, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_FAILED}, .stop_after = 1};
     struct disq_worker *worker =
-        setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
+        setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
                      (struct disq_worker_options){.batch = 1, .deliveries_max = 3, .dead_queue = "dead"});
 
     scripted_reply(f->a, "*1\r\n*5\r\n$1\r\nq\r\n$40\r\n" ID(1) "\r\n$1\r\nx\r\n$5\r\nnacks\r\n:3\r\n");
     scripted_reply(f->a, "-PAUSED Queue paused in input, try later\r\n");
-    scripted_job(f->a, 'a', 2);
+    scripted_reply_job(f->a, 'a', 2);
     scripted_reply(f->a, "-OOM command not allowed\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
@@ -852,8 +852,8 @@ static int64_t run_until_idle(struct client_fixture *f)
     do {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         deadline_us = disq_worker_next_deadline(f->worker);
-    } while (deadline_us <= scripted_now_us(f->world) || disq_poll_handles(f->client, NULL, 0) > 0);
-    return deadline_us != DISQ_NEVER ? deadline_us - scripted_now_us(f->world) : DISQ_NEVER;
+    } while (deadline_us <= scripted_now_us(f->net) || disq_poll_handles(f->client, NULL, 0) > 0);
+    return deadline_us != DISQ_NEVER ? deadline_us - scripted_now_us(f->net) : DISQ_NEVER;
 }
 
 TEST(heartbeat_interval_is_half_of_retry, struct client_fixture *f)
@@ -863,16 +863,16 @@ TEST(heartbeat_interval_is_half_of_retry, struct client_fixture *f)
     for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++) {
         struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
 
-        setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
+        setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
                      (struct disq_worker_options){.in_flight = 1});
-        scripted_job(f->a, 'a', 1);
+        scripted_reply_job(f->a, 'a', 1);
         scripted_reply(f->a, ":6\r\n");
         scripted_reply(f->a, last[i]);
 
         assert_int_equal(run_until_idle(f), 500 * MILLISECONDS);
-        scripted_advance(f->world, 500 * MILLISECONDS);
+        scripted_advance(f->net, 500 * MILLISECONDS);
         assert_int_equal(run_until_idle(f), 3 * SECONDS);
-        scripted_advance(f->world, 3 * SECONDS);
+        scripted_advance(f->net, 3 * SECONDS);
         assert_int_equal(run_until_idle(f), DISQ_NEVER);
         disq_worker_free(f->worker); /* must be freed before its client */
         f->worker = NULL;
@@ -882,15 +882,15 @@ TEST(heartbeat_interval_is_half_of_retry, struct client_fixture *f)
 /* Jobs waiting in a batch also need heartbeats, because their retry timers are already running. */
 TEST(jobs_waiting_in_batch_get_heartbeats, struct client_fixture *f)
 {
-    struct handler handler = {.world = f->world, .stop_after = 3};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){0});
+    struct handler handler = {.world = f->net, .stop_after = 3};
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){0});
     char jobs[512], *end = jobs + sprintf(jobs, "*3\r\n");
 
     for (int job = 1; job <= 3; job++)
-        end += sprintf(end, "*3\r\n$1\r\nq\r\n$40\r\n%s\r\n$1\r\nx\r\n", scripted_job_id(f->world, 'a', job));
+        end += sprintf(end, "*3\r\n$1\r\nq\r\n$40\r\n%s\r\n$1\r\nx\r\n", scripted_job_id(f->net, 'a', job));
     scripted_reply(f->a, jobs);
-    scripted_silence(f->a);
+    scripted_no_reply(f->a);
     scripted_reply(f->a, ":300\r\n:2\r\n"); /* the third job needs another heartbeat after 1 s */
     scripted_reply(f->a, ":2\r\n");
     scripted_reply(f->a, ":3\r\n");
@@ -899,22 +899,22 @@ TEST(jobs_waiting_in_batch_get_heartbeats, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a),
                         "GETJOB TIMEOUT 1000 COUNT 16 FROM mail|WORKING " ID(2) "|WORKING " ID(
                             3) "|WORKING " ID(3) "|ACKJOB " ID(1) " " ID(2) " " ID(3) "|");
-    assert_int_equal(fixture_ms(f), 3000);
+    assert_int_equal(fixture_elapsed_ms(f), 3000);
     assert_counts(worker, (struct disq_worker_counts){.done = 3, .heartbeats = 3});
 }
 
 TEST(rejected_heartbeat_is_not_retried, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){.in_flight = 1});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){.in_flight = 1});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a, ":6\r\n");
     scripted_reply(f->a, "-TOOLATE Half of job TTL already elapsed\r\n");
     for (int i = 0; i < 20; i++) {
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
-        scripted_advance(f->world, 500 * MILLISECONDS);
+        scripted_advance(f->net, 500 * MILLISECONDS);
     }
 
     assert_string_equal(scripted_requests(f->a),
@@ -927,15 +927,16 @@ TEST(rejected_heartbeat_is_not_retried, struct client_fixture *f)
 TEST(rejected_heartbeat_does_not_delay_getjob, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){.in_flight = 2, .batch = 1});
+    struct disq_worker *worker =
+        setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
+                     (struct disq_worker_options){.in_flight = 2, .batch = 1});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply_after(f->a, 600 * MILLISECONDS, "*-1\r\n-TOOLATE Half of job TTL already elapsed\r\n");
     for (int i = 0; i < 3; i++) {
         for (int step = 0; step < 3; step++)
             assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
-        scripted_advance(f->world, i == 0 ? 500 * MILLISECONDS : 100 * MILLISECONDS);
+        scripted_advance(f->net, i == 0 ? 500 * MILLISECONDS : 100 * MILLISECONDS);
     }
 
     assert_string_equal(scripted_requests(f->a),
@@ -949,17 +950,17 @@ TEST(heartbeat_is_retried_after_connection_resets, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
 
-    setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
+    setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
                  (struct disq_worker_options){.in_flight = 1});
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     for (int i = 0; i < 4; i++)
         scripted_reset(f->a);
     scripted_reply(f->a, ":300\r\n");
 
     assert_int_equal(run_until_idle(f), 500 * MILLISECONDS);
-    scripted_advance(f->world, 500 * MILLISECONDS);
+    scripted_advance(f->net, 500 * MILLISECONDS);
     assert_int_equal(run_until_idle(f), 100 * MILLISECONDS);
-    scripted_advance(f->world, 100 * MILLISECONDS);
+    scripted_advance(f->net, 100 * MILLISECONDS);
     assert_int_equal(run_until_idle(f), 150 * SECONDS);
     assert_counts(f->worker, (struct disq_worker_counts){.heartbeats = 2, .held = 1});
 }
@@ -967,20 +968,21 @@ TEST(heartbeat_is_retried_after_connection_resets, struct client_fixture *f)
 TEST(late_working_reply_does_not_affect_other_jobs, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){.in_flight = 2, .batch = 1});
+    struct disq_worker *worker =
+        setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
+                     (struct disq_worker_options){.in_flight = 2, .batch = 1});
 
-    scripted_job(f->a, 'a', 1);
+    scripted_reply_job(f->a, 'a', 1);
     scripted_reply_after(f->a, 600 * MILLISECONDS, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID(2) "\r\n$1\r\nx\r\n");
     scripted_reply_after(f->a, 200 * MILLISECONDS, ":600\r\n"); /* the reply to WORKING for the first job */
     while (disq_worker_counts(worker).heartbeats == 0) {
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
-        scripted_advance(f->world, 50 * MILLISECONDS);
+        scripted_advance(f->net, 50 * MILLISECONDS);
     }
     assert_int_equal(disq_worker_done(worker, handler.job, DISQ_JOB_UNACKED), 0);
-    while (fixture_ms(f) < 1200) {
+    while (fixture_elapsed_ms(f) < 1200) {
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
-        scripted_advance(f->world, 50 * MILLISECONDS);
+        scripted_advance(f->net, 50 * MILLISECONDS);
     }
 
     assert_int_equal(handler.count, 2);
@@ -992,8 +994,8 @@ TEST(surplus_jobs_are_not_handled, struct client_fixture *f)
 {
 #define JOB(number) "*3\r\n$1\r\nq\r\n$40\r\n" ID(number) "\r\n$1\r\nx\r\n"
     struct handler handler = {.stop_after = 2};
-    struct disq_worker *worker = setup_worker(f, fixture_connected(f, (struct disq_options){0}), &handler,
-                                              (struct disq_worker_options){.batch = 1});
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){.batch = 1});
 
     scripted_reply(f->a, "*3\r\n" JOB(1) JOB(2) JOB(3));
     scripted_reply(f->a, ":1\r\n");

@@ -11,27 +11,27 @@
 struct bench_options {
     const char *compare; /* NAME=VALUE argument of --compare, or NULL */
     struct measure_options measure;
-    bool shows_help;
+    bool show_help;
 };
 
 static bool parse_client_option(const char *value, void *field)
 {
-    return cli_read_text(value, field) && run_set_client_option(&(struct disq_options){0}, value);
+    return cli_parse_string(value, field) && run_set_client_option(&(struct disq_options){0}, value);
 }
 
 static bool parse_profile_path(const char *value, void *field)
 {
     static const struct output_kind profile = {"^# callgrind format\n", "file exists and is not a profile"};
 
-    return cli_read_text(value, field) && output_check(value, &profile) == NULL;
+    return cli_parse_string(value, field) && output_check(value, &profile) == NULL;
 }
 
 /* clang-format off */
 static const struct cli_option table[] = {
     {"--compare",  "OPTION=VALUE", "an option of the `client` step, such as count_origins=yes", "measure again with this option set on every client, and show the difference", parse_client_option, offsetof(struct bench_options, compare)},
     {"--profile",  "FILE",         "a new file or an existing callgrind profile", "save the profile of the last run, for callgrind_annotate or KCachegrind", parse_profile_path, offsetof(struct bench_options, measure.profile)},
-    {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_read_transport, offsetof(struct bench_options, measure.uses_libevent)},
-    {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, shows_help)},
+    {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_parse_transport, offsetof(struct bench_options, measure.uses_libevent)},
+    {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, show_help)},
     {0},
 };
 /* clang-format on */
@@ -155,7 +155,7 @@ int bench(char **argv)
         return measure_child(argv[2], argv[3]);
     if ((count = cli_parse(&cli, &options, argv + 1, stderr)) < 0)
         return EXIT_INVALID;
-    if (options.shows_help)
+    if (options.show_help)
         return print_help();
     if (count == 0) {
         fputs("scn: expected a scenario file; see scn bench --help\n", stderr);

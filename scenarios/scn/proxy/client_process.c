@@ -41,7 +41,7 @@ static bool visit_children(pid_t parent, bool (*visit)(void *context, pid_t chil
     return done;
 }
 
-bool client_processes_are_known(void)
+bool client_processes_supported(void)
 {
     return access("/proc/net/tcp", R_OK) == 0 && access("/proc/self/task", R_OK) == 0;
 }

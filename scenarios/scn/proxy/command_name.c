@@ -60,7 +60,7 @@ static void append_title(struct buffer *out, struct bytes script)
 static const struct script *find_script(const struct scripts *scripts, struct bytes hash)
 {
     for (size_t i = 0; i < scripts->count; i++)
-        if (bytes_is_word(hash, scripts->list[i].hash))
+        if (bytes_is_nocase(hash, scripts->list[i].hash))
             return &scripts->list[i];
     return NULL;
 }
@@ -71,13 +71,13 @@ static const struct script *register_script(struct scripts *scripts, struct aren
     struct script script;
     struct buffer name = {0};
 
-    sha1_write(text, script.hash);
+    sha1_hex(text, script.hash);
     known = find_script(scripts, bytes_of(script.hash));
     if (known != NULL)
         return known;
     append_title(&name, text);
     buffer_printf(&name, "#%.*s", HASH_DIGITS, script.hash);
-    script.name = arena_take(arena, &name);
+    script.name = arena_move_buffer(arena, &name);
     script.text = arena_copy(arena, text);
     scripts->list = arena_grow(arena, scripts->list, scripts->count, sizeof(script));
     scripts->list[scripts->count] = script;
@@ -170,8 +170,8 @@ static struct bytes find_key(const struct bytes *argv, size_t argc)
     for (size_t k = 0; k < ARRAY_LEN(pops); k++) {
         size_t last = (size_t)pops[k].last + (pops[k].last < 0 ? argc : 0);
 
-        for (size_t i = (size_t)pops[k].first; bytes_is_word(argv[0], pops[k].name) && i <= last && i < argc;
-             i++)
+        for (size_t i = (size_t)pops[k].first;
+             bytes_is_nocase(argv[0], pops[k].name) && i <= last && i < argc; i++)
             if (found.size == 0 || sorts_before(argv[i], found))
                 found = argv[i];
     }
@@ -188,7 +188,7 @@ bool command_is_pop(struct bytes name)
 
 /* ---- Command names ---- */
 
-struct bytes capitals(struct arena *arena, struct bytes word)
+struct bytes command_uppercase(struct arena *arena, struct bytes word)
 {
     char *copy = arena_new(arena, word.size + 1, 1);
 
@@ -203,25 +203,25 @@ struct bytes command_name(struct scripts *scripts, struct arena *arena, const st
     struct buffer name = {0};
     struct bytes suffix;
 
-    if (argc > 2 && bytes_is_word(argv[0], "script") && bytes_is_word(argv[1], "load"))
+    if (argc > 2 && bytes_is_nocase(argv[0], "script") && bytes_is_nocase(argv[1], "load"))
         register_script(scripts, arena, argv[2]);
-    if (argc > 1 && (bytes_is_word(argv[0], "eval") || bytes_is_word(argv[0], "eval_ro")))
+    if (argc > 1 && (bytes_is_nocase(argv[0], "eval") || bytes_is_nocase(argv[0], "eval_ro")))
         script = register_script(scripts, arena, argv[1]);
-    if (argc > 1 && (bytes_is_word(argv[0], "evalsha") || bytes_is_word(argv[0], "evalsha_ro")))
+    if (argc > 1 && (bytes_is_nocase(argv[0], "evalsha") || bytes_is_nocase(argv[0], "evalsha_ro")))
         script = find_script(scripts, argv[1]);
     if (script == NULL) {
         suffix = find_key(argv, argc);
         if (suffix.size == 0)
-            return capitals(arena, argv[0]);
-        buffer_printf(&name, "%.*s:", BYTES_ARG(capitals(arena, argv[0])));
+            return command_uppercase(arena, argv[0]);
+        buffer_printf(&name, "%.*s:", BYTES_ARG(command_uppercase(arena, argv[0])));
         append_key(&name, suffix);
-        return arena_take(arena, &name);
+        return arena_move_buffer(arena, &name);
     }
     suffix = find_subcommand(script, argv, argc);
     if (suffix.size == 0)
         return script->name;
     buffer_printf(&name, "%.*s:%.*s", BYTES_ARG(script->name), BYTES_ARG(suffix));
-    return arena_take(arena, &name);
+    return arena_move_buffer(arena, &name);
 }
 
 /* Components of a command name (TITLE#HASH:WORD or COMMAND:KEY). Missing components are empty. */
@@ -254,7 +254,7 @@ static bool part_matches(struct bytes wanted, struct bytes part)
     return wanted.size == 0 || bytes_equal(wanted, part);
 }
 
-bool command_is(struct bytes name, struct bytes wanted)
+bool command_matches(struct bytes name, struct bytes wanted)
 {
     struct name_parts all = split_name(name), pattern = split_name(wanted);
 
@@ -281,5 +281,5 @@ struct bytes command_shorten(struct arena *arena, struct bytes name, const struc
         buffer_printf(&out, "#%.*s", BYTES_ARG(parts.hash));
     if (needs_word && parts.word.size > 0)
         buffer_printf(&out, ":%.*s", BYTES_ARG(parts.word));
-    return arena_take(arena, &out);
+    return arena_move_buffer(arena, &out);
 }

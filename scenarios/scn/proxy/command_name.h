@@ -27,7 +27,7 @@ struct scripts {
 };
 
 /* Returns an uppercase copy of `word`, allocated in `arena`. Command names are case-insensitive. */
-struct bytes capitals(struct arena *arena, struct bytes word);
+struct bytes command_uppercase(struct arena *arena, struct bytes word);
 
 /* Returns the request's command name, allocated in `arena`. Adds any script in the request to `scripts`. */
 struct bytes command_name(struct scripts *scripts, struct arena *arena, const struct bytes *argv,
@@ -43,7 +43,7 @@ bool command_is_script(struct bytes name);
 struct bytes command_title(struct bytes name);
 
 /* Returns true if `name` matches `wanted`, which may omit the #HASH, :WORD or :KEY suffixes. */
-bool command_is(struct bytes name, struct bytes wanted);
+bool command_matches(struct bytes name, struct bytes wanted);
 
 /* Returns `name` without the suffixes that are not needed to distinguish it from the other `names`. For
  * example, returns "dispatch:fetch" if the test also sends "dispatch:ack", and "dispatch" otherwise. */

@@ -45,12 +45,12 @@ static void handle_unsupported(struct proxy *proxy, struct buffer *out)
 {
     size_t begin = out->size, count = 0;
 
-    if (!client_processes_are_known()) {
+    if (!client_processes_supported()) {
         reply_text(out, "worker-killed");
         reply_text(out, "worker processes cannot be identified without /proc");
         count += 2;
     }
-    if (real_server_has_log(&proxy->server)) {
+    if (real_server_has_aof(&proxy->server)) {
         reply_text(out, "write-lost");
         reply_text(out, "a server with `--appendonly yes` restores every write from its append-only file");
         count += 2;
@@ -74,7 +74,7 @@ static void handle_new(struct proxy *proxy, struct bytes line, struct buffer *ou
     if (bytes_is(bytes_cut(&line, ' '), "fresh-ports")) /* otherwise the token is the node count */
         proxy_change_port(proxy);
     bytes_cut(&line, ' '); /* skip `then` or the node count */
-    if (!exchanges_begin(&proxy->exchanges, line, out))
+    if (!exchanges_reset(&proxy->exchanges, line, out))
         return;
     proxy_start_trial(proxy);
     reply_status(out, "OK");
@@ -129,7 +129,7 @@ static void handle_cancel(struct proxy *proxy, struct bytes name, struct buffer 
     struct active_step *step = exchanges_find_step(&proxy->exchanges, name);
 
     if (step != NULL)
-        step->has_ended = true;
+        step->canceled = true;
     reply_status(out, "OK");
 }
 
@@ -139,7 +139,7 @@ static void handle_step(struct proxy *proxy, struct bytes text, struct buffer *o
     struct proxy_step step;
     struct buffer reason = {0};
 
-    if (proxy_step_read(text, &step, &reason) && !step.needs_request) {
+    if (proxy_step_parse(text, &step, &reason) && !step.needs_request) {
         proxy_run_step(proxy, &step);
         reply_status(out, "OK");
     } else {
@@ -223,7 +223,7 @@ size_t control_poll_handles(const struct control *control, struct disq_ready *re
 
     ready[count++] = (struct disq_ready){.handle = control->listener, .events = DISQ_READABLE};
     LIST_FOR_EACH (struct control_conn, conn, &control->conns, in_list)
-        ready[count++] = conn_wants(&conn->conn);
+        ready[count++] = conn_poll_events(&conn->conn);
     return count;
 }
 
@@ -248,7 +248,7 @@ void control_dispatch(struct proxy *proxy)
     struct buffer out = {0};
 
     LIST_FOR_EACH_SAFE (struct control_conn, conn, &proxy->control.conns, in_list) {
-        ssize_t size = redis_request_read(&request, buffer_bytes(&conn->conn.in));
+        ssize_t size = redis_request_parse(&request, buffer_bytes(&conn->conn.in));
 
         out.size = 0;
         if (size > 0 && conn->received_at_us == 0)

@@ -16,7 +16,7 @@ enum {
     REQUEST_MAX_BYTES = 1000, /* maximum recorded length of a request, in bytes */
 };
 
-bool exchanges_begin(struct exchanges *all, struct bytes steps, struct buffer *error)
+bool exchanges_reset(struct exchanges *all, struct bytes steps, struct buffer *error)
 {
     struct buffer reason = {0};
     bool ok = true;
@@ -46,7 +46,7 @@ struct active_step *exchanges_add_step(struct exchanges *all, struct bytes name,
 
     step->name = arena_copy(&all->arena, name);
     step->text = arena_copy(&all->arena, text);
-    if (!proxy_step_read(step->text, &step->step, error))
+    if (!proxy_step_parse(step->text, &step->step, error))
         return NULL;
     step->next = all->steps;
     all->steps = step;
@@ -64,8 +64,8 @@ struct active_step *exchanges_find_step(const struct exchanges *all, struct byte
 
 static bool step_matches(const struct active_step *step, const struct exchange *exchange)
 {
-    return !step->has_ended && step->step.needs_request &&
-           (step->step.command.size == 0 || command_is(exchange->name, step->step.command)) &&
+    return !step->canceled && step->step.needs_request &&
+           (step->step.command.size == 0 || command_matches(exchange->name, step->step.command)) &&
            (!step->step.action->workers_only || exchange->sender.depth > 0);
 }
 
@@ -77,7 +77,7 @@ static bool depends_on_reply(const struct exchanges *all, const struct active_st
     const struct action *action = step->step.action;
 
     return (all->is_for_fixture || command_is_pop(exchange->name)) && action->on_request == NULL &&
-           action->instead == NULL;
+           action->replacement == NULL;
 }
 
 /* Returns true if the reply is nil or an array containing only nils, zeros and empty strings. Scripts
@@ -171,7 +171,7 @@ static void print_request(struct buffer *out, struct bytes name, const struct by
     for (size_t i = is_script; i < argc; i++) {
         buffer_add_text(out, i > is_script ? " " : "");
         if (is_password(argv, i))
-            name_password(passwords, argv[i], out);
+            password_print_placeholder(passwords, argv[i], out);
         else
             print_argument(out, is_script && i == 1 ? command_title(name) : argv[i]);
     }
@@ -202,14 +202,14 @@ struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const stru
     exchange->name = command_name(&all->scripts, &all->arena, argv, argc);
     print_request(&text, exchange->name, argv, argc, &all->passwords);
     truncate_request(&text);
-    exchange->request = arena_take(&all->arena, &text);
+    exchange->request = arena_move_buffer(&all->arena, &text);
     all->list = arena_grow(&all->arena, all->list, all->count, sizeof(struct exchange *));
     all->list[all->count++] = exchange;
     find_action(all, exchange);
     return exchange;
 }
 
-void exchanges_end(struct exchanges *all, struct exchange *exchange, struct bytes reply)
+void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct bytes reply)
 {
     static const char *const refusals[] = {"READONLY", "UNBLOCKED", "OOM command"};
     struct buffer text = {0};
@@ -222,7 +222,7 @@ void exchanges_end(struct exchanges *all, struct exchange *exchange, struct byte
         text.size = REPLY_MAX_BYTES;
         buffer_add_text(&text, "...");
     }
-    exchange->reply = arena_take(&all->arena, &text);
+    exchange->reply = arena_move_buffer(&all->arena, &text);
     for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
         all->has_refused |= strstr(exchange->reply.data, refusals[i]) != NULL;
     if (all->steps != NULL && !exchange->done)
@@ -325,9 +325,10 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
                                                                               : "",
                           BYTES_ARG(exchange->reply));
         else
-            buffer_add_text(&text, action != NULL && action->ending != NULL ? action->ending : "no reply");
+            buffer_add_text(&text, action != NULL && action->no_reply_text != NULL ? action->no_reply_text
+                                                                                   : "no reply");
         buffer_add_char(&text, '\n');
     }
-    reply_line_ends(out, buffer_bytes(&text), count, "# ... lines omitted");
+    reply_lines_truncated(out, buffer_bytes(&text), count, "# ... lines omitted");
     buffer_fini(&text);
 }

@@ -25,7 +25,7 @@ struct active_step {
     struct proxy_step step;
     uint64_t candidates; /* number of matching requests so far */
     uint64_t hits;       /* number of requests that triggered the step */
-    bool has_ended;      /* true if the step has been canceled */
+    bool canceled;       /* true if the step has been canceled */
 };
 
 /* A request and its reply. */
@@ -57,7 +57,7 @@ struct exchanges {
 
 /* Clears all state and adds the trial's `steps`, which are separated by `then` and may be empty. If a step is
  * not supported with a real server, appends an error reply and returns false. */
-bool exchanges_begin(struct exchanges *all, struct bytes steps, struct buffer *error);
+bool exchanges_reset(struct exchanges *all, struct bytes steps, struct buffer *error);
 
 /* Adds and returns a step for future requests. If `text` is invalid, sets `error` and returns NULL. */
 struct active_step *exchanges_add_step(struct exchanges *all, struct bytes name, struct bytes text,
@@ -75,7 +75,7 @@ struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const stru
                                const struct bytes *argv, size_t argc);
 
 /* Completes the exchange with `reply`, replacing any reply recorded earlier. */
-void exchanges_end(struct exchanges *all, struct exchange *exchange, struct bytes reply);
+void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct bytes reply);
 
 /* Append mockd-style replies to `requests` and `transcript COUNT`. Requests have the extra fields `process`,
  * `depth`, `is-queued` (by MULTI) and `is-chosen` (targeted by a fault, even if it has had no effect yet). */

@@ -126,7 +126,7 @@ static void accept_clients(struct proxy *proxy)
         link->sender.opened_after = proxy->exchanges.count;
         link->sender.process =
             needs_pid_lookup(proxy) ? client_processes_find(&proxy->clients, fd, proxy->root) : -1;
-        link->client = (struct conn){.env = env, .state = CONN_OPEN, .handle = fd, .may_end_first = true};
+        link->client = (struct conn){.env = env, .state = CONN_OPEN, .handle = fd, .allow_half_close = true};
         conn_open(&link->server, env, proxy->server.address);
         list_append(&proxy->links, &link->in_list);
     }
@@ -171,8 +171,8 @@ static void complete_unforwarded(struct proxy *proxy, struct link *link)
 {
     struct exchange *exchange = find_oldest_pending(proxy, link);
 
-    if (exchange == NULL || exchange->action == NULL || exchange->action->instead == NULL ||
-        exchange->action->instead[0] != '\0')
+    if (exchange == NULL || exchange->action == NULL || exchange->action->replacement == NULL ||
+        exchange->action->replacement[0] != '\0')
         return;
     exchange->done = true;
     proxy->injected_at_us = real_now_us();
@@ -202,10 +202,10 @@ static void handle_request(struct proxy *proxy, struct link *link, struct bytes 
     }
     if (proxy->saves_before_requests)
         real_server_save(&proxy->server, &proxy->error);
-    if (action != NULL && action->instead != NULL)
-        bytes = bytes_of(action->instead);
+    if (action != NULL && action->replacement != NULL)
+        bytes = bytes_of(action->replacement);
     conn_write(&link->server, bytes);
-    if (action != NULL && action->instead != NULL && bytes.size > 0)
+    if (action != NULL && action->replacement != NULL && bytes.size > 0)
         conn_write(&link->server, bytes_of("\r\n"));
     if (action != NULL && action->drops_rest)
         link->requests = REQUESTS_DROPPED;
@@ -253,7 +253,7 @@ static void handle_reply(struct proxy *proxy, struct link *link, struct bytes re
     if (exchange == NULL || !is_reply_to(exchange, reply, buffer_bytes(&resp2))) {
         link_reply(link, reply);
     } else {
-        exchanges_end(&proxy->exchanges, exchange, buffer_bytes(&resp2));
+        exchanges_complete(&proxy->exchanges, exchange, buffer_bytes(&resp2));
         if (exchange->is_undecided)
             link_release(proxy, link);
         check_redirect(proxy, exchange, buffer_bytes(&resp2));
@@ -276,7 +276,7 @@ static void forward_replies(struct proxy *proxy, struct link *link)
     conn_process(&link->server);
     replies = buffer_bytes(&link->server.in);
     while (link->state == LINK_OPEN && proxy->restart != RESTART_FROM_SAVED &&
-           (size = resp3_read(&link->reader, replies)) > 0) {
+           (size = resp3_scan_reply(&link->reader, replies)) > 0) {
         handle_reply(proxy, link, (struct bytes){replies.data, size});
         replies = bytes_after(replies, size);
     }
@@ -294,7 +294,7 @@ static void await_held_replies(struct proxy *proxy)
 {
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
         while (link->requests == REQUESTS_HELD && !is_closing(link) && !link->server.is_paused &&
-               !real_server_blocks(&proxy->server, link->server.handle))
+               !real_server_is_client_blocked(&proxy->server, link->server.handle))
             forward_replies(proxy, link);
 }
 
@@ -304,7 +304,7 @@ void proxy_await_last_reply(struct proxy *proxy)
 
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
         while (link->sender.connection == last->sender.connection && !last->done && !is_closing(link) &&
-               !link->server.is_paused && !real_server_blocks(&proxy->server, link->server.handle))
+               !link->server.is_paused && !real_server_is_client_blocked(&proxy->server, link->server.handle))
             forward_replies(proxy, link);
 }
 
@@ -319,7 +319,7 @@ static void forward_requests(struct proxy *proxy, struct link *link)
         buffer_add_text(&proxy->error,
                         "the test uses TLS, which is not supported; connect to {port} without TLS");
     while (link->requests == REQUESTS_PARSED && !is_closing(link) &&
-           (size = redis_request_read(&proxy->request, rest)) > 0) {
+           (size = redis_request_parse(&proxy->request, rest)) > 0) {
         struct bytes request = {rest.data, (size_t)size};
 
         if (proxy->saves_before_requests)
@@ -340,7 +340,7 @@ static void forward_requests(struct proxy *proxy, struct link *link)
     }
     buffer_consume(&link->client.in, link->client.in.size - rest.size);
     conn_send(&link->server);
-    if (link->client.has_ended && (link->requests != REQUESTS_HELD || rest.size == 0) &&
+    if (link->client.received_eof && (link->requests != REQUESTS_HELD || rest.size == 0) &&
         link->server.state == CONN_OPEN && link->server.out.size == 0)
         shutdown(link->server.handle, SHUT_WR); /* the server sends any remaining replies, then closes */
 }
@@ -373,7 +373,7 @@ void proxy_start_trial(struct proxy *proxy)
     proxy->restart = NO_RESTART;
     proxy->saves_before_requests = proxy->has_released = false;
     proxy->error.size = 0;
-    real_server_renew(&proxy->server, &proxy->error);
+    real_server_reset(&proxy->server, &proxy->error);
     for (const struct active_step *each = proxy->exchanges.steps; each != NULL; each = each->next)
         if (!each->step.needs_request)
             proxy_run_step(proxy, &each->step);
@@ -436,8 +436,8 @@ static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *
         link->server.is_paused =
             link->state == LINK_HANGING || link->client.out.size + link->late.size > BACKLOG_MAX_BYTES;
         for (int i = 0; i < 2; i++)
-            if (sides[i]->state == CONN_OPEN && conn_wants(sides[i]).events != 0)
-                ready[count++] = conn_wants(sides[i]);
+            if (sides[i]->state == CONN_OPEN && conn_poll_events(sides[i]).events != 0)
+                ready[count++] = conn_poll_events(sides[i]);
     }
     proxy->has_released = false;
     proxy->server.env.wait(NULL, ready, count, until_us);

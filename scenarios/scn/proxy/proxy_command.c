@@ -16,7 +16,7 @@ struct proxy_options {
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--spawn", "COMMAND", "a command", "command that starts the server, e.g. redis-server --port {port} --bind 127.0.0.1", cli_read_text, offsetof(struct proxy_options, spawn)},
+    {"--spawn", "COMMAND", "a command", "command that starts the server, e.g. redis-server --port {port} --bind 127.0.0.1", cli_parse_string, offsetof(struct proxy_options, spawn)},
     {"--help",  NULL,      NULL,        "print this help", NULL, offsetof(struct proxy_options, show_help)},
     {0},
 };

@@ -9,18 +9,18 @@
 
 static void refuse_connections(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
-    proxy->refused_us = step->lasts_us;
+    proxy->refused_us = step->duration_us;
 }
 
 static void ignore_connections(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
-    proxy->ignored_until_us = real_now_us() + step->lasts_us;
+    proxy->ignored_until_us = real_now_us() + step->duration_us;
 }
 
 static void schedule_restart(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
     proxy->restart = RESTART_WITH_DATA;
-    proxy->downtime_us = step->lasts_us;
+    proxy->downtime_us = step->duration_us;
 }
 
 /* Makes the server read-only for existing connections, and routes new connections to a new primary. */
@@ -31,8 +31,8 @@ static void make_read_only(struct proxy *proxy, struct link *link, const struct 
 
 static void limit_memory(struct proxy *proxy, struct link *link, const struct proxy_step *step)
 {
-    real_server_fill(&proxy->server, &proxy->error);
-    proxy->oom_until_us = real_now_us() + ACTION_LASTS_US;
+    real_server_limit_memory(&proxy->server, &proxy->error);
+    proxy->oom_until_us = real_now_us() + ACTION_DURATION_US;
 }
 
 /* Saves a snapshot before every request until roll_back_write runs. A single snapshot is not enough, because
@@ -80,7 +80,7 @@ static void hold_reply(struct proxy *proxy, struct link *link, struct exchange *
 
 static void delay_reply(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
 {
-    link->reply_delay_us = exchange->cause->step.lasts_us;
+    link->reply_delay_us = exchange->cause->step.duration_us;
     hold_reply(proxy, link, exchange, reply);
 }
 
@@ -100,7 +100,7 @@ static void roll_back_write(struct proxy *proxy, struct link *link, struct excha
     proxy->saves_before_requests = false;
     link_release(proxy, link);
     link_reply(link, reply);
-    if (!bytes_has_prefix(reply, "+QUEUED") && real_server_has_changed(&proxy->server))
+    if (!bytes_has_prefix(reply, "+QUEUED") && real_server_has_unsaved_changes(&proxy->server))
         proxy->restart = RESTART_FROM_SAVED;
     else
         exchange->action = NULL; /* there is no write to roll back */
@@ -119,7 +119,7 @@ static void inject_error(struct proxy *proxy, struct link *link, struct exchange
     struct buffer error = {0};
 
     buffer_printf(&error, "%.*s\r\n", BYTES_ARG(exchange->cause->step.error));
-    exchanges_end(&proxy->exchanges, exchange, buffer_bytes(&error));
+    exchanges_complete(&proxy->exchanges, exchange, buffer_bytes(&error));
     link_reply(link, buffer_bytes(&error));
     buffer_fini(&error);
 }
@@ -129,8 +129,8 @@ static void inject_error(struct proxy *proxy, struct link *link, struct exchange
 static const struct action actions[] = {
     {"refuse A for ", refuse_connections, .hit_condition = HIT_ON_CONNECT},
     {"ignore A for ", ignore_connections, .hit_condition = HIT_ON_CONNECT},
-    {"hang", .on_reply = hang_connection, .instead = "", .drops_rest = true},
-    {"close", .on_reply = close_connection, .instead = "", .drops_rest = true, .ending = "closed"},
+    {"hang", .on_reply = hang_connection, .replacement = "", .drops_rest = true},
+    {"close", .on_reply = close_connection, .replacement = "", .drops_rest = true, .no_reply_text = "closed"},
     {"execute-then reset", .on_reply = reset_connection, .drops_rest = true, .transcript_prefix = "lost: "},
     {"execute-then close", .on_reply = close_connection, .drops_rest = true, .transcript_prefix = "lost: "},
     {"truncate 3", .on_reply = truncate_reply, .drops_rest = true, .transcript_prefix = "truncated: "},
@@ -148,7 +148,7 @@ static const struct action actions[] = {
 /* The standalone form of `restart for 10s`, which is not triggered by a request. */
 static const struct action standalone_restart = {"restart for ", .on_request = schedule_restart};
 
-static const struct action error_action = {"error", .on_reply = inject_error, .instead = "refused"};
+static const struct action error_action = {"error", .on_reply = inject_error, .replacement = "refused"};
 
 /* ---- Step parsing ---- */
 
@@ -206,10 +206,10 @@ static bool match_action_name(struct bytes text, const char *name, int64_t *dura
 
 static const struct action *find_action(struct bytes text, struct proxy_step *step)
 {
-    if (!step->needs_request && match_action_name(text, standalone_restart.name, &step->lasts_us))
+    if (!step->needs_request && match_action_name(text, standalone_restart.name, &step->duration_us))
         return &standalone_restart;
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
-        if (match_action_name(text, actions[i].name, &step->lasts_us) &&
+        if (match_action_name(text, actions[i].name, &step->duration_us) &&
             (step->needs_request || actions[i].hit_condition == HIT_ON_CONNECT))
             return &actions[i];
     return NULL;
@@ -227,11 +227,11 @@ struct bytes proxy_step_next(struct bytes *steps)
     return step;
 }
 
-bool proxy_step_read(struct bytes text, struct proxy_step *step, struct buffer *error)
+bool proxy_step_parse(struct bytes text, struct proxy_step *step, struct buffer *error)
 {
     struct bytes rest = text;
 
-    *step = (struct proxy_step){.lasts_us = ACTION_LASTS_US, .count = 1};
+    *step = (struct proxy_step){.duration_us = ACTION_DURATION_US, .count = 1};
     step->needs_request = consume_prefix(&rest, "fault any");
     if (step->needs_request && !parse_conditions(&rest, step, error))
         return false;

@@ -36,17 +36,17 @@ struct action {
      * The handler may forward the reply itself. `reply` is empty if the server never saw the request. */
     void (*on_reply)(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply);
 
-    const char *instead; /* request to send instead; "" sends nothing and NULL sends the original */
+    const char *replacement; /* request to send instead; "" sends nothing and NULL sends the original */
     bool drops_rest;   /* discard all later requests, even buffered ones, to keep the outcome deterministic */
     bool workers_only; /* target only workers, i.e. processes started by another client */
     enum hit_condition hit_condition;
     const char *transcript_prefix; /* prefix for the reply in the transcript, e.g. "lost: ", or NULL */
-    const char *ending;            /* transcript text for a missing reply; NULL means "no reply" */
+    const char *no_reply_text;     /* transcript text for a missing reply; NULL means "no reply" */
 };
 
 struct proxy_step {
     const struct action *action; /* action to apply, or NULL */
-    int64_t lasts_us;            /* duration of the action; defaults to ACTION_DURATION_US */
+    int64_t duration_us;         /* duration of the action; defaults to ACTION_DURATION_US */
     bool needs_request;          /* true for a `fault` step, which is triggered by a request */
     struct bytes command;        /* target command, or empty to match any command */
     uint64_t after;              /* number of matching requests to skip (see also `workers_only`) */
@@ -56,12 +56,12 @@ struct proxy_step {
 
 /* Default time for which a server stays down or out of memory. The value is deliberately not round, so that
  * the fault does not end at the same moment as a client timeout. */
-#define ACTION_LASTS_US 1300000
+#define ACTION_DURATION_US 1300000
 
 /* Removes and returns the first step from a list of steps separated by `then`. */
 struct bytes proxy_step_next(struct bytes *steps);
 
 /* Parses a step, which borrows from `text`. If the step is unsupported, sets `error` and returns false. */
-bool proxy_step_read(struct bytes text, struct proxy_step *step, struct buffer *error);
+bool proxy_step_parse(struct bytes text, struct proxy_step *step, struct buffer *error);
 
 #endif

@@ -80,8 +80,8 @@ struct value real_server_query(struct real_server *server, const char *command, 
         reply_bulk(&request, *last);
     reply_array_at(&request, 0, count + (last != NULL));
     arena_fini(&server->arena);
-    conn_ask(&server->env, server->address, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, &server->arena,
-             &reply);
+    conn_query(&server->env, server->address, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, &server->arena,
+               &reply);
     buffer_fini(&request);
     return reply;
 }
@@ -162,7 +162,7 @@ bool real_server_start(struct real_server *server, struct buffer *error)
     return true;
 }
 
-bool real_server_renew(struct real_server *server, struct buffer *error)
+bool real_server_reset(struct real_server *server, struct buffer *error)
 {
     subprocess_fini(&server->process);
     subprocess_fini(&server->demoted);
@@ -206,7 +206,7 @@ static void set_config(struct real_server *server, const char *command, struct b
         buffer_printf(error, "%s failed on the --spawn server: %.*s", command, BYTES_ARG(reply.text));
 }
 
-void real_server_fill(struct real_server *server, struct buffer *error)
+void real_server_limit_memory(struct real_server *server, struct buffer *error)
 {
     set_config(server, "CONFIG SET maxmemory-policy noeviction", error);
     set_config(server, "CONFIG SET maxmemory 1", error);
@@ -217,7 +217,7 @@ void real_server_restore_memory(struct real_server *server, struct buffer *error
     set_config(server, "CONFIG SET maxmemory 0", error);
 }
 
-bool real_server_has_changed(struct real_server *server)
+bool real_server_has_unsaved_changes(struct real_server *server)
 {
     static const char field[] = "rdb_changes_since_last_save:";
     struct value reply = real_server_query(server, "INFO persistence", NULL);
@@ -226,7 +226,7 @@ bool real_server_has_changed(struct real_server *server)
     return at != NULL && atoi(at + strlen(field)) > 0;
 }
 
-bool real_server_blocks(struct real_server *server, int socket)
+bool real_server_is_client_blocked(struct real_server *server, int socket)
 {
     struct sockaddr_in local = {0};
     struct value reply = real_server_query(server, "CLIENT LIST", NULL);
@@ -240,7 +240,7 @@ bool real_server_blocks(struct real_server *server, int socket)
     return flags == NULL || memchr(flags + 7, 'b', strcspn(flags + 7, " ")) != NULL;
 }
 
-bool real_server_has_log(struct real_server *server)
+bool real_server_has_aof(struct real_server *server)
 {
     struct value reply = real_server_query(server, "CONFIG GET appendonly", NULL);
 

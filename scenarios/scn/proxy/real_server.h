@@ -28,7 +28,7 @@ void real_server_init(struct real_server *server, const char *spawn);
 
 /* Replaces the current server, if any, with an empty one. Returns true once the new server replies to PING.
  * If it fails to start or already contains data, appends the reason to `error` and returns false. */
-bool real_server_renew(struct real_server *server, struct buffer *error);
+bool real_server_reset(struct real_server *server, struct buffer *error);
 
 /* Starts the server with the data saved in its directory. Stop the previous process with subprocess_fini. */
 bool real_server_start(struct real_server *server, struct buffer *error);
@@ -51,17 +51,17 @@ struct value real_server_query(struct real_server *server, const char *command, 
 void real_server_fini(struct real_server *server);
 
 /* Sets or removes a memory limit that makes the server reject writes with -OOM. No keys are evicted. */
-void real_server_fill(struct real_server *server, struct buffer *error);
+void real_server_limit_memory(struct real_server *server, struct buffer *error);
 void real_server_restore_memory(struct real_server *server, struct buffer *error);
 
 /* Returns true if the server's data has changed since the last save. */
-bool real_server_has_changed(struct real_server *server);
+bool real_server_has_unsaved_changes(struct real_server *server);
 
 /* Returns true if the client on `socket` is blocked (e.g. in BLPOP) or is missing from CLIENT LIST. */
-bool real_server_blocks(struct real_server *server, int socket);
+bool real_server_is_client_blocked(struct real_server *server, int socket);
 
 /* Returns true if the server's append-only file is enabled. */
-bool real_server_has_log(struct real_server *server);
+bool real_server_has_aof(struct real_server *server);
 
 /* Returns true if COMMAND INFO reports that `command` can modify data. */
 bool real_server_can_write(struct real_server *server, struct bytes command);

@@ -72,7 +72,7 @@ static ssize_t parse_inline(struct redis_request *request, struct bytes bytes)
     return result == LINE_END ? end + 1 - bytes.data : -1;
 }
 
-ssize_t redis_request_read(struct redis_request *request, struct bytes bytes)
+ssize_t redis_request_parse(struct redis_request *request, struct bytes bytes)
 {
     request->argc = 0;
     if (bytes.size == 0)

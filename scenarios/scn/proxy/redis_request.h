@@ -18,7 +18,7 @@ struct redis_request {
 
 /* Parses the first request in `bytes` and returns its size. Returns 0 if the request is incomplete, or -1 on
  * a protocol error, which causes Redis to close the connection. */
-ssize_t redis_request_read(struct redis_request *request, struct bytes bytes);
+ssize_t redis_request_parse(struct redis_request *request, struct bytes bytes);
 
 void redis_request_fini(struct redis_request *request);
 

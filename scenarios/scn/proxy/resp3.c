@@ -52,7 +52,7 @@ static bool parse_element(struct bytes *bytes, struct element *element)
     return true;
 }
 
-size_t resp3_read(struct resp3_reader *reader, struct bytes bytes)
+size_t resp3_scan_reply(struct resp3_reader *reader, struct bytes bytes)
 {
     struct bytes rest = bytes_after(bytes, reader->at);
     struct element element;

@@ -14,7 +14,7 @@ struct resp3_reader {
 
 /* Returns the size of the first reply in `bytes`, or 0 if the reply is incomplete. In that case, call again
  * with more data appended, and the scan resumes where it stopped. */
-size_t resp3_read(struct resp3_reader *reader, struct bytes bytes);
+size_t resp3_scan_reply(struct resp3_reader *reader, struct bytes bytes);
 
 /* Converts a complete reply to RESP2, overwriting `resp2`. Truncates bulk strings to `max` bytes. */
 void resp3_convert(struct bytes reply, size_t max, struct buffer *resp2);

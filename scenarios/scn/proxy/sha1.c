@@ -39,7 +39,7 @@ static void process_block(uint32_t state[5], const unsigned char *block)
     state[4] += e;
 }
 
-void sha1_write(struct bytes bytes, char text[SHA1_TEXT_SIZE])
+void sha1_hex(struct bytes bytes, char text[SHA1_TEXT_SIZE])
 {
     uint32_t state[5] = {0x67452301, 0xefcdab89, 0x98badcfe, 0x10325476, 0xc3d2e1f0};
     uint64_t bits = (uint64_t)bytes.size * 8;

@@ -61,8 +61,8 @@ static bool parse_text(enum text_type type, struct bytes text, void *field)
         return false;
     }
     if (type == TEXT_NUMBER)
-        return cursor_number(&cursor, text, "", INT64_MIN, INT64_MAX, number);
-    if (!cursor_duration(&cursor, text, number) || *number % unit_us != 0)
+        return cursor_parse_bounded_integer(&cursor, text, "", INT64_MIN, INT64_MAX, number);
+    if (!cursor_parse_duration(&cursor, text, number) || *number % unit_us != 0)
         return false;
     *number /= unit_us;
     return true;
@@ -405,12 +405,12 @@ int call_start(struct run *run, const struct step *step, struct run_client *clie
     int rc = 0;
 
     if (call == NULL)
-        return run_error(run, step, "%s", arena_take(&run->arena, &error).data);
+        return run_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
     for (size_t i = 1; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
 
-        if (!parse_argument(call, &args, word, run_word(run, word), &error))
-            return run_error(run, step, "%s", arena_take(&run->arena, &error).data);
+        if (!parse_argument(call, &args, word, run_expand_word(run, word), &error))
+            return run_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
     }
     if (args.count < call->min)
         return run_error(run, step, "too few arguments: %s takes at least %zu", call->name, call->min);

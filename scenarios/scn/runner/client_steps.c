@@ -11,7 +11,7 @@
 static bool parse_client_name(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
-    struct bytes name = cursor_take_word(cursor);
+    struct bytes name = cursor_next_word(cursor);
 
     if (name.size == 0 || lowercase_name_size(name.data) != name.size)
         return cursor_fail(cursor, name.data,
@@ -26,12 +26,12 @@ static bool parse_client_name(struct parser *parser)
 
 bool client_parse(struct parser *parser)
 {
-    return parse_client_name(parser) && words_take(&parser->step->words, &parser->cursor, true);
+    return parse_client_name(parser) && words_parse(&parser->step->words, &parser->cursor, true);
 }
 
 bool call_parse(struct parser *parser)
 {
-    return words_take(&parser->step->words, &parser->cursor, true) &&
+    return words_parse(&parser->step->words, &parser->cursor, true) &&
            (parser->step->words.count > 0 ||
             cursor_fail(&parser->cursor, parser->cursor.end, "expected a call, such as ping"));
 }
@@ -51,14 +51,14 @@ static struct bytes resolve_node_names(struct run *run, struct bytes names)
         else
             buffer_add_bytes(&addresses, name);
     }
-    return arena_take(&run->arena, &addresses);
+    return arena_move_buffer(&run->arena, &addresses);
 }
 
 bool client_run(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];
     const char *name = run->scenario->clients[step->client].name.data;
-    struct disq_options options = {.env = target_env_of(run->target, name)};
+    struct disq_options options = {.env = target_client_env(run->target, name)};
     struct disq_env metered = meter_env(options.env);
 
     if (!client_check_not_blocked(run,
@@ -66,7 +66,7 @@ bool client_run(struct run *run, const struct step *step)
         return false;
     for (size_t i = 0; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
-        struct bytes text = run_word(run, word);
+        struct bytes text = run_expand_word(run, word);
 
         if (run->target->mock == NULL && bytes_is(word->key, "nodes"))
             text = resolve_node_names(run, text);
@@ -156,7 +156,7 @@ static struct value origins_value(struct run *run, struct disq *handle)
     return value;
 }
 
-bool ask_parse(struct parser *parser)
+bool client_query_parse(struct parser *parser)
 {
     static const char *const queries[] = {"node", "home", "error", "origins"};
     struct words *words = &parser->step->words;
@@ -164,7 +164,7 @@ bool ask_parse(struct parser *parser)
 
     cursor_skip_spaces(&parser->cursor);
     at = parser->cursor.at;
-    if (!words_take(words, &parser->cursor, false))
+    if (!words_parse(words, &parser->cursor, false))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(queries); i++)
         if (words->count == 1 && word_is(&words->list[0], queries[i]))
@@ -172,7 +172,7 @@ bool ask_parse(struct parser *parser)
     return cursor_fail(&parser->cursor, at, "expected node, home, error or origins");
 }
 
-bool ask_run(struct run *run, const struct step *step)
+bool client_query_run(struct run *run, const struct step *step)
 {
     struct disq *handle = run->clients[step->client].handle;
     const struct word *query = &step->words.list[0];

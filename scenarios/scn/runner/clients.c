@@ -42,8 +42,8 @@ static bool has_stopped_clock(struct run *run, int node)
     bool ok = target->mock == NULL;
 
     for (int i = 0; i < 2 && ok; i++)
-        ok = conn_ask(&target->env, target->nodes[node].address, bytes_of("TIME\r\n"), 1, target->probe_us,
-                      &run->arena, &times[i]) &&
+        ok = conn_query(&target->env, target->nodes[node].address, bytes_of("TIME\r\n"), 1, target->probe_us,
+                        &run->arena, &times[i]) &&
              times[i].kind == VALUE_ARRAY && times[i].count == 2;
     return ok && bytes_equal(times[0].items[1].text, times[1].items[1].text);
 }
@@ -66,7 +66,7 @@ static const char *describe_missing_reply(struct run *run, const struct run_clie
         buffer_add_text(&text, conn->state == CONN_GARBAGE ? ": " : ", partial reply: ");
         buffer_add_quoted(&text, buffer_bytes(&conn->in), 200);
     }
-    return arena_take(&run->arena, &text).data;
+    return arena_move_buffer(&run->arena, &text).data;
 }
 
 bool client_fail(struct run *run, struct run_client *client, const struct step *step, const char *expected)
@@ -78,10 +78,10 @@ bool client_fail(struct run *run, struct run_client *client, const struct step *
         value = call_finish(run, client);
     else if (!conn_read(&client->conn, &run->arena, &value))
         return run_fail(run, step, expected, describe_missing_reply(run, client, step));
-    if (run->take_value != NULL)
-        run->take_value(run, step, &value);
+    if (run->on_value != NULL)
+        run->on_value(run, step, &value);
     value_print(&value, &text);
-    return run_fail(run, step, expected, arena_take(&run->arena, &text).data);
+    return run_fail(run, step, expected, arena_move_buffer(&run->arena, &text).data);
 }
 
 bool client_expect_blocked(struct run *run, const struct step *step)
@@ -135,7 +135,7 @@ bool clients_check_end(struct run *run)
         if (conn->in.size == 0)
             continue;
         buffer_printf(&expected, "no more replies on %s", run->scenario->clients[i].name.data);
-        return client_fail(run, client, last, arena_take(&run->arena, &expected).data);
+        return client_fail(run, client, last, arena_move_buffer(&run->arena, &expected).data);
     }
     return true;
 }

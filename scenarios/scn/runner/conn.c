@@ -47,7 +47,8 @@ static enum conn_state state_from_error(ssize_t error)
 
 static void receive(struct conn *conn)
 {
-    for (int i = 0; i < CHUNKS_MAX && conn->state == CONN_OPEN && !conn->is_paused && !conn->has_ended; i++) {
+    for (int i = 0; i < CHUNKS_MAX && conn->state == CONN_OPEN && !conn->is_paused && !conn->received_eof;
+         i++) {
         char *free_space = buffer_reserve(&conn->in, CHUNK);
         ssize_t size = conn->env->recv(conn->env->ctx, conn->handle, free_space, CHUNK);
 
@@ -55,8 +56,8 @@ static void receive(struct conn *conn)
             return;
         if (size > 0)
             conn->in.size += (size_t)size;
-        else if (size == 0 && conn->may_end_first)
-            conn->has_ended = true;
+        else if (size == 0 && conn->allow_half_close)
+            conn->received_eof = true;
         else
             disconnect(conn, size == 0 ? CONN_CLOSED : state_from_error(size));
     }
@@ -95,11 +96,11 @@ void conn_process(struct conn *conn)
     receive(conn);
 }
 
-struct disq_ready conn_wants(const struct conn *conn)
+struct disq_ready conn_poll_events(const struct conn *conn)
 {
     return (struct disq_ready){
         .handle = conn->handle,
-        .events = (conn->is_paused || conn->has_ended ? 0u : DISQ_READABLE) |
+        .events = (conn->is_paused || conn->received_eof ? 0u : DISQ_READABLE) |
                   (conn->out.size > 0 ? DISQ_WRITABLE : 0u),
     };
 }
@@ -144,8 +145,8 @@ const char *conn_state_text(const struct conn *conn)
     return texts[conn->state];
 }
 
-bool conn_ask(const struct disq_env *env, const char *address, struct bytes requests, size_t count,
-              int64_t timeout_us, struct arena *arena, struct value *reply)
+bool conn_query(const struct disq_env *env, const char *address, struct bytes requests, size_t count,
+                int64_t timeout_us, struct arena *arena, struct value *reply)
 {
     int64_t deadline_us = env->now_us(env->ctx) + timeout_us;
     struct conn conn = {0};
@@ -158,7 +159,7 @@ bool conn_ask(const struct disq_env *env, const char *address, struct bytes requ
         conn_process(&conn);
         while (count > 0 && conn_read(&conn, arena, reply))
             count--;
-        ready = conn_wants(&conn);
+        ready = conn_poll_events(&conn);
         if (count > 0 && (conn.state != CONN_OPEN || env->wait(env->ctx, &ready, 1, deadline_us) <= 0))
             break;
     }

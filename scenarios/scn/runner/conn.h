@@ -20,13 +20,13 @@ enum conn_state {
 struct conn {
     const struct disq_env *env;
     enum conn_state state;
-    int handle;         /* handle returned by env->connect; valid in CONN_OPEN */
-    struct buffer in;   /* received data that has not been parsed yet */
-    struct buffer out;  /* output buffer; the first `sent` bytes have already been sent */
-    size_t sent;        /* number of bytes of `out` already sent; at most half of out.size */
-    bool is_paused;     /* set by the caller to suspend reading */
-    bool may_end_first; /* set by the caller to keep the connection open for writing after EOF */
-    bool has_ended;     /* true if the peer sent EOF and the connection is half-closed */
+    int handle;            /* handle returned by env->connect; valid in CONN_OPEN */
+    struct buffer in;      /* received data that has not been parsed yet */
+    struct buffer out;     /* output buffer; the first `sent` bytes have already been sent */
+    size_t sent;           /* number of bytes of `out` already sent; at most half of out.size */
+    bool is_paused;        /* set by the caller to suspend reading */
+    bool allow_half_close; /* set by the caller to keep the connection open for writing after EOF */
+    bool received_eof;     /* true if the peer sent EOF and the connection is half-closed */
 };
 
 /* Starts connecting to `address`. The state must be CONN_NONE, and `env` must outlive the connection. */
@@ -45,7 +45,7 @@ void conn_send(struct conn *conn);
 void conn_process(struct conn *conn);
 
 /* Returns the handle and events to pass to env->wait. The connection must be open. */
-struct disq_ready conn_wants(const struct conn *conn);
+struct disq_ready conn_poll_events(const struct conn *conn);
 
 /* Returns true if there is unread input or the connection was lost. */
 bool conn_is_readable(const struct conn *conn);
@@ -61,8 +61,8 @@ bool conn_read(struct conn *conn, struct arena *arena, struct value *value);
 
 /* Sends `requests` on a temporary connection, waits for `count` replies and stores the last one in `reply`.
  * On a timeout or connection error, stores a VALUE_FAILURE with the reason and returns false. */
-bool conn_ask(const struct disq_env *env, const char *address, struct bytes requests, size_t count,
-              int64_t timeout_us, struct arena *arena, struct value *reply);
+bool conn_query(const struct disq_env *env, const char *address, struct bytes requests, size_t count,
+                int64_t timeout_us, struct arena *arena, struct value *reply);
 
 /* Returns a human-readable description of the state, such as "the connection was closed". */
 const char *conn_state_text(const struct conn *conn);

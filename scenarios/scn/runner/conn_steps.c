@@ -10,7 +10,7 @@
 
 bool send_parse(struct parser *parser)
 {
-    if (!words_take(&parser->step->words, &parser->cursor, false))
+    if (!words_parse(&parser->step->words, &parser->cursor, false))
         return false;
     return parser->step->words.count > 0 ||
            cursor_fail(&parser->cursor, parser->cursor.end, "expected a command");
@@ -23,7 +23,7 @@ bool raw_parse(struct parser *parser)
     cursor_skip_spaces(cursor);
     if (cursor_peek(cursor) != '"')
         return cursor_fail(cursor, cursor->at, "expected a string in double quotes");
-    return word_take_quoted(words_add(&parser->step->words, cursor), cursor) && parse_end_of_line(parser);
+    return word_parse_quoted(words_add(&parser->step->words, cursor), cursor) && parse_end_of_line(parser);
 }
 
 /* Returns the step's connection, opening it on first use. If the step sends data and the connection was lost,
@@ -53,7 +53,7 @@ static bool is_lost_as_expected(const struct run *run, const struct step *step, 
     };
     enum conn_state expected = losses[step->expect.kind], got = conn->state;
 
-    if (run->target->confuses_resets && (got == CONN_RESET || got == CONN_CLOSED) &&
+    if (run->target->conflates_reset_and_close && (got == CONN_RESET || got == CONN_CLOSED) &&
         (expected == CONN_RESET || expected == CONN_CLOSED))
         got = expected;
     return expected != CONN_NONE && got == expected && !conn_has_reply(conn);
@@ -104,11 +104,11 @@ static void write_command(struct run *run, const struct step *step, struct conn 
 
     reply_array(&request, step->words.count);
     for (size_t i = 0; i < step->words.count; i++)
-        reply_bulk(&request, run_word(run, &step->words.list[i]));
+        reply_bulk(&request, run_expand_word(run, &step->words.list[i]));
     if (conn->state == CONN_REFUSED && run->target->mock != NULL)
         mockd_record_refused(run->target->mock, run->scenario->clients[step->client].name.data, request.data,
                              request.size);
-    conn_write(conn, arena_take(&run->arena, &request));
+    conn_write(conn, arena_move_buffer(&run->arena, &request));
 }
 
 /* Retries the command until the reply matches or the `within` duration elapses. */
@@ -154,7 +154,7 @@ bool raw_run(struct run *run, const struct step *step)
 {
     struct conn *conn = get_connection(run, step);
 
-    conn_write(conn, run_word(run, &step->words.list[0]));
+    conn_write(conn, run_expand_word(run, &step->words.list[0]));
     run->clients[step->client].is_raw = true;
     conn_process(conn);
     return true;

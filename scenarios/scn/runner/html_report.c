@@ -61,8 +61,8 @@ static void write_run(FILE *out, const struct run *run, const struct result *res
     if (!run->has_failed)
         return;
     fprintf(out, ", \"line\": %d", failure->step->line);
-    if (failure->found != NULL)
-        fprintf(out, ", \"noticed\": %d", failure->found->line);
+    if (failure->detected_at != NULL)
+        fprintf(out, ", \"noticed\": %d", failure->detected_at->line);
     html_report_member(out, "why", bytes_of(failure->error));
     html_report_member(out, "expected", bytes_of(failure->expected));
     html_report_member(out, "got", bytes_of(failure->got));

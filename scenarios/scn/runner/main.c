@@ -48,7 +48,7 @@ static const char *skip_reason(const struct options *options, struct scenario *s
     else if (options->timeout_us > 0 && scenario->wait_us > (double)options->timeout_us)
         buffer_printf(&reason, "waits for %.0f s, but --timeout is %.0f s", scenario->wait_us / 1e6,
                       (double)options->timeout_us / 1e6);
-    return arena_take(&scenario->arena, &reason).data;
+    return arena_move_buffer(&scenario->arena, &reason).data;
 }
 
 static void add_scenario(struct suite *suite, struct scenario *scenario)
@@ -96,7 +96,7 @@ static void run_or_skip(struct suite *suite, struct scenario *scenario)
     uint64_t seed = options->seed > 0            ? options->seed
                     : scenario->cluster.seed > 0 ? scenario->cluster.seed
                                                  : 1;
-    struct run run = {.steps_out = options->shows_steps ? options->out : NULL,
+    struct run run = {.steps_out = options->show_steps ? options->out : NULL,
                       .timeout_us = options->timeout_us};
     struct buffer error = {0};
     struct target *target = NULL;
@@ -136,7 +136,7 @@ static bool prepare_target(struct suite *suite)
     int64_t deleted = 0;
 
     if (options->target != NULL && suite->can_run)
-        deleted = target_real_prepare(options->target, options->deletes_jobs, &error);
+        deleted = target_real_prepare(options->target, options->delete_jobs, &error);
     if (deleted > 0)
         fprintf(stderr, "scn: deleted %" PRId64 " existing job%s\n", deleted, deleted == 1 ? "" : "s");
     if (deleted >= 0)
@@ -196,7 +196,7 @@ static int run_files(const struct options *options)
                                      .is_junit = options->is_junit,
                                      .is_quiet = options->is_quiet,
                                      .uses_libevent = options->uses_libevent,
-                                     .has_colours = !options->is_junit && should_use_color(options->out)}};
+                                     .use_color = !options->is_junit && should_use_color(options->out)}};
     int code;
 
     for (int i = 0; i < options->file_count; i++)
@@ -222,9 +222,9 @@ static int run_command(int argc, char **argv)
         return proxy(argv + 1);
     if (!options_parse(&options, argv, stderr))
         return EXIT_INVALID;
-    if (options.shows_help)
+    if (options.show_help)
         options_help(stdout);
-    else if (options.shows_version)
+    else if (options.show_version)
         printf("scn %s\n", SCN_VERSION);
     else
         return run_files(&options);

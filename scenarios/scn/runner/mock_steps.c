@@ -25,9 +25,9 @@ bool mock_step_parse(struct parser *parser)
     struct mockd_step *parsed;
     const char *at = parser->cursor.end;
 
-    if (!words_take_step(words, &parser->cursor))
+    if (!words_parse_step(words, &parser->cursor))
         return false;
-    if (bytes_is_word(word_literal(&words->list[0]), "expect"))
+    if (bytes_is_nocase(word_literal(&words->list[0]), "expect"))
         parser->scenario->cluster.record = true; /* `expect` checks arguments against the recording */
     for (size_t i = 0; i < words->count; i++)
         if (!word_is_literal(&words->list[i]))

@@ -12,7 +12,7 @@
 
 #define TIMEOUT_US 60000000
 
-bool option_read_number(const char *value, void *field)
+bool option_parse_number(const char *value, void *field)
 {
     uint64_t *number = field;
     char *end;
@@ -22,14 +22,14 @@ bool option_read_number(const char *value, void *field)
     return is_digit(value[0]) && *end == '\0' && errno == 0 && *number > 0;
 }
 
-bool option_read_jobs(const char *value, void *field)
+bool option_parse_jobs(const char *value, void *field)
 {
-    return option_read_number(value, field) && *(uint64_t *)field <= JOBS_MAX;
+    return option_parse_number(value, field) && *(uint64_t *)field <= JOBS_MAX;
 }
 
-bool option_read_faults(const char *value, void *field)
+bool option_parse_max_faults(const char *value, void *field)
 {
-    return option_read_number(value, field) && *(uint64_t *)field <= 2;
+    return option_parse_number(value, field) && *(uint64_t *)field <= 2;
 }
 
 static bool parse_timeout(const char *value, void *field)
@@ -37,31 +37,31 @@ static bool parse_timeout(const char *value, void *field)
     return duration_parse(bytes_of(value), field);
 }
 
-bool option_read_duration(const char *value, void *field)
+bool option_parse_duration(const char *value, void *field)
 {
     return parse_timeout(value, field) && *(int64_t *)field > 0;
 }
 
 /* Creates the directory immediately so that a bad path is reported before a long run starts. */
-bool option_read_dir(const char *value, void *field)
+bool option_parse_dir(const char *value, void *field)
 {
     *(const char **)field = value;
     return (mkdir(value, 0777) == 0 || errno == EEXIST) && access(value, W_OK | X_OK) == 0;
 }
 
 /* Checks the path immediately so that an error is reported before a long run starts. */
-bool option_read_html(const char *value, void *field)
+bool option_parse_html_path(const char *value, void *field)
 {
-    return cli_read_text(value, field) && html_report_check(value) == NULL;
+    return cli_parse_string(value, field) && html_report_check(value) == NULL;
 }
 
-bool option_read_junit(const char *value, void *field)
+bool option_parse_format(const char *value, void *field)
 {
     *(bool *)field = strcmp(value, "junit") == 0;
     return strcmp(value, "junit") == 0 || strcmp(value, "plain") == 0;
 }
 
-bool option_read_transport(const char *value, void *field)
+bool option_parse_transport(const char *value, void *field)
 {
     *(bool *)field = strcmp(value, "libevent") == 0;
     return strcmp(value, "libevent") == 0 || strcmp(value, "memory") == 0;
@@ -69,24 +69,24 @@ bool option_read_transport(const char *value, void *field)
 
 static bool parse_target(const char *value, void *field)
 {
-    return cli_read_text(value, field) && target_count_addresses(value) > 0;
+    return cli_parse_string(value, field) && target_count_addresses(value) > 0;
 }
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--seed",       "N",               "a positive integer",               "random seed (default: the scenario's seed, or 1)", option_read_number, offsetof(struct options, seed)},
-    {"--format",     "plain|junit",     "plain or junit",                   "output format (default plain)", option_read_junit, offsetof(struct options, is_junit)},
+    {"--seed",       "N",               "a positive integer",               "random seed (default: the scenario's seed, or 1)", option_parse_number, offsetof(struct options, seed)},
+    {"--format",     "plain|junit",     "plain or junit",                   "output format (default plain)", option_parse_format, offsetof(struct options, is_junit)},
     {"--target",     "HOST:PORT,...",   "addresses such as 127.0.0.1:7711", "run against this real cluster, which must have no jobs", parse_target, offsetof(struct options, target)},
-    {"--delete-jobs", NULL,             NULL,                               "delete all jobs in the --target cluster before running", NULL, offsetof(struct options, deletes_jobs)},
-    {"--spawn",      "COMMAND",         "a command",                        "start a real cluster for each scenario; COMMAND must start {n} nodes on consecutive ports from {port}", cli_read_text, offsetof(struct options, spawn)},
-    {"--log",        "FILE",            "a file",                           "write the simulated clusters' event log to FILE", cli_read_text, offsetof(struct options, log)},
-    {"--html",       "FILE",            OPTION_HTML,                        "write an HTML report that includes the cluster events", option_read_html, offsetof(struct options, html)},
+    {"--delete-jobs", NULL,             NULL,                               "delete all jobs in the --target cluster before running", NULL, offsetof(struct options, delete_jobs)},
+    {"--spawn",      "COMMAND",         "a command",                        "start a real cluster for each scenario; COMMAND must start {n} nodes on consecutive ports from {port}", cli_parse_string, offsetof(struct options, spawn)},
+    {"--log",        "FILE",            "a file",                           "write the simulated clusters' event log to FILE", cli_parse_string, offsetof(struct options, log)},
+    {"--html",       "FILE",            OPTION_HTML,                        "write an HTML report that includes the cluster events", option_parse_html_path, offsetof(struct options, html)},
     {"--timeout",    "DURATION",        "a duration such as 60s",           "real-time limit per scenario, or 0s for no limit (default 60s)", parse_timeout, offsetof(struct options, timeout_us)},
-    {"--steps",      NULL,              NULL,                               "print each step as it runs, with its time and reply", NULL, offsetof(struct options, shows_steps)},
+    {"--steps",      NULL,              NULL,                               "print each step as it runs, with its time and reply", NULL, offsetof(struct options, show_steps)},
     {"--quiet",      NULL,              NULL,                               "print only failures and totals (ignored with --format junit)", NULL, offsetof(struct options, is_quiet)},
-    {"--transport",  "NAME",            "memory or libevent",               OPTION_TRANSPORT_HELP, option_read_transport, offsetof(struct options, uses_libevent)},
-    {"--help",       NULL,              NULL,                               "print this help", NULL, offsetof(struct options, shows_help)},
-    {"--version",    NULL,              NULL,                               "print the version", NULL, offsetof(struct options, shows_version)},
+    {"--transport",  "NAME",            "memory or libevent",               OPTION_TRANSPORT_HELP, option_parse_transport, offsetof(struct options, uses_libevent)},
+    {"--help",       NULL,              NULL,                               "print this help", NULL, offsetof(struct options, show_help)},
+    {"--version",    NULL,              NULL,                               "print the version", NULL, offsetof(struct options, show_version)},
     {0},
 };
 /* clang-format on */
@@ -108,11 +108,11 @@ static bool check_options(const struct options *options, FILE *errors)
 
     if (options->file_count == 0)
         return usage_error(errors, "%s", "expected scenario files or directories; see scn --help");
-    if (options->is_junit && options->shows_steps)
+    if (options->is_junit && options->show_steps)
         return usage_error(errors, "%s", "--steps cannot be used with --format junit");
     if (options->target != NULL && options->spawn != NULL)
         return usage_error(errors, "%s", "--target cannot be used with --spawn");
-    if (options->deletes_jobs && options->target == NULL)
+    if (options->delete_jobs && options->target == NULL)
         return usage_error(errors, "%s", "--delete-jobs requires --target");
     if (is_real && options->log != NULL)
         return usage_error(errors, "%s", "--log cannot be used with --target or --spawn");
@@ -132,7 +132,7 @@ bool options_parse(struct options *options, char **argv, FILE *errors)
     options->file_count = count - 1;
     if (count > 0 && strcmp(argv[1], "run") != 0)
         return usage_error(errors, "expected run, survive, sweep, bench or proxy, got %s", argv[1]);
-    if (options->shows_help || options->shows_version)
+    if (options->show_help || options->show_version)
         return true;
     if (count == 0)
         return usage_error(errors, "%s", "expected run, survive, sweep, bench or proxy (see scn --help)");

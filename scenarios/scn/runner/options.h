@@ -9,20 +9,20 @@
 
 /* Options of `scn run`. Clusters are simulated unless `target` or `spawn` is set. */
 struct options {
-    bool shows_help;
-    bool shows_version;
+    bool show_help;
+    bool show_version;
     uint64_t seed; /* random seed, or 0 to use the scenario's seed */
     bool is_junit;
     FILE *out;          /* output stream for results */
     const char *target; /* addresses of a running real cluster, or NULL */
-    bool deletes_jobs;  /* delete existing jobs from the real cluster before running */
+    bool delete_jobs;   /* delete existing jobs from the real cluster before running */
     const char *spawn;  /* command that starts a real cluster, or NULL */
     const char *log;    /* path of the event log, or NULL */
     const char *html;   /* path of the HTML report, or NULL */
     /* JSON results table from `scn survive` to include in the HTML report, or NULL. */
     const char *table;
     int64_t timeout_us; /* real-time limit per scenario, or 0 for no limit */
-    bool shows_steps;
+    bool show_steps;
     bool is_quiet;
     bool uses_libevent; /* true for --transport libevent */
     char **files;       /* file and directory arguments; points into argv */
@@ -43,14 +43,14 @@ enum { JOBS_MAX = 1024 }; /* maximum number of parallel processes */
 #define OPTION_TRANSPORT_HELP "memory (default), or libevent: socket pairs served by a libevent loop"
 
 /* Option parsers. Each stores `value` in a field of the type noted, or returns false if it is invalid. */
-bool option_read_number(const char *value, void *field);    /* uint64_t; must be positive */
-bool option_read_jobs(const char *value, void *field);      /* uint64_t; from 1 to JOBS_MAX */
-bool option_read_faults(const char *value, void *field);    /* uint64_t; 1 or 2 */
-bool option_read_duration(const char *value, void *field);  /* int64_t; positive, in microseconds */
-bool option_read_dir(const char *value, void *field);       /* const char *; creates the directory */
-bool option_read_html(const char *value, void *field);      /* const char *; a writable report path */
-bool option_read_junit(const char *value, void *field);     /* bool; true for junit, false for plain */
-bool option_read_transport(const char *value, void *field); /* bool; true for libevent, false for memory */
+bool option_parse_number(const char *value, void *field);     /* uint64_t; must be positive */
+bool option_parse_jobs(const char *value, void *field);       /* uint64_t; from 1 to JOBS_MAX */
+bool option_parse_max_faults(const char *value, void *field); /* uint64_t; 1 or 2 */
+bool option_parse_duration(const char *value, void *field);   /* int64_t; positive, in microseconds */
+bool option_parse_dir(const char *value, void *field);        /* const char *; creates the directory */
+bool option_parse_html_path(const char *value, void *field);  /* const char *; a writable report path */
+bool option_parse_format(const char *value, void *field);     /* bool; true for junit, false for plain */
+bool option_parse_transport(const char *value, void *field);  /* bool; true for libevent, false for memory */
 
 /* Subcommand entry points, defined in survive/survive.c, sweep/sweep.c, proxy/proxy_command.c and
  * bench/bench.c. argv[0] is the subcommand's name, and `run` is the implementation of `scn run`. Each

@@ -25,7 +25,7 @@ struct pool_state {
     pid_t pids[JOBS_MAX];       /* each worker's PID, or 0 if fork failed */
 };
 
-void *shared_new(size_t size)
+void *shared_memory_new(size_t size)
 {
     void *shared = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
@@ -41,14 +41,14 @@ uint64_t process_pool_default_size(void)
     return count < 1 ? 1 : count > JOBS_MAX ? JOBS_MAX : (uint64_t)count;
 }
 
-void process_pool_watch(void)
+void process_pool_arm_watchdog(void)
 {
     alarm(WATCHDOG_S);
 }
 
 static bool should_stop(const struct pool_state *state)
 {
-    int64_t deadline_us = state->processes->over_at_us;
+    int64_t deadline_us = state->processes->deadline_us;
 
     return state->done || (deadline_us > 0 && real_now_us() >= deadline_us);
 }
@@ -61,10 +61,10 @@ static _Noreturn void worker_main(struct pool_state *state, int index, pid_t par
 
         if (number > state->to || number < state->from)
             break;
-        process_pool_watch();
+        process_pool_arm_watchdog();
         state->numbers[index] = number;
         __atomic_fetch_add(&state->tried, 1, __ATOMIC_RELAXED);
-        if (!state->processes->try(state->processes->ctx, number))
+        if (!state->processes->run_task(state->processes->ctx, number))
             exit(1);
     }
     exit(0);
@@ -122,7 +122,7 @@ static bool run_workers(struct pool_state *state)
         if (status == 0)
             continue;
         number = state->numbers[index];
-        state->done |= processes->ends_early;
+        state->done |= processes->stop_on_failure;
         if (!should_stop(state))
             running += start_worker(state, index);
         processes->on_failure(processes->ctx, number);
@@ -132,7 +132,7 @@ static bool run_workers(struct pool_state *state)
 
 int64_t process_pool_run(const struct process_pool *processes, uint64_t from, uint64_t to)
 {
-    struct pool_state *state = shared_new(sizeof(*state));
+    struct pool_state *state = shared_memory_new(sizeof(*state));
     int64_t tried;
 
     *state = (struct pool_state){.processes = processes, .from = from, .to = to, .next = from};

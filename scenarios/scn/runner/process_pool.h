@@ -9,13 +9,13 @@
 /* A pool of worker processes that run one task for each number in a range. A worker exits if its task fails
  * or crashes, and a replacement continues with the next number. */
 struct process_pool {
-    uint64_t count;     /* number of workers, at most JOBS_MAX */
-    int64_t over_at_us; /* real time at which to stop, or 0 for no deadline */
-    bool ends_early;    /* stop after the first failed task */
+    uint64_t count;       /* number of workers, at most JOBS_MAX */
+    int64_t deadline_us;  /* real time at which to stop, or 0 for no deadline */
+    bool stop_on_failure; /* stop after the first failed task */
     void *ctx;
 
     /* Runs the task for `number` in a worker process. Returns false if the task fails. */
-    bool (*try)(void *ctx, uint64_t number);
+    bool (*run_task)(void *ctx, uint64_t number);
 
     /* Called in the parent process when the task for `number` fails or crashes. */
     void (*on_failure)(void *ctx, uint64_t number);
@@ -29,10 +29,10 @@ int64_t process_pool_run(const struct process_pool *processes, uint64_t from, ui
 
 /* Arms a watchdog that kills this process after 60 seconds of real time, to catch infinite loops. Each call
  * restarts the timer. */
-void process_pool_watch(void);
+void process_pool_arm_watchdog(void);
 
 /* Allocates zeroed memory that is shared with subsequently forked children. Free it with munmap. */
-void *shared_new(size_t size);
+void *shared_memory_new(size_t size);
 
 /* Returns the number of online CPUs, capped at JOBS_MAX. */
 uint64_t process_pool_default_size(void);

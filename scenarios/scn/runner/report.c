@@ -69,7 +69,7 @@ static void print_result(const struct report *report, const struct result *resul
         buffer_printf(&line, "  (skipped: %s)", result->explanation);
     }
     buffer_add_char(&line, '\n');
-    fputs(symbols[result->outcome][report->has_colours], report->out);
+    fputs(symbols[result->outcome][report->use_color], report->out);
     text_print(buffer_bytes(&line), report->out);
     if (result->outcome != RESULT_SKIPPED)
         print_lines(report, "    ", bytes_of(result->explanation));
@@ -147,7 +147,7 @@ static void add_variables(struct buffer *out, const struct run *run)
 
 static void add_failed_step(struct buffer *out, const struct run *run)
 {
-    const struct step *step = run->failure.step, *found = run->failure.found;
+    const struct step *step = run->failure.step, *found = run->failure.detected_at;
 
     buffer_printf(out, "%s:%d: ", run->scenario->path, step->line);
     buffer_add_bytes(out, step->source);

@@ -33,7 +33,7 @@ struct report {
     FILE *html;         /* HTML report file (see html_report.h), or NULL */
     bool is_junit;      /* print all results as JUnit XML */
     bool is_quiet;      /* print only failures and totals */
-    bool has_colours;   /* colorize the output for a terminal */
+    bool use_color;     /* colorize the output for a terminal */
     bool uses_libevent; /* add --transport libevent to the commands that reproduce a run */
 
     /* The remaining fields must be zero-initialized. */

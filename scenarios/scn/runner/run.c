@@ -38,7 +38,7 @@ static const char *copy_truncated(struct run *run, const char *text)
     buffer_printf(&copy, "%.*s", SHOWN_MAX, text);
     if (size > SHOWN_MAX)
         buffer_printf(&copy, "… (%zu more bytes)", size - SHOWN_MAX);
-    return arena_take(&run->arena, &copy).data;
+    return arena_move_buffer(&run->arena, &copy).data;
 }
 
 static bool fail(struct run *run, const struct step *step, const char *error, const char *expected,
@@ -48,7 +48,7 @@ static bool fail(struct run *run, const struct step *step, const char *error, co
         return false;
     run->has_failed = true;
     run->failure = (struct failure){.step = step,
-                                    .found = step != run->step ? run->step : NULL,
+                                    .detected_at = step != run->step ? run->step : NULL,
                                     .at_us = run_now_us(run),
                                     .error = copy_truncated(run, error),
                                     .expected = copy_truncated(run, expected),
@@ -67,7 +67,7 @@ static const char *format_value(struct run *run, const struct value *value)
     struct buffer text = {0};
 
     value_print(value, &text);
-    return arena_take(&run->arena, &text).data;
+    return arena_move_buffer(&run->arena, &text).data;
 }
 
 bool run_error(struct run *run, const struct step *step, const char *format, ...)
@@ -78,7 +78,7 @@ bool run_error(struct run *run, const struct step *step, const char *format, ...
     va_start(args, format);
     buffer_vprintf(&text, format, args);
     va_end(args);
-    return fail(run, step, arena_take(&run->arena, &text).data, "", "");
+    return fail(run, step, arena_move_buffer(&run->arena, &text).data, "", "");
 }
 
 /* Implements --steps: prints the step and any comment lines directly above it. */
@@ -108,8 +108,8 @@ bool run_accepts(struct run *run, const struct step *step, const struct value *v
     bool is_expected =
         step->expect.kind == EXPECT_NO_ERROR && value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
 
-    if (run->take_value != NULL)
-        return run->take_value(run, step, value);
+    if (run->on_value != NULL)
+        return run->on_value(run, step, value);
     if (step->expect.kind == EXPECT_VALUE)
         is_expected = pattern_matches(&step->expect.pattern, value, &run->vars);
     if (!is_expected)
@@ -133,7 +133,7 @@ const char *run_expected(struct run *run, const struct step *step)
         buffer_add_text(&text, text.size > 0 ? "\n" : "");
         buffer_add_bytes(&text, bytes_trim(bytes_cut(&rest, '\n')));
     }
-    return arena_take(&run->arena, &text).data;
+    return arena_move_buffer(&run->arena, &text).data;
 }
 
 bool run_expect(struct run *run, const struct step *step, const struct value *value)
@@ -147,11 +147,11 @@ bool run_expect(struct run *run, const struct step *step, const struct value *va
     run_fail(run, step, run_expected(run, step), format_value(run, value));
     if (step->expect.kind == EXPECT_VALUE)
         pattern_explain(&step->expect.pattern, value, &run->vars, &difference);
-    run->failure.difference = arena_take(&run->arena, &difference).data;
+    run->failure.difference = arena_move_buffer(&run->arena, &difference).data;
     return false;
 }
 
-struct bytes run_word(struct run *run, const struct word *word)
+struct bytes run_expand_word(struct run *run, const struct word *word)
 {
     return word_text(word, &run->vars, &run->arena);
 }
@@ -196,7 +196,7 @@ static int wait_for_any(struct run *run, int64_t deadline_us)
             count += COUNTED(disq_poll_handles(client->handle, ready + count, more));
             deadline_us = earlier(deadline_us, call_next_deadline(client));
         } else if (client->conn.state == CONN_OPEN) {
-            ready[count++] = conn_wants(&client->conn);
+            ready[count++] = conn_poll_events(&client->conn);
         }
     }
     rc = env->wait(env->ctx, ready, count, deadline_us);
@@ -210,7 +210,7 @@ static const struct step *current_step(const struct run *run)
     return run->step != NULL ? run->step : &run->scenario->steps[run->scenario->step_count - 1];
 }
 
-bool run_has_time(struct run *run)
+bool run_check_timeout(struct run *run)
 {
     if (run->target->is_interrupted != NULL && run->target->is_interrupted(run->target))
         return run_error(run, current_step(run), "interrupted by a signal");
@@ -230,13 +230,13 @@ bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), voi
         process_clients(run);
         if (done != NULL && done(ctx))
             return true;
-        if ((rc == 0 && run_now_us(run) >= deadline_us) || !run_has_time(run))
+        if ((rc == 0 && run_now_us(run) >= deadline_us) || !run_check_timeout(run))
             return false;
         rc = wait_for_any(run, earlier(deadline_us, run_now_us(run) + slice_us));
         if (slice_us < duration_us)
             slice_us += slice_us / 4;
         if (rc < 0) {
-            run->is_stuck = true;
+            run->is_livelocked = true;
             return run_error(run, current_step(run), "livelock: the cluster never becomes idle");
         }
     }
@@ -259,7 +259,7 @@ static bool run_step(struct run *run, const struct step *step)
         return true;
     arena_fini(&run->arena);
     run->step = step;
-    if (!run_has_time(run))
+    if (!run_check_timeout(run))
         return false;
     if (!(step->kind->flags & STEP_COLLECTS) && !check_blocked(run))
         return false;
@@ -286,7 +286,7 @@ bool run_steps(struct run *run, size_t begin, size_t end)
     return true;
 }
 
-void run_begin(struct run *run, const struct scenario *scenario, struct target *target)
+void run_init(struct run *run, const struct scenario *scenario, struct target *target)
 {
     run->scenario = scenario;
     run->target = target;
@@ -300,7 +300,7 @@ void run_begin(struct run *run, const struct scenario *scenario, struct target *
 
 bool run_scenario(struct run *run, const struct scenario *scenario, struct target *target)
 {
-    run_begin(run, scenario, target);
+    run_init(run, scenario, target);
     if (!run_steps(run, 0, scenario->step_count))
         return false;
     run->step = NULL;

@@ -12,9 +12,9 @@
 
 /* Details of a scenario failure: either an unexpected reply or an error. */
 struct failure {
-    const struct step *step;  /* the step that failed */
-    const struct step *found; /* later step at which the failure was detected, or NULL */
-    int64_t at_us;            /* cluster time of the failure */
+    const struct step *step;        /* the step that failed */
+    const struct step *detected_at; /* later step at which the failure was detected, or NULL */
+    int64_t at_us;                  /* cluster time of the failure */
 
     /* These strings are valid until the next step runs. */
     const char *error; /* error message, or "" for an unexpected reply. If set, the fields below are empty */
@@ -49,7 +49,7 @@ struct run {
     /* Hooks that let `scn survive` continue after an unexpected reply. NULL for other commands. */
     bool (*run_step)(struct run *run, const struct step *step); /* replaces the default step runner */
     /* Receives every reply and result, and returns true to accept it. The step's expectation is ignored. */
-    bool (*take_value)(struct run *run, const struct step *step, const struct value *value);
+    bool (*on_value)(struct run *run, const struct step *step, const struct value *value);
 
     /* Set only by `scn bench`. */
     void (*on_step)(struct run *run, const struct step *step); /* called before each step */
@@ -69,7 +69,7 @@ struct run {
     struct buffer notes;               /* messages from successful steps, one per line */
     int64_t jobs_added, jobs_received; /* counts only disq clients */
     bool has_failed;
-    bool is_stuck; /* the run failed because the cluster never became idle */
+    bool is_livelocked; /* the run failed because the cluster never became idle */
     struct failure failure;
 };
 
@@ -79,7 +79,7 @@ bool run_scenario(struct run *run, const struct scenario *scenario, struct targe
 void run_fini(struct run *run);
 
 /* Initializes a run without executing any steps. */
-void run_begin(struct run *run, const struct scenario *scenario, struct target *target);
+void run_init(struct run *run, const struct scenario *scenario, struct target *target);
 
 /* Runs the steps with indexes in [begin, end). Returns false at the first step that fails. */
 bool run_steps(struct run *run, size_t begin, size_t end);
@@ -96,7 +96,7 @@ int64_t run_now_us(const struct run *run);
 int64_t real_now_us(void);
 
 /* Fails the run and returns false if it has exceeded run->timeout_us or was interrupted by a signal. */
-bool run_has_time(struct run *run);
+bool run_check_timeout(struct run *run);
 
 /* Processes I/O for all clients until done(ctx) returns true or `duration_us` of cluster time has elapsed.
  * `done` may be NULL. With a duration of 0, a simulated cluster runs until idle without advancing its clock.
@@ -120,7 +120,7 @@ bool run_expect(struct run *run, const struct step *step, const struct value *va
 const char *run_expected(struct run *run, const struct step *step);
 
 /* Expands the variables in `word`. The result is NUL-terminated and valid until the next step. */
-struct bytes run_word(struct run *run, const struct word *word);
+struct bytes run_expand_word(struct run *run, const struct word *word);
 
 /* Applies a NAME=VALUE option. The string must outlive `options`. Returns false if the option is invalid. */
 bool run_set_client_option(struct disq_options *options, const char *option);

@@ -56,8 +56,8 @@ static struct bytes parse_operator(struct cursor *cursor)
 {
     const char *begin = cursor->at;
 
-    if (!cursor_take(cursor, ">>") && (cursor_is_at_end(cursor) || strchr("<>:?", *begin) == NULL))
-        return cursor_take_word(cursor);
+    if (!cursor_consume(cursor, ">>") && (cursor_is_at_end(cursor) || strchr("<>:?", *begin) == NULL))
+        return cursor_next_word(cursor);
     cursor->at += cursor->at == begin;
     return (struct bytes){begin, (size_t)(cursor->at - begin)};
 }
@@ -68,13 +68,13 @@ static bool fail_unknown_step(struct parser *parser)
     struct bytes word;
 
     cursor->at = parser->step->source.data;
-    word = cursor_take_word(cursor);
+    word = cursor_next_word(cursor);
     cursor_fail(cursor, word.data, "unknown step: %.*s%s", word.size < 60 ? (int)word.size : 60, word.data,
                 !isalpha((unsigned char)*word.data) ? "; indent it if it is a reply"
                 : islower((unsigned char)*word.data) && memchr(word.data, '>', word.size) != NULL
                     ? "; node names must be uppercase"
                     : "");
-    error_add_similar(cursor->error, sizeof(cursor->error), word, line_usage);
+    error_add_suggestion(cursor->error, sizeof(cursor->error), word, line_usage);
     return false;
 }
 
@@ -89,7 +89,7 @@ static bool parse_client(struct parser *parser)
     cursor->at += letters.size;
     if (node < 0) {
         cursor->at += lowercase_name_size(cursor->at);
-    } else if (cursor_take(cursor, ".")) {
+    } else if (cursor_consume(cursor, ".")) {
         size_t digits = strspn(cursor->at, "0123456789"); /* transcripts use numeric names */
 
         cursor->at += digits > 0 ? digits : lowercase_name_size(cursor->at);
@@ -113,11 +113,11 @@ static bool parse_client(struct parser *parser)
 static bool parse_subject(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor, ahead = *cursor;
-    struct bytes word = cursor_take_word(&ahead);
+    struct bytes word = cursor_next_word(&ahead);
 
     if (parser->scenario->cluster.nodes == 0 && !bytes_is(word, "cluster")) {
         cursor_fail(cursor, word.data, "the first step must be `cluster N`");
-        error_add_similar(cursor->error, sizeof(cursor->error), word, line_usage);
+        error_add_suggestion(cursor->error, sizeof(cursor->error), word, line_usage);
         return false;
     }
     parser->step->kind = line_kind_find(STEP_BARE, word);
@@ -152,7 +152,7 @@ static bool start_step(struct parser *parser, struct bytes source, int line)
     if (!parse_subject(parser) || !check_order(parser))
         return false;
     /* In a command, # is literal text and does not start a comment. */
-    parser->cursor.has_comment = !(parser->step->kind->expects & EXPECTS(NO_ERROR));
+    parser->cursor.allow_comments = !(parser->step->kind->expects & EXPECTS(NO_ERROR));
     return parser->step->kind->parse(parser);
 }
 
@@ -175,10 +175,10 @@ static bool parse_expect(struct parser *parser)
         }
     }
     expect->kind = EXPECT_VALUE;
-    cursor->has_comment = false;
+    cursor->allow_comments = false;
     cursor->at = expect->source.data;
     cursor->end = cursor->at + expect->source.size;
-    return pattern_take(&expect->pattern, cursor);
+    return pattern_parse(&expect->pattern, cursor);
 }
 
 const char *variable_find(struct bytes text, struct bytes name)
@@ -186,7 +186,8 @@ const char *variable_find(struct bytes text, struct bytes name)
     struct bytes before;
 
     while (bytes_split(&text, '$', &before))
-        if (bytes_equal(name_at(text.data + bytes_has_prefix(text, "{"), text.data + text.size), name))
+        if (bytes_equal(scan_variable_name(text.data + bytes_has_prefix(text, "{"), text.data + text.size),
+                        name))
             return text.data - 1;
     return NULL;
 }

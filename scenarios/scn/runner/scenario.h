@@ -37,7 +37,7 @@ struct step {
     int client;           /* index into scenario->clients, if the step uses a client */
     struct words words;   /* arguments */
     int64_t duration_us;  /* duration of a `wait`, or the time limit set by `within` */
-    int64_t turns;        /* for `repeat`: number of iterations */
+    int64_t iterations;   /* for `repeat`: number of iterations */
     struct bytes counter; /* for `repeat`: name of the loop variable, or empty */
     size_t end;           /* for `repeat`: index of the matching `end` step */
 };

@@ -51,7 +51,7 @@ static bool is_mutating_command(struct bytes name, struct bytes rest)
         if (strncasecmp(commands[i].command, name.data, name.size) != 0 ||
             (is_complete && commands[i].command[name.size] != '\0'))
             continue;
-        while (*harmless != NULL && !bytes_is_word(word, *harmless))
+        while (*harmless != NULL && !bytes_is_nocase(word, *harmless))
             harmless++;
         return *harmless == NULL;
     }

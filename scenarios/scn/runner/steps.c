@@ -46,7 +46,7 @@ static bool parse_runner_options(struct parser *parser)
         struct bytes text = word_literal(&words->list[i]), name = bytes_cut(&text, '=');
 
         if (bytes_is(name, "reply_timeout")) {
-            if (!cursor_duration(&parser->cursor, text, &scenario->reply_timeout_us))
+            if (!cursor_parse_duration(&parser->cursor, text, &scenario->reply_timeout_us))
                 return false;
         } else if (bytes_is(name, "allow_unfinished")) {
             scenario->allow_unfinished = bytes_is(text, "yes");
@@ -84,7 +84,7 @@ static bool cluster_parse(struct parser *parser)
     struct mockd_options *options = &parser->scenario->cluster;
 
     options->check_delivery = true;
-    if (!words_take(&parser->step->words, &parser->cursor, false) || !parse_runner_options(parser) ||
+    if (!words_parse(&parser->step->words, &parser->cursor, false) || !parse_runner_options(parser) ||
         !parse_cluster_options(parser))
         return false;
     bind_nodes(parser->cursor.names, NULL, options->nodes);
@@ -93,7 +93,7 @@ static bool cluster_parse(struct parser *parser)
 
 static bool parse_duration_arg(struct parser *parser, int64_t *duration_us)
 {
-    return cursor_duration(&parser->cursor, cursor_take_word(&parser->cursor), duration_us) &&
+    return cursor_parse_duration(&parser->cursor, cursor_next_word(&parser->cursor), duration_us) &&
            parse_end_of_line(parser);
 }
 
@@ -103,7 +103,7 @@ static bool wait_parse(struct parser *parser)
     double iterations = 1;
 
     for (size_t i = 0; i < parser->depth; i++)
-        iterations *= (double)scenario->steps[parser->repeats[i].step].turns;
+        iterations *= (double)scenario->steps[parser->repeats[i].step].iterations;
     if (!parse_duration_arg(parser, &parser->step->duration_us))
         return false;
     scenario->wait_us += iterations * (double)parser->step->duration_us;
@@ -119,7 +119,7 @@ static bool wait_run(struct run *run, const struct step *step)
 /* Parses `done JOB`, which tells `scn survive` that the worker has finished processing the job. */
 static bool done_parse(struct parser *parser)
 {
-    return words_take(&parser->step->words, &parser->cursor, false) &&
+    return words_parse(&parser->step->words, &parser->cursor, false) &&
            (parser->step->words.count == 1 ||
             cursor_fail(&parser->cursor, parser->cursor.end, "expected a job, such as $job"));
 }
@@ -140,14 +140,14 @@ static bool within_parse(struct parser *parser)
 static bool parse_loop_variable(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
-    struct bytes word = cursor_take_word(cursor), name;
+    struct bytes word = cursor_next_word(cursor), name;
 
     if (word.size == 0)
         return true;
     if (!bytes_is(word, "as"))
         return cursor_fail(cursor, word.data, "expected `as NAME`");
-    word = cursor_take_word(cursor);
-    name = name_at(word.data, word.data + word.size);
+    word = cursor_next_word(cursor);
+    name = scan_variable_name(word.data, word.data + word.size);
     if (word.size == 0 || name.size != word.size || memchr(name.data, '.', name.size) != NULL)
         return cursor_fail(cursor, word.data, "expected a variable name after `as`");
     if (vars_get(cursor->names, name, NULL))
@@ -166,8 +166,8 @@ static bool repeat_parse(struct parser *parser)
                            REPEATS_MAX);
     parser->repeats[parser->depth].step = parser->scenario->step_count - 1;
     parser->repeats[parser->depth++].mark = vars_mark(cursor->names);
-    return cursor_number(cursor, cursor_take_word(cursor), "the number of repetitions", 1, 1000000000,
-                         &parser->step->turns) &&
+    return cursor_parse_bounded_integer(cursor, cursor_next_word(cursor), "the number of repetitions", 1,
+                                        1000000000, &parser->step->iterations) &&
            parse_loop_variable(parser);
 }
 
@@ -186,8 +186,8 @@ static bool repeat_run(struct run *run, const struct step *step)
     size_t index = (size_t)(step - run->scenario->steps), mark = vars_mark(&run->vars);
     char number[24];
 
-    for (int64_t iteration = 1; iteration <= step->turns; iteration++) {
-        if (!run_has_time(run))
+    for (int64_t iteration = 1; iteration <= step->iterations; iteration++) {
+        if (!run_check_timeout(run))
             return false;
         snprintf(number, sizeof(number), "%" PRId64, iteration);
         if (step->counter.size > 0)
@@ -235,7 +235,7 @@ static const struct line_kind kinds[] = {
      "client NAME [OPTION=VALUE ...]"},
     {STEP_CLIENT, ":",       STEP_CAN_FAIL,   CALL,    call_parse, call_run,
      "NAME: CALL ARG ... [OPTION=VALUE ...]"},
-    {STEP_CLIENT, "?",       0,               RESULT,  ask_parse, ask_run,
+    {STEP_CLIENT, "?",       0,               RESULT,  client_query_parse, client_query_run,
      "NAME? node|home|error|origins"},
     {STEP_CLIENT, "<",       STEP_CAN_FAIL | STEP_COLLECTS, RESULT | EXPECTS(NOTHING), parse_end_of_line, collect_run,
      "NAME<"},

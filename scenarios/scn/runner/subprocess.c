@@ -153,7 +153,7 @@ int subprocess_start(struct subprocess *program, char *const *argv, bool show_ou
     if (!show_output && pipe2(outputs, O_CLOEXEC) != 0)
         return errno;
     if (program->exit_info == NULL)
-        program->exit_info = shared_new(sizeof(*program->exit_info));
+        program->exit_info = shared_memory_new(sizeof(*program->exit_info));
     *program->exit_info = (struct exit_info){.error = ECHILD}; /* reported if the supervisor is killed */
     fflush(NULL);
     sigfillset(&all); /* keep subprocess_kill from killing the supervisor during setup */
@@ -213,18 +213,18 @@ static void add_thread_usage(int process, int thread, struct cpu_usage *usage)
 
     if (stat != NULL && fscanf(stat, "%*d (%*[^)]) %c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu",
                                &state, &user, &system) == 3) {
-        usage->is_ready |= state == 'R' || state == 'D';
-        usage->ran_us += (int64_t)(user + system) * 1000000 / sysconf(_SC_CLK_TCK);
+        usage->is_runnable |= state == 'R' || state == 'D';
+        usage->cpu_time_us += (int64_t)(user + system) * 1000000 / sysconf(_SC_CLK_TCK);
     }
     while (children != NULL && fscanf(children, "%d", &child) == 1)
-        subprocess_observe(child, usage);
+        subprocess_add_cpu_usage(child, usage);
     if (stat != NULL)
         fclose(stat);
     if (children != NULL)
         fclose(children);
 }
 
-void subprocess_observe(pid_t process, struct cpu_usage *usage)
+void subprocess_add_cpu_usage(pid_t process, struct cpu_usage *usage)
 {
     char path[64];
     struct dirent *thread;
@@ -275,7 +275,7 @@ static char *expand_placeholders(const struct vars *placeholders, const char *wo
             buffer_add_char(&out, *word++);
         }
     }
-    return (char *)arena_take(arena, &out).data;
+    return (char *)arena_move_buffer(arena, &out).data;
 }
 
 char **subprocess_expand(const struct vars *placeholders, char *const *argv, struct arena *arena)

@@ -16,8 +16,8 @@ struct exit_info {
 };
 
 struct cpu_usage {
-    bool is_ready;  /* a thread is running, runnable or waiting for disk I/O */
-    int64_t ran_us; /* total CPU time of all live threads */
+    bool is_runnable;    /* a thread is running, runnable or waiting for disk I/O */
+    int64_t cpu_time_us; /* total CPU time of all live threads */
 };
 
 /* A supervised program. A zero-initialized struct has no program running. */
@@ -43,7 +43,7 @@ int subprocess_start(struct subprocess *program, char *const *argv, bool show_ou
 bool subprocess_has_exited(struct subprocess *program);
 
 /* Adds the CPU usage of a process and all of its descendants to `usage`. */
-void subprocess_observe(pid_t process, struct cpu_usage *usage);
+void subprocess_add_cpu_usage(pid_t process, struct cpu_usage *usage);
 
 /* Kills the program and its descendants asynchronously. Poll subprocess_has_exited for completion. */
 void subprocess_kill(const struct subprocess *program);

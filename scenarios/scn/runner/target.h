@@ -19,10 +19,10 @@ struct target {
     struct disq_env env; /* provides connections to the nodes and the cluster clock */
     struct target_node *nodes;
     int node_count;
-    int64_t probe_us;         /* time without a reply after which a command is considered blocked */
-    int64_t reply_timeout_us; /* default timeout for each reply */
-    bool confuses_resets;     /* CONN_RESET and CONN_CLOSED are indistinguishable */
-    struct mockd *mock;       /* the simulated cluster, or NULL */
+    int64_t probe_us;               /* time without a reply after which a command is considered blocked */
+    int64_t reply_timeout_us;       /* default timeout for each reply */
+    bool conflates_reset_and_close; /* CONN_RESET and CONN_CLOSED are indistinguishable */
+    struct mockd *mock;             /* the simulated cluster, or NULL */
     /* Returns true if a termination signal is pending. NULL if the target does not defer signals. */
     bool (*is_interrupted)(const struct target *target);
     void *impl; /* struct lab for a simulated cluster, otherwise struct real_cluster */
@@ -50,16 +50,16 @@ struct target *target_spawn_new(const char *command, int nodes, struct buffer *e
 
 /* Blocks termination signals such as SIGINT and stores them in `held`, for the caller to unblock with
  * sigprocmask. Ignored signals, such as SIGHUP under nohup, remain ignored. */
-void signals_hold(sigset_t *held);
+void signals_block_fatal(sigset_t *held);
 
 /* Returns true if any signal in `held` is pending. */
-bool signals_have_come(const sigset_t *held);
+bool signals_are_pending(const sigset_t *held);
 
 /* Returns the number of addresses in a comma-separated "host:port" list, or 0 if the list is malformed. */
 int target_count_addresses(const char *addresses);
 
 /* Returns the I/O environment that the named client uses to reach the cluster. */
-const struct disq_env *target_env_of(struct target *target, const char *client);
+const struct disq_env *target_client_env(struct target *target, const char *client);
 
 /* Frees the target. Does nothing if `target` is NULL. */
 void target_free(struct target *target);

@@ -35,7 +35,7 @@ struct target *target_mock_new(const struct mockd_options *options, bool use_soc
     *target = (struct target){
         .env = lab->env,
         .mock = lab->cluster,
-        .confuses_resets = use_sockets, /* a socket pair cannot be reset */
+        .conflates_reset_and_close = use_sockets, /* a socket pair cannot be reset */
         .impl = lab,
         .free = free_target,
         .reply_timeout_us = TIMEOUT_US,
@@ -54,7 +54,7 @@ struct target *target_mock_new(const struct mockd_options *options, bool use_soc
     return target;
 }
 
-const struct disq_env *target_env_of(struct target *target, const char *client)
+const struct disq_env *target_client_env(struct target *target, const char *client)
 {
     return target->mock != NULL ? lab_env(target->impl, client) : &target->env;
 }

@@ -83,7 +83,7 @@ static ssize_t watched_send(void *ctx, int handle, const void *bytes, size_t siz
     if (sent > 0)
         resp_feed(requests, bytes, (size_t)sent);
     while (resp_next(requests, &argv, &argc) == RESP_REQUEST)
-        if (argc >= 3 && bytes_is_word(argv[0], "pause"))
+        if (argc >= 3 && bytes_is_nocase(argv[0], "pause"))
             add_cleanup(real, (struct bytes[]){bytes_of("PAUSE"), argv[1], bytes_of("none")}, 3);
     return sent;
 }
@@ -155,7 +155,7 @@ static void watched_close(void *ctx, int handle)
     env->close(env->ctx, handle);
 }
 
-void signals_hold(sigset_t *held)
+void signals_block_fatal(sigset_t *held)
 {
     static const int fatal_signals[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
     struct sigaction action;
@@ -167,7 +167,7 @@ void signals_hold(sigset_t *held)
     sigprocmask(SIG_BLOCK, held, NULL);
 }
 
-bool signals_have_come(const sigset_t *held)
+bool signals_are_pending(const sigset_t *held)
 {
     sigset_t pending;
 
@@ -178,7 +178,7 @@ bool signals_have_come(const sigset_t *held)
 
 static bool is_interrupted(const struct target *target)
 {
-    return signals_have_come(&((const struct real_cluster *)target->impl)->held_signals);
+    return signals_are_pending(&((const struct real_cluster *)target->impl)->held_signals);
 }
 
 /* Sends the cleanup requests to the node at `address`. Returns false if the node does not reply. */
@@ -186,8 +186,8 @@ static bool clean_up_node(const struct real_cluster *real, const char *address)
 {
     struct arena arena = {0};
     struct value reply;
-    bool ok = real->request_count == 0 || conn_ask(&real->env, address, buffer_bytes(&real->requests),
-                                                   real->request_count, CLEANUP_US, &arena, &reply);
+    bool ok = real->request_count == 0 || conn_query(&real->env, address, buffer_bytes(&real->requests),
+                                                     real->request_count, CLEANUP_US, &arena, &reply);
 
     arena_fini(&arena);
     return ok;
@@ -271,7 +271,7 @@ static struct target *new_target(const char *addresses)
     target->free = free_target;
     target->probe_us = PROBE_US;
     target->reply_timeout_us = TIMEOUT_US;
-    target->confuses_resets = true; /* TCP sends a reset when a socket is closed with unread data */
+    target->conflates_reset_and_close = true; /* TCP sends a reset when a socket is closed with unread data */
     target->node_count = target_count_addresses(addresses);
     target->nodes = xcalloc((size_t)target->node_count, sizeof(*target->nodes));
     for (int i = 0; i < target->node_count; i++) {
@@ -316,7 +316,7 @@ static bool is_scan_reply(const struct value *reply)
 static bool query_node(const struct disq_env *env, const char *address, const char *command,
                        enum value_kind kind, struct arena *arena, struct value *reply, struct buffer *error)
 {
-    bool ok = conn_ask(env, address, bytes_of(command), 1, QUERY_US, arena, reply) && reply->kind == kind &&
+    bool ok = conn_query(env, address, bytes_of(command), 1, QUERY_US, arena, reply) && reply->kind == kind &&
               (kind != VALUE_ARRAY || is_scan_reply(reply));
 
     if (!ok && error != NULL)
@@ -383,7 +383,7 @@ static void check_paused_queues(const struct disq_env *env, const char *address,
         struct buffer request = {0};
 
         reply_bulks(&request, (struct bytes[]){bytes_of("QSTAT"), queue}, 2);
-        conn_ask(env, address, arena_take(&arena, &request), 1, QUERY_US, &arena, &stat);
+        conn_query(env, address, arena_move_buffer(&arena, &request), 1, QUERY_US, &arena, &stat);
         if (stat.kind == VALUE_NIL_ARRAY) /* the queue was deleted after QSCAN */
             continue;
         if (stat.kind != VALUE_ARRAY) {
@@ -482,7 +482,7 @@ struct target *target_real_new(const char *addresses, struct buffer *error)
     target->env.close = watched_close;
     target->env.wait = watched_wait;
     target->is_interrupted = is_interrupted;
-    signals_hold(&((struct real_cluster *)target->impl)->held_signals);
+    signals_block_fatal(&((struct real_cluster *)target->impl)->held_signals);
     return target;
 }
 

@@ -125,7 +125,7 @@ static void record_added(struct attempt *attempt, const struct step *command, co
     if (value->text.size != DISQ_ID_SIZE)
         return;
     track_job(attempt, value->text)->is_added = true;
-    set_var(&attempt->run.vars, rest_queue, run_word(&attempt->run, &command->words.list[1]));
+    set_var(&attempt->run.vars, rest_queue, run_expand_word(&attempt->run, &command->words.list[1]));
     for (int i = 0; i < attempt->subject->scenario->cluster.nodes; i++)
         if (mockd_inspect_job(attempt->run.target->mock, i, value->text.data, &seen) == 0 &&
             *retry_us < seen.retry_s * INT64_C(1000000))
@@ -180,7 +180,7 @@ static void record_acked(struct attempt *attempt, const struct step *command, co
 
         if (!vars_are_set(&attempt->run, &command->words.list[i]))
             continue;
-        job = track_job(attempt, run_word(&attempt->run, &command->words.list[i]));
+        job = track_job(attempt, run_expand_word(&attempt->run, &command->words.list[i]));
         job->is_acked = true;
         if (attempt->fault_count == 0)
             *recipients = (job->recipients & client) != 0 ? client : job->recipients;
@@ -199,7 +199,7 @@ static const struct {
 
 bool is_command(const struct step *step, const char *name)
 {
-    return step->words.count > 0 && bytes_is_word(word_literal(&step->words.list[0]), name);
+    return step->words.count > 0 && bytes_is_nocase(word_literal(&step->words.list[0]), name);
 }
 
 static bool is_ack_or_delete(const struct step *step)
@@ -221,7 +221,7 @@ static bool filter_arguments(struct attempt *attempt, const struct step *step, s
 
         if (vars_are_set(&attempt->run, word) &&
             (i == 0 || recipients == 0 ||
-             (track_job(attempt, run_word(&attempt->run, word))->recipients & recipients) != 0))
+             (track_job(attempt, run_expand_word(&attempt->run, word))->recipients & recipients) != 0))
             usable->list[usable->count++] = *word;
     }
     return usable->count == step->words.count || (accepts_id_list && usable->count > 1);
@@ -242,7 +242,7 @@ static void record_done(struct attempt *attempt, const struct step *step)
     if (!is_done_step && (attempt->subject->has_done || !is_ack_or_delete(step)))
         return;
     for (size_t i = is_done_step ? 0 : 1; i < step->words.count; i++) {
-        struct seen_job *job = track_job(attempt, run_word(&attempt->run, &step->words.list[i]));
+        struct seen_job *job = track_job(attempt, run_expand_word(&attempt->run, &step->words.list[i]));
 
         job->is_done |= is_held(attempt, job);
     }
@@ -293,7 +293,7 @@ static void send_step(struct attempt *attempt, const struct step *step)
         else if (client >= 0 && run_now_us(run) > start_us) /* time advances only if a call was made */
             record_aborted_work(attempt, client);
     }
-    run->has_failed = run->is_stuck;
+    run->has_failed = run->is_livelocked;
 }
 
 static void try_send_step(struct attempt *attempt, const struct step *step)
@@ -375,7 +375,7 @@ static void start_step(struct attempt *attempt, int index)
     const struct line_kind *kind = scenario->steps[index].kind;
 
     attempt->now =
-        (struct injection_point){.what = TARGET_CLIENT,
+        (struct injection_point){.target = TARGET_CLIENT,
                                  .step = index,
                                  .at_us = elapsed_us(&attempt->run),
                                  .is_command = kind->subject != STEP_BARE || scenario->steps[index].end != 0,
@@ -509,7 +509,7 @@ static void on_event(void *ctx, const char *line)
 
     if (attempt->points == NULL || attempt->run.scenario == NULL)
         return;
-    now.what = TARGET_NODE;
+    now.target = TARGET_NODE;
     now.after_us = elapsed_us(&attempt->run) - now.at_us;
     now.at_us += now.after_us;
     mockd_inspect_event(attempt->run.target->mock, &event);
@@ -540,8 +540,8 @@ static void run_all(struct attempt *attempt)
         const struct injection *injection = &attempt->injections[i];
         int64_t left_us = injection->at_us - elapsed_us(run);
 
-        if (injection->lasts_us < INT64_MAX)
-            left_us += injection->lasts_us;
+        if (injection->duration_us < INT64_MAX)
+            left_us += injection->duration_us;
         else if (injection->after_us == 0)
             continue;
         if (left_us < 0)
@@ -563,11 +563,11 @@ static void run_all(struct attempt *attempt)
         save_transcript(attempt);
 }
 
-enum job_outcome attempt(const struct test_scenario *subject, const struct injection *injections,
-                         size_t count, struct injection_points *points, char **script)
+enum job_outcome attempt_run(const struct test_scenario *subject, const struct injection *injections,
+                             size_t count, struct injection_points *points, char **script)
 {
     const struct scenario *scenario = subject->scenario;
-    struct attempt attempt = {.run = {.run_step = run_step, .take_value = on_value},
+    struct attempt attempt = {.run = {.run_step = run_step, .on_value = on_value},
                               .subject = subject,
                               .injections = injections,
                               .fault_count = count,
@@ -583,7 +583,7 @@ enum job_outcome attempt(const struct test_scenario *subject, const struct injec
     options.event_ctx = &attempt;
     target = target_mock_new(&options, false, &(struct buffer){0});
     attempt.commands = xcalloc(scenario->client_count, sizeof(*attempt.commands));
-    run_begin(&attempt.run, scenario, target);
+    run_init(&attempt.run, scenario, target);
     run_all(&attempt);
     run_fini(&attempt.run);
     attempt.run.scenario = NULL;

@@ -45,9 +45,9 @@ static void set_occurrence(const struct injection_points *points, struct injecti
     for (size_t i = points->count; i > 0 && points->list[i - 1].step == point->step; i--) {
         const struct injection_point *other = &points->list[i - 1];
 
-        if (other->what == point->what && strcmp(other->from, point->from) == 0 &&
+        if (other->target == point->target && strcmp(other->from, point->from) == 0 &&
             strcmp(other->to, point->to) == 0 && strcmp(other->type, point->type) == 0 &&
-            (point->what == TARGET_REQUEST || other->after_us == point->after_us))
+            (point->target == TARGET_REQUEST || other->after_us == point->after_us))
             point->count++;
     }
 }
@@ -56,7 +56,7 @@ static void set_occurrence(const struct injection_points *points, struct injecti
 static bool has_node_point(const struct injection_points *points, const struct injection_point *now)
 {
     for (size_t i = points->count; i > 0 && points->list[i - 1].at_us == now->at_us; i--)
-        if (points->list[i - 1].what == TARGET_NODE && points->list[i - 1].step == now->step)
+        if (points->list[i - 1].target == TARGET_NODE && points->list[i - 1].step == now->step)
             return true;
     return false;
 }
@@ -67,19 +67,19 @@ void injection_points_add_event(struct injection_points *points, const struct mo
     if (event->kind == MOCKD_EVENT_OTHER)
         return;
     if (event->kind == MOCKD_EVENT_SENT) {
-        now.what = TARGET_MESSAGE;
+        now.target = TARGET_MESSAGE;
         snprintf(now.from, sizeof(now.from), "%s", event->from);
         snprintf(now.to, sizeof(now.to), "%s", event->node);
         snprintf(now.type, sizeof(now.type), "%s", event->word);
     } else if (event->kind == MOCKD_EVENT_REQUEST) {
-        now.what = TARGET_REQUEST;
+        now.target = TARGET_REQUEST;
         snprintf(now.from, sizeof(now.from), "%s", event->node);
     }
-    if (now.what != TARGET_NODE) {
+    if (now.target != TARGET_NODE) {
         set_occurrence(points, &now);
         injection_points_add(points, &now);
     }
-    now.what = TARGET_NODE;
+    now.target = TARGET_NODE;
     if (!has_node_point(points, &now))
         injection_points_add(points, &now);
 }
@@ -102,13 +102,13 @@ struct durations durations_new(const struct injection *injection, const struct i
         int64_t after_us = points->list[i].at_us - injection->at_us;
 
         for (int64_t us = after_us - 1; us <= after_us + 1; us += 2) {
-            if (us <= last_us || us >= injection->lasts_us)
+            if (us <= last_us || us >= injection->duration_us)
                 continue;
             durations_add(&durations, us);
             last_us = us;
         }
     }
-    durations_add(&durations, injection->lasts_us);
+    durations_add(&durations, injection->duration_us);
     return durations;
 }
 
@@ -129,9 +129,9 @@ void injection_format(const struct injection *injection, int nodes, struct buffe
         if (strcmp(name, isolated) != 0)
             buffer_printf(line, " %s", name);
     }
-    if (injection->lasts_us < INT64_MAX) {
+    if (injection->duration_us < INT64_MAX) {
         buffer_add_text(line, " for ");
-        duration_print(injection->lasts_us, line);
+        duration_print(injection->duration_us, line);
     }
 }
 
@@ -143,7 +143,7 @@ bool injection_follows(const struct injection *first, const struct injection *se
         return second->step > first->step;
     if (strcmp(second->line, first->line) != 0)
         return strcmp(second->line, first->line) > 0;
-    return second->lasts_us < first->lasts_us;
+    return second->duration_us < first->duration_us;
 }
 
 struct injection_builder {
@@ -166,8 +166,8 @@ static __attribute__((format(printf, 5, 6))) void emit(struct injection_builder 
          i++) {
         struct injection injection = {.kind = kind, .step = point->step, .after_us = after_us, .client = -1};
 
-        injection.at_us = point->at_us + (point->what == TARGET_REQUEST ? 0 : after_us - point->after_us);
-        injection.lasts_us = is_timed ? builder->durations->list_us[i] : INT64_MAX;
+        injection.at_us = point->at_us + (point->target == TARGET_REQUEST ? 0 : after_us - point->after_us);
+        injection.duration_us = is_timed ? builder->durations->list_us[i] : INT64_MAX;
         va_start(args, format);
         vsnprintf(injection.line, sizeof(injection.line), format, args);
         va_end(args);
@@ -236,16 +236,16 @@ struct injection_list injection_list_new(const struct injection_points *points,
     for (size_t i = 0; i < points->count; i++) {
         const struct injection_point *point = &points->list[i];
 
-        builder.injections.points[point->what]++;
-        if (point->what == TARGET_NODE)
+        builder.injections.points[point->target]++;
+        if (point->target == TARGET_NODE)
             emit_node_faults(&builder, point, point->after_us + 1);
-        else if (point->what == TARGET_MESSAGE)
+        else if (point->target == TARGET_MESSAGE)
             emit_message_faults(&builder, point);
-        else if (point->what == TARGET_REQUEST)
+        else if (point->target == TARGET_REQUEST)
             emit_request_faults(&builder, point);
         else if (point->is_command)
             emit_node_faults(&builder, point, 0);
-        if (point->what == TARGET_CLIENT)
+        if (point->target == TARGET_CLIENT)
             emit_client_faults(&builder, point);
     }
     return builder.injections;

@@ -27,13 +27,13 @@ extern const struct injection_kind injection_kinds[INJECTION_KIND_COUNT];
 
 /* A fault to be injected at a specific point in a run. */
 struct injection {
-    int kind;         /* index into injection_kinds */
-    int step;         /* index of the scenario step before which the fault is scheduled */
-    int64_t after_us; /* delay from the start of that step, or 0 to inject immediately */
-    int64_t at_us;    /* injection time, relative to the start of the scenario */
-    int64_t lasts_us; /* duration, or INT64_MAX to last until the cluster is repaired */
-    int client;       /* index of the client to kill, or -1 */
-    char line[80];    /* step text such as "crash A", which injection_format completes */
+    int kind;            /* index into injection_kinds */
+    int step;            /* index of the scenario step before which the fault is scheduled */
+    int64_t after_us;    /* delay from the start of that step, or 0 to inject immediately */
+    int64_t at_us;       /* injection time, relative to the start of the scenario */
+    int64_t duration_us; /* duration, or INT64_MAX to last until the cluster is repaired */
+    int client;          /* index of the client to kill, or -1 */
+    char line[80];       /* step text such as "crash A", which injection_format completes */
 };
 
 enum { INJECTION_CLIENTS_MAX = 32 }; /* only the first 32 clients can be killed */
@@ -53,15 +53,15 @@ struct injection_list {
 
 /* An event in a run at which a fault can be injected. */
 struct injection_point {
-    enum injection_target what; /* TARGET_NODE for any event, TARGET_CLIENT for the start of a step */
-    int step;                   /* index of the scenario step that was running */
-    int64_t after_us;           /* time since the start of that step */
-    int64_t at_us;              /* time since the start of the scenario */
-    char from[8], to[8];        /* names of the sending and receiving nodes */
-    char type[12];              /* message type */
-    unsigned count;             /* 1-based occurrence, per instant (messages) or step (requests) */
-    bool is_command;            /* for TARGET_CLIENT, true if the step sends a command */
-    unsigned clients;           /* for TARGET_CLIENT, bit mask of the running clients */
+    enum injection_target target; /* TARGET_NODE for any event, TARGET_CLIENT for the start of a step */
+    int step;                     /* index of the scenario step that was running */
+    int64_t after_us;             /* time since the start of that step */
+    int64_t at_us;                /* time since the start of the scenario */
+    char from[8], to[8];          /* names of the sending and receiving nodes */
+    char type[12];                /* message type */
+    unsigned count;               /* 1-based occurrence, per instant (messages) or step (requests) */
+    bool is_command;              /* for TARGET_CLIENT, true if the step sends a command */
+    unsigned clients;             /* for TARGET_CLIENT, bit mask of the running clients */
 };
 
 struct injection_points {

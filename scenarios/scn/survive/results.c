@@ -173,12 +173,12 @@ static bool try_shrink(struct shrinker *shrinker)
     const struct test_scenario *subject = &shrinker->subject;
     const struct injection *injections = shrinker->injections;
     char *text = NULL;
-    bool ok = attempt(subject, injections, shrinker->count, NULL, &text) == shrinker->outcome &&
+    bool ok = attempt_run(subject, injections, shrinker->count, NULL, &text) == shrinker->outcome &&
               strlen(text) < strlen(shrinker->text);
 
     for (size_t i = 0; i < shrinker->count; i++)
-        ok =
-            ok && attempt(subject, &injections[i == 0], shrinker->count - 1, NULL, NULL) != shrinker->outcome;
+        ok = ok &&
+             attempt_run(subject, &injections[i == 0], shrinker->count - 1, NULL, NULL) != shrinker->outcome;
     ok = ok && scenario_passes(text);
     free(ok ? shrinker->text : text);
     shrinker->text = ok ? text : shrinker->text;
@@ -189,7 +189,7 @@ static bool try_shrink(struct shrinker *shrinker)
 static void round_durations(struct shrinker *shrinker)
 {
     for (size_t i = 0; i < shrinker->count; i++) {
-        int64_t *lasts_us = &shrinker->injections[i].lasts_us, exact_us = *lasts_us;
+        int64_t *lasts_us = &shrinker->injections[i].duration_us, exact_us = *lasts_us;
         bool is_round = exact_us == INT64_MAX;
 
         for (int64_t unit_us = 1000000; unit_us >= 1000 && !is_round; unit_us /= 10) {
@@ -210,7 +210,7 @@ static void write_minimized(const struct search *search, int row, enum job_outco
     memset(kept, true, count);
     shrinker.subject.kept = kept;
     shrinker.count = search_case(search, row, outcome, shrinker.injections);
-    attempt(&shrinker.subject, shrinker.injections, shrinker.count, NULL, &shrinker.text);
+    attempt_run(&shrinker.subject, shrinker.injections, shrinker.count, NULL, &shrinker.text);
     /* Remove steps one at a time until a full pass removes nothing. */
     for (size_t i = 0, tried = 0; tried < count; i = (i + 1) % count, tried++) {
         if (!kept[i])
@@ -239,7 +239,7 @@ static void write_case(const struct search *search, struct files *found, int out
     if (row >= 0)
         add_kinds(&kinds, row, true, ", and ");
     buffer_printf(&heading, "^# %s: ", outcomes[outcome].title);
-    kind.begins = heading.data;
+    kind.header_pattern = heading.data;
     error = output_open(&output, path.data, &kind);
     if (error == NULL) {
         fprintf(output.file, "# %s: %s.\n", outcomes[outcome].title,

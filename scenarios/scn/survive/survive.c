@@ -54,15 +54,15 @@ static bool parse_durations(const char *value, void *field)
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--max-faults", "1|2",          "1 or 2",                              "maximum number of faults per run (default 1)", option_read_faults, offsetof(struct survive_options, max_faults)},
+    {"--max-faults", "1|2",          "1 or 2",                              "maximum number of faults per run (default 1)", option_parse_max_faults, offsetof(struct survive_options, max_faults)},
     {"--only",       "KIND,...",     "faults such as crash-restart,freeze", "inject only these kinds of faults", parse_kinds, offsetof(struct survive_options, kinds)},
     {"--allow",      "RESULT,...",   "results such as duplicate,after-ack", "do not treat these results as failures", parse_outcomes, offsetof(struct survive_options, allowed)},
     {"--durations",  "DURATION,...", "durations such as 500ms,3s",          "durations of timed faults (default: every duration that can affect the result)", parse_durations, offsetof(struct survive_options, durations)},
-    {"--budget",     "DURATION",     "a duration such as 5m",               "stop after this much real time", option_read_duration, offsetof(struct survive_options, budget_us)},
-    {"--jobs",       "N",            "a number from 1 to 1024",             "number of worker processes (default 1 per CPU)", option_read_jobs, offsetof(struct survive_options, jobs)},
-    {"--output-dir", "DIR",          "a writable directory",                "save a scenario that reproduces each failure in DIR", option_read_dir, offsetof(struct survive_options, output_dir)},
-    {"--html",       "FILE",         OPTION_HTML,                           "write an HTML report (requires --output-dir)", option_read_html, offsetof(struct survive_options, html)},
-    {"--help",       NULL,           NULL,                                  "print this help", NULL, offsetof(struct survive_options, shows_help)},
+    {"--budget",     "DURATION",     "a duration such as 5m",               "stop after this much real time", option_parse_duration, offsetof(struct survive_options, budget_us)},
+    {"--jobs",       "N",            "a number from 1 to 1024",             "number of worker processes (default 1 per CPU)", option_parse_jobs, offsetof(struct survive_options, jobs)},
+    {"--output-dir", "DIR",          "a writable directory",                "save a scenario that reproduces each failure in DIR", option_parse_dir, offsetof(struct survive_options, output_dir)},
+    {"--html",       "FILE",         OPTION_HTML,                           "write an HTML report (requires --output-dir)", option_parse_html_path, offsetof(struct survive_options, html)},
+    {"--help",       NULL,           NULL,                                  "print this help", NULL, offsetof(struct survive_options, show_help)},
     {0},
 };
 /* clang-format on */
@@ -92,13 +92,13 @@ static bool parse_options(struct survive_options *options, char **argv)
     options->file = argv[1];
     if (count > 1)
         fprintf(stderr, "scn: expected one scenario file, got %d\n", count);
-    else if (count == 0 && !options->shows_help)
+    else if (count == 0 && !options->show_help)
         fputs("scn: expected a scenario file; see scn survive --help\n", stderr);
     else if (options->html != NULL && options->output_dir == NULL) {
         fputs("scn: --html requires --output-dir DIR\n", stderr);
         return false;
     }
-    return count == 1 || (count == 0 && options->shows_help);
+    return count == 1 || (count == 0 && options->show_help);
 }
 
 /* ---- Search ---- */
@@ -124,7 +124,7 @@ static struct injection_list find_injections(const struct search *search, const 
     struct injection_list injections;
     size_t kept = 0;
 
-    attempt(&search->subject, first, first != NULL, &points, NULL);
+    attempt_run(&search->subject, first, first != NULL, &points, NULL);
     injections = injection_list_new(&points, search->subject.scenario, durations, search->options.kinds);
     arena_fini(&points.arena);
     for (size_t i = 0; i < injections.count; i++)
@@ -139,7 +139,7 @@ static struct durations find_durations(const struct search *search, const struct
     struct injection_points points = {0};
     struct durations durations;
 
-    attempt(&search->subject, injection, 1, &points, NULL);
+    attempt_run(&search->subject, injection, 1, &points, NULL);
     durations = durations_new(injection, &points);
     arena_fini(&points.arena);
     return durations;
@@ -168,7 +168,7 @@ static struct cases find_cases(const struct search *search, uint64_t index, bool
     const struct durations *given = &search->options.durations, *durations = &computed;
     struct cases cases = {0};
 
-    if (first.lasts_us == INT64_MAX)
+    if (first.duration_us == INT64_MAX)
         durations_add(&computed, INT64_MAX);
     else if (with_pairs || !search->auto_durations)
         durations = given;
@@ -177,7 +177,7 @@ static struct cases find_cases(const struct search *search, uint64_t index, bool
     for (size_t i = 0; i < durations->count; i++) {
         struct injection_list followers = {0};
 
-        first.lasts_us = durations->list_us[i];
+        first.duration_us = durations->list_us[i];
         if (with_pairs)
             followers = find_injections(search, &first, given);
         else
@@ -204,9 +204,9 @@ static bool test_fault(void *ctx, uint64_t index)
     struct cases cases = find_cases(search, index, search->has_pairs);
 
     for (size_t i = 0; i < cases.count; i++) {
-        process_pool_watch();
+        process_pool_arm_watchdog();
         count_outcome(&search->rows[row_index(cases.list[i], search->has_pairs)],
-                      attempt(&search->subject, cases.list[i], search->has_pairs ? 2 : 1, NULL, NULL),
+                      attempt_run(&search->subject, cases.list[i], search->has_pairs ? 2 : 1, NULL, NULL),
                       (index + 1) << 32 | i);
     }
     arena_fini(&cases.arena);
@@ -228,7 +228,7 @@ static void on_crash(void *ctx, uint64_t index)
 
 void search_add_progress(const struct search *search, uint64_t tried, int64_t now_us, struct buffer *out)
 {
-    int64_t elapsed_us = now_us - search->run_us, left = (int64_t)(search->injections.count - tried);
+    int64_t elapsed_us = now_us - search->pass_start_us, left = (int64_t)(search->injections.count - tried);
 
     buffer_printf(out, "%" PRIu64 " of %zu faults, ", tried, search->injections.count);
     text_add_duration(out, elapsed_us * left / (int64_t)tried / 1000000 * 1000000);
@@ -252,14 +252,14 @@ static bool search_run(struct search *search)
 {
     int64_t duration_us = search->options.budget_us;
     struct process_pool processes = {.count = search->options.jobs,
-                                     .over_at_us = duration_us > 0 ? search->start_us + duration_us : 0,
+                                     .deadline_us = duration_us > 0 ? search->start_us + duration_us : 0,
                                      .ctx = search,
-                                     .try = test_fault,
+                                     .run_task = test_fault,
                                      .on_failure = on_crash,
                                      .on_progress = show_progress};
     int64_t tried = 0;
 
-    search->run_us = real_now_us();
+    search->pass_start_us = real_now_us();
     if (search->injections.count > 0)
         tried = process_pool_run(&processes, 0, search->injections.count - 1);
     if (isatty(STDERR_FILENO))
@@ -298,7 +298,7 @@ static int search_all(struct search *search)
     struct durations longest = {0};
     bool ok;
 
-    search->baseline_outcome = attempt(&search->subject, NULL, 0, NULL, NULL);
+    search->baseline_outcome = attempt_run(&search->subject, NULL, 0, NULL, NULL);
     durations_add(&longest, search->subject.long_us);
     search->injections = find_injections(search, NULL, &longest);
     arena_fini(&longest.arena);
@@ -323,7 +323,7 @@ static int survive_file(struct search *search)
     struct buffer error = {0};
     int code = EXIT_INVALID;
 
-    search->rows = shared_new(ROW_COUNT * sizeof(*search->rows));
+    search->rows = shared_memory_new(ROW_COUNT * sizeof(*search->rows));
     if (test_scenario_init(&search->subject, search->options.file, &error))
         code = search_all(search);
     else {
@@ -347,7 +347,7 @@ int survive(char **argv, int (*run)(const struct options *options))
     int code = EXIT_INVALID;
 
     if (parse_options(&search.options, argv))
-        code = search.options.shows_help ? print_help() : survive_file(&search);
+        code = search.options.show_help ? print_help() : survive_file(&search);
     arena_fini(&search.options.durations.arena);
     return code;
 }

@@ -77,7 +77,7 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
         return false;
     subject->baseline =
         xcalloc(1, sizeof(struct baseline) + subject->scenario->step_count * sizeof(uint32_t));
-    if (attempt(subject, NULL, 0, NULL, NULL) == JOB_OUTCOME_LOST)
+    if (attempt_run(subject, NULL, 0, NULL, NULL) == JOB_OUTCOME_LOST)
         buffer_printf(error,
                       "%s: a job is lost without a fault; check for a deleted job, a paused queue,\n"
                       "a background consumer, an expired TTL or a node that requires a password",

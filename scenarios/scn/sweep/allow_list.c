@@ -55,7 +55,7 @@ static bool entry_matches(const struct entry *entry, const struct trial *trial)
             (entry->result == TRIAL_FAILED && trial->result == TRIAL_RACE) ||
             (entry->result == TRIAL_SKIPPED && trial->result != TRIAL_LOST)) &&
            (entry->fault == NULL || entry->fault == trial->fault.kind) &&
-           (entry->command.size == 0 || command_is(trial->command, entry->command));
+           (entry->command.size == 0 || command_matches(trial->command, entry->command));
 }
 
 /* Marks the trials that match the entry as allowed and returns their number. */
@@ -66,7 +66,7 @@ static size_t mark_allowed(const struct plan *plan, const struct entry *entry)
     for (size_t i = 0; i < plan->count; i++) {
         bool is_match = entry_matches(entry, &plan->trials[i]);
 
-        plan->trials[i].is_accepted |= is_match;
+        plan->trials[i].is_allowed |= is_match;
         count += is_match;
     }
     return count;
@@ -111,7 +111,7 @@ void allow_list_update(const struct plan *plan, struct buffer *entries, bool kee
         const struct entry entry = {is_race ? TRIAL_SKIPPED : trial->result, trial->fault.kind,
                                     trial->command};
 
-        if (!trial_has_failed(trial) || trial->is_accepted)
+        if (!trial_has_failed(trial) || trial->is_allowed)
             continue;
         if (!is_race)
             buffer_printf(&kept, "%s ", result_keyword((int)trial->result));

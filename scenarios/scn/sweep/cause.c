@@ -106,22 +106,22 @@ static bool is_broken_connection(struct bytes error)
 
 /* An exception identifies a failure regardless of where the fault was injected. A failed assertion does not,
  * so its signature also includes the target command, unless the fault withheld the reply. */
-void cause_write(struct trial *trial, struct bytes error)
+void cause_set_signature(struct trial *trial, struct bytes error)
 {
     bool is_assertion = !matches(error, EXCEPTION) || matches(error, "[Aa]ssert");
-    bool withholds_reply = trial_is_open_ended(trial) && (trial->fault.kind->leaves & REPLY) == 0;
+    bool withholds_reply = trial_is_open_ended(trial) && (trial->fault.kind->preserves & REPLY) == 0;
 
     if (trial->result == TRIAL_HUNG) {
-        buffer_add_text(&trial->cause, withholds_reply ? "no reply" : "a reply");
+        buffer_add_text(&trial->signature, withholds_reply ? "no reply" : "a reply");
         return;
     }
     if (trial->result > TRIAL_FAILED) /* detected by the job counts, not by the test */
-        verdict_add_pattern(&trial->cause, buffer_bytes(&trial->failure_summary));
+        verdict_add_pattern(&trial->signature, buffer_bytes(&trial->failure_summary));
     if (error.size > 0 && is_broken_connection(error))
-        buffer_add_text(&trial->cause, "connection");
+        buffer_add_text(&trial->signature, "connection");
     else
-        verdict_add_pattern(&trial->cause, error);
+        verdict_add_pattern(&trial->signature, error);
     if (is_assertion && !is_broken_connection(error))
-        buffer_add_bytes(&trial->cause, withholds_reply ? bytes_of("no reply") : trial->victim);
-    buffer_add_text(&trial->cause, trial->was_resent ? " resent" : "");
+        buffer_add_bytes(&trial->signature, withholds_reply ? bytes_of("no reply") : trial->request_command);
+    buffer_add_text(&trial->signature, trial->was_resent ? " resent" : "");
 }

@@ -13,6 +13,6 @@
 struct bytes cause_find_error(struct bytes output, const struct baseline_output *baseline);
 
 /* Computes the trial's failure signature. `error` is the message returned by cause_find_error. */
-void cause_write(struct trial *trial, struct bytes error);
+void cause_set_signature(struct trial *trial, struct bytes error);
 
 #endif

@@ -33,13 +33,13 @@ enum {
 #define TARGET "the command"
 
 struct fault_kind {
-    const char *name; /* e.g. "reply-lost"; must not be a command name, because --only accepts both */
-    const char *what; /* description used in the help, docs and reports; see TARGET */
+    const char *name;        /* e.g. "reply-lost"; must not be a command name, because --only accepts both */
+    const char *description; /* description used in the help, docs and reports; see TARGET */
     enum fault_site site;
     const char *action;   /* action part of the step, e.g. "truncate 3"; "refuse" for BEFORE_* sites */
-    unsigned where;       /* bitmask of CLUSTER, REAL_SERVER, REDIS, WRITES and WORKERS */
+    unsigned scope;       /* bitmask of CLUSTER, REAL_SERVER, REDIS, WRITES and WORKERS */
     const char *commands; /* comma-separated commands that the fault applies to, or NULL for all */
-    unsigned leaves;      /* bitmask of EFFECT and REPLY */
+    unsigned preserves;   /* bitmask of EFFECT and REPLY */
     bool is_open_ended;   /* the fault persists for as long as the client waits for the reply */
 };
 

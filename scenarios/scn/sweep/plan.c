@@ -37,7 +37,7 @@ const char *trial_result_name(int result)
     return results[result].name;
 }
 
-const char *trial_result_meaning(int result)
+const char *trial_result_description(int result)
 {
     return results[result].meaning;
 }
@@ -152,7 +152,7 @@ static void rank_requests(struct plan *plan, struct tallies *seen)
     free(scores);
 }
 
-void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *write_commands)
+void plan_load_requests(struct plan *plan, const struct value *reply, const struct value *write_commands)
 {
     struct bytes *names = xcalloc(reply->count, sizeof(*names)); /* distinct command names */
     size_t name_count = 0;
@@ -182,9 +182,10 @@ void plan_read_requests(struct plan *plan, const struct value *reply, const stru
             request->can_write =
                 list_has_text(write_commands, name) && value_field(fields, "is-queued")->integer == 0;
         } else {
-            request->command = capitals(&plan->arena, name);
+            request->command = command_uppercase(&plan->arena, name);
         }
-        plan->uses_disque |= bytes_have_word(bytes_of("ADDJOB,GETJOB,ACKJOB"), ',', request->command.data);
+        plan->uses_disque |=
+            bytes_list_contains(bytes_of("ADDJOB,GETJOB,ACKJOB"), ',', request->command.data);
         compare_with_earlier(&seen, request);
     }
     if (plan->is_real)
@@ -198,7 +199,7 @@ void plan_read_requests(struct plan *plan, const struct value *reply, const stru
 static bool is_fault_name(struct bytes word)
 {
     for (size_t i = 0; fault_kind(i) != NULL; i++)
-        if (bytes_is_word(word, fault_kind(i)->name))
+        if (bytes_is_nocase(word, fault_kind(i)->name))
             return true;
     return false;
 }
@@ -235,7 +236,7 @@ bool plan_check_only(const struct plan *plan, struct buffer *error)
 
     while (rest.size > 0) {
         struct bytes word = bytes_cut(&rest, ',');
-        bool is_known = is_fault_name(word) || bytes_is_word(word, CONNECT);
+        bool is_known = is_fault_name(word) || bytes_is_nocase(word, CONNECT);
 
         for (size_t i = 0; i < plan->request_count && !is_known; i++)
             is_known = name_matches(plan->requests[i].command, word);
@@ -243,7 +244,7 @@ bool plan_check_only(const struct plan *plan, struct buffer *error)
             continue;
         buffer_printf(error, "--only: unknown name '%.*s'; expected a fault (", BYTES_ARG(word));
         for (size_t i = 0; fault_kind(i) != NULL; i++)
-            if (fault_kind(i)->where & (plan->is_real ? REAL_SERVER : CLUSTER))
+            if (fault_kind(i)->scope & (plan->is_real ? REAL_SERVER : CLUSTER))
                 buffer_printf(error, "%s ", fault_kind(i)->name);
         error->size--;
         buffer_add_text(error, ") or one of the test's commands:");
@@ -276,14 +277,14 @@ static struct fault build_fault(const struct plan *plan, const struct fault_kind
     }
     if (request != NULL) {
         fault.command = request->command;
-        fault.after = (kind->where & WORKERS) != 0 ? request->earlier_of_workers : request->earlier;
+        fault.after = (kind->scope & WORKERS) != 0 ? request->earlier_of_workers : request->earlier;
     }
     return fault;
 }
 
 static bool is_setup_command(const struct request *request)
 {
-    return bytes_have_word(bytes_of(SETUP_COMMANDS), ',', request->command.data);
+    return bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', request->command.data);
 }
 
 static bool is_worth_testing(const struct plan *plan, enum fault_site site, const struct request *request)
@@ -314,16 +315,16 @@ static bool fault_applies(const struct plan *plan, const struct fault_kind *kind
 {
     bool is_request = site == AT_REQUEST;
 
-    return (kind->where & (plan->is_real ? REAL_SERVER : CLUSTER)) != 0 &&
+    return (kind->scope & (plan->is_real ? REAL_SERVER : CLUSTER)) != 0 &&
            (!is_request || request->command.size > 0) &&
            (strchr(plan->nodes, ' ') != NULL || strstr(kind->action, "<->") == NULL) &&
            (kind->commands == NULL ||
-            bytes_have_word(bytes_of(kind->commands), ',', request->command.data)) &&
-           ((kind->where & WRITES) == 0 || request->can_write) &&
-           ((kind->where & WORKERS) == 0 || request->depth > 0) &&
+            bytes_list_contains(bytes_of(kind->commands), ',', request->command.data)) &&
+           ((kind->scope & WRITES) == 0 || request->can_write) &&
+           ((kind->scope & WORKERS) == 0 || request->depth > 0) &&
            filter_selects(plan->only, bytes_of(kind->name), true) &&
            filter_selects(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
-           ((kind->where & REDIS) == 0 || !plan->uses_disque) && !is_unsupported(plan, kind);
+           ((kind->scope & REDIS) == 0 || !plan->uses_disque) && !is_unsupported(plan, kind);
 }
 
 /* Returns true if any fault selected by --only can be injected at this request. */
@@ -392,7 +393,8 @@ static void add_candidate(struct planner *planner, const struct fault_kind *kind
         struct buffer step = {0};
 
         fault_print(&fault, &step);
-        if (tallies_get(&planner->seen, "step %s", arena_take(&planner->seen.arena, &step).data)->count++ > 0)
+        if (tallies_get(&planner->seen, "step %s", arena_move_buffer(&planner->seen.arena, &step).data)
+                ->count++ > 0)
             return;
     }
     planner->candidates =
@@ -442,15 +444,15 @@ static struct trial build_trial(struct plan *plan, const struct candidate *candi
     struct trial trial = {.fault = build_fault(plan, candidate->kind, candidate->site, request),
                           .command = candidate_command(candidate),
                           .request = request,
-                          .victim = request->command};
+                          .request_command = request->command};
     struct buffer step = {0}, title = {0};
 
     trial.number = candidate->site == AT_REQUEST ? trial.fault.after + 1 : request->connection;
     fault_print(&trial.fault, &step);
-    trial.step = arena_take(&plan->arena, &step).data;
+    trial.step = arena_move_buffer(&plan->arena, &step).data;
     buffer_printf(&title, "%s at %.*s %" PRIu64, candidate->kind->name, BYTES_ARG(trial.command),
                   trial.number);
-    trial.title = arena_take(&plan->arena, &title).data;
+    trial.title = arena_move_buffer(&plan->arena, &title).data;
     return trial;
 }
 
@@ -462,18 +464,18 @@ static void link_open_ended(struct plan *plan, struct tallies *seen)
 
         if (!trial_is_open_ended(trial))
             continue;
-        tallies_get(seen, "open any %s", trial->victim.data)->item = trial;
-        tallies_get(seen, "open %s %s", trial->fault.kind->name, trial->victim.data)->item = trial;
+        tallies_get(seen, "open any %s", trial->request_command.data)->item = trial;
+        tallies_get(seen, "open %s %s", trial->fault.kind->name, trial->request_command.data)->item = trial;
     }
     for (size_t i = 0; i < plan->count; i++) {
         struct trial *trial = &plan->trials[i];
         const char *fault = trial_is_open_ended(trial) ? trial->fault.kind->name : "any";
 
-        trial->first_open_ended = tallies_get(seen, "open %s %s", fault, trial->victim.data)->item;
+        trial->first_open_ended = tallies_get(seen, "open %s %s", fault, trial->request_command.data)->item;
     }
 }
 
-void plan_make(struct plan *plan)
+void plan_build(struct plan *plan)
 {
     struct planner planner = {.plan = plan};
 
@@ -533,19 +535,19 @@ struct trial trial_rerun(const struct trial *trial)
                           .title = trial->title,
                           .step = trial->step,
                           .request = trial->request,
-                          .victim = trial->victim,
+                          .request_command = trial->request_command,
                           .first_open_ended = trial->first_open_ended};
 }
 
 void trial_reset(struct trial *trial)
 {
     buffer_fini(&trial->failure_summary);
-    buffer_fini(&trial->output);
-    buffer_fini(&trial->cause);
+    buffer_fini(&trial->new_output);
+    buffer_fini(&trial->signature);
     buffer_fini(&trial->job_diagnoses);
-    buffer_fini(&trial->transcript);
-    buffer_fini(&trial->excerpt);
-    buffer_fini(&trial->printed);
+    buffer_fini(&trial->short_transcript);
+    buffer_fini(&trial->html_transcript);
+    buffer_fini(&trial->output_tail);
 }
 
 void plan_fini(struct plan *plan)

@@ -53,7 +53,7 @@ struct trial {
     const char *title;             /* e.g. "reply-lost at ADDJOB 2"; empty for a baseline run */
     const char *step;              /* step that injects the fault (see fault_print), or empty */
     const struct request *request; /* target request, or first request on the target connection, or NULL */
-    struct bytes victim;           /* command name of `request` */
+    struct bytes request_command;  /* command name of `request` */
     int64_t timeout_us;            /* hang timeout; see the timing model in slot.c */
     /* The first trial that injects an open-ended fault at the same command, or NULL. If this trial is itself
      * open-ended, the fault kind must also match. */
@@ -61,15 +61,15 @@ struct trial {
 
     /* The remaining fields record the progress and result of the run. */
     enum trial_result result;
-    struct buffer failure_summary; /* one-line reason for the failure, e.g. "exit status 1" */
-    struct buffer output;          /* lines of test output that the baseline runs did not print */
-    struct buffer cause;           /* key for grouping equivalent failures; see cause_set_signature */
-    const struct trial *group;     /* first trial in the same group; see results_find_groups */
-    struct buffer job_diagnoses;   /* explanations of lost, duplicate and leftover jobs */
-    struct buffer transcript;      /* requests and replies around the fault, for the text report */
-    struct buffer excerpt;         /* longer transcript for the HTML report; see verdict_add_excerpt */
-    struct buffer printed;         /* end of the test's unfiltered output, for the HTML report */
-    int64_t took_us;               /* wall-clock duration, including server startup */
+    struct buffer failure_summary;  /* one-line reason for the failure, e.g. "exit status 1" */
+    struct buffer new_output;       /* lines of test output that the baseline runs did not print */
+    struct buffer signature;        /* key for grouping equivalent failures; see cause_set_signature */
+    const struct trial *group;      /* first trial in the same group; see results_find_groups */
+    struct buffer job_diagnoses;    /* explanations of lost, duplicate and leftover jobs */
+    struct buffer short_transcript; /* requests and replies around the fault, for the text report */
+    struct buffer html_transcript;  /* longer transcript for the HTML report; see verdict_add_excerpt */
+    struct buffer output_tail;      /* end of the test's unfiltered output, for the HTML report */
+    int64_t took_us;                /* wall-clock duration, including server startup */
     bool started;
     bool reproduced;        /* the result comes from a rerun in isolation */
     bool is_announced;      /* the failure was already shown in the progress output */
@@ -77,7 +77,7 @@ struct trial {
     struct trial *original; /* trial that this one reruns, or NULL */
     int passed_on_rerun;    /* number of reruns that passed */
     bool was_resent;        /* the test resent the target request */
-    bool is_accepted;       /* the failure matches an entry in --allow or --allow-file */
+    bool is_allowed;        /* the failure matches an entry in --allow or --allow-file */
 };
 
 static inline bool trial_has_failed(const struct trial *trial)
@@ -136,18 +136,18 @@ struct plan {
 const char *trial_result_name(int result);
 
 /* Returns the explanation of an inconclusive result, or NULL for a pass or a failure. */
-const char *trial_result_meaning(int result);
+const char *trial_result_description(int result);
 
 /* Loads the baseline requests from the control port's replies to `requests` and, for a real server,
  * `write-commands`. Both replies must be allocated in the plan's arena. */
-void plan_read_requests(struct plan *plan, const struct value *reply, const struct value *write_commands);
+void plan_load_requests(struct plan *plan, const struct value *reply, const struct value *write_commands);
 
 /* Returns false and sets `error` if a name in plan->only is neither a fault nor a recorded command. */
 bool plan_check_only(const struct plan *plan, struct buffer *error);
 
 /* Creates a trial for each fault at each request and connection. With a real server, only the two
  * highest-priority requests of each command are targeted. */
-void plan_make(struct plan *plan);
+void plan_build(struct plan *plan);
 
 /* Returns true if no earlier trial in the plan has the same fault and command as `trial`. */
 bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial);

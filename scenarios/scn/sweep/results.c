@@ -24,12 +24,12 @@ bool results_mark_allowed(struct sweep *sweep)
 static bool is_same_hang(const struct trial *trial)
 {
     return trial->result == TRIAL_HUNG && trial->group != NULL && trial->group != trial &&
-           trial_is_open_ended(trial) && (trial->fault.kind->leaves & REPLY) == 0;
+           trial_is_open_ended(trial) && (trial->fault.kind->preserves & REPLY) == 0;
 }
 
 static bool is_new_failure(const struct trial *trial)
 {
-    return trial_has_failed(trial) && !trial->is_accepted && !is_same_hang(trial);
+    return trial_has_failed(trial) && !trial->is_allowed && !is_same_hang(trial);
 }
 
 size_t results_count_new(const struct plan *plan)
@@ -79,7 +79,7 @@ static void add_cell(struct buffer *out, const struct plan *plan, struct bytes r
         if (!has_name(trial, row) || !has_name(trial, column))
             continue;
         tried++;
-        if (trial->is_accepted)
+        if (trial->is_allowed)
             accepted++;
         else if (is_same_hang(trial))
             same_hang++;
@@ -148,7 +148,7 @@ static void add_table(struct buffer *out, const struct plan *plan)
 static bool belong_to_same_group(const struct trial *a, const struct trial *b)
 {
     return a->result == b->result && (!trial_has_failed(a) || trials_are_same_kind(a, b) ||
-                                      bytes_equal(buffer_bytes(&a->cause), buffer_bytes(&b->cause)));
+                                      bytes_equal(buffer_bytes(&a->signature), buffer_bytes(&b->signature)));
 }
 
 void results_find_groups(const struct plan *plan)
@@ -158,7 +158,7 @@ void results_find_groups(const struct plan *plan)
 
         while (first < trial && (first->group != first || !belong_to_same_group(first, trial)))
             first++;
-        trial->group = trial->is_accepted ? NULL : first;
+        trial->group = trial->is_allowed ? NULL : first;
     }
 }
 
@@ -241,17 +241,17 @@ void results_add_failure_message(struct buffer *out, const struct trial *trial)
     buffer_add_bytes(out, buffer_bytes(&trial->failure_summary));
     if (trial->was_resent)
         buffer_printf(out, "%sthe same %.*s was resent", trial->failure_summary.size > 0 ? "; " : "",
-                      BYTES_ARG(trial->victim));
+                      BYTES_ARG(trial->request_command));
 }
 
 void results_add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
     const struct plan *plan = &sweep->plan;
-    bool kills_worker = (trial->fault.kind->where & WORKERS) != 0;
+    bool kills_worker = (trial->fault.kind->scope & WORKERS) != 0;
 
     /* A fixture treats every child process as a worker, so it would kill the test command itself. */
     for (size_t i = 0; i < plan->request_count && kills_worker; i++)
-        if (plan->requests[i].depth == 0 && command_is(plan->requests[i].command, trial->command))
+        if (plan->requests[i].depth == 0 && command_matches(plan->requests[i].command, trial->command))
             return;
     regression_test_write(out, trial->title, trial->step, sweep->argv);
 }
@@ -269,15 +269,15 @@ static void add_regression_test(struct buffer *out, const struct sweep *sweep, c
 /* Appends the details of a failure: test output, job diagnoses, transcript and how to reproduce it. */
 static void add_failure_details(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
-    if (trial->output.size > 0)
+    if (trial->new_output.size > 0)
         buffer_printf(out, "\n\n    Test output after %s:", trial->title);
-    text_add_lines(out, buffer_bytes(&trial->output), OUTPUT_LINES, "\n        ");
+    text_add_lines(out, buffer_bytes(&trial->new_output), OUTPUT_LINES, "\n        ");
     if (trial->job_diagnoses.size > 0)
         buffer_printf(out, "\n\n    Jobs after %s:", trial->title);
     text_add_lines(out, buffer_bytes(&trial->job_diagnoses), OUTPUT_LINES, "\n        ");
     buffer_printf(out, "\n\n    Transcript of %s:%s", trial->title,
-                  trial->transcript.size == 0 ? " (empty)" : "");
-    text_add_lines(out, buffer_bytes(&trial->transcript), SIZE_MAX, "\n        ");
+                  trial->short_transcript.size == 0 ? " (empty)" : "");
+    text_add_lines(out, buffer_bytes(&trial->short_transcript), SIZE_MAX, "\n        ");
     buffer_add_text(out, "\n\n    ");
     results_add_command(out, sweep, trial);
     buffer_add_char(out, '\n');
@@ -318,9 +318,10 @@ static void add_inconclusive_results(struct buffer *out, const struct plan *plan
 {
     for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_SKIPPED; result--)
         for (const struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
-            if (trial->group != trial || (int)trial->result != result || trial_result_meaning(result) == NULL)
+            if (trial->group != trial || (int)trial->result != result ||
+                trial_result_description(result) == NULL)
                 continue;
-            buffer_printf(out, "\n%s: %s", trial_result_name(result), trial_result_meaning(result));
+            buffer_printf(out, "\n%s: %s", trial_result_name(result), trial_result_description(result));
             add_injection_points(out, plan, trial);
             buffer_add_char(out, '\n');
         }
@@ -354,7 +355,7 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
 
     for (size_t i = 0; i < plan->count; i++) {
         counts[plan->trials[i].result]++;
-        known += plan->trials[i].is_accepted;
+        known += plan->trials[i].is_allowed;
     }
     count = plan->count - counts[TRIAL_SKIPPED] - counts[TRIAL_CANCELLED];
     buffer_printf(out, "\n%zu run%s in ", count, count == 1 ? "" : "s");
@@ -422,7 +423,7 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
             }
             add_failure_details(&message, sweep, worst);
         } else if (outcome == RESULT_SKIPPED) {
-            buffer_add_text(&message, trial->is_accepted    ? trial->failure_summary.data
+            buffer_add_text(&message, trial->is_allowed     ? trial->failure_summary.data
                                       : is_same_hang(trial) ? trial->group->title
                                                             : trial_result_name((int)trial->result));
         }

@@ -49,7 +49,7 @@ static bool has_used_budget(const struct sweep *sweep, int percent)
 
 bool scheduler_is_stopped(const struct sweep *sweep)
 {
-    return signals_have_come(&sweep->blocked_signals) || has_used_budget(sweep, 100);
+    return signals_are_pending(&sweep->blocked_signals) || has_used_budget(sweep, 100);
 }
 
 bool scheduler_run_one(struct sweep *sweep, struct trial *trial)
@@ -103,7 +103,7 @@ static void print_new_failure(struct sweep *sweep, struct trial *trial)
 {
     const struct plan *plan = &sweep->plan;
 
-    if (!trial_has_failed(trial) || trial->is_accepted)
+    if (!trial_has_failed(trial) || trial->is_allowed)
         return;
     for (size_t i = 0; i < plan->count; i++)
         if (plan->trials[i].is_announced && plan->trials[i].group == trial->group)
@@ -124,7 +124,7 @@ static int priority(const struct sweep *sweep, const struct trial *trial)
     const struct plan *plan = &sweep->plan;
     const struct fault_kind *kind = trial->fault.kind;
     bool is_first = plan->sample > 0 || trial->request->rank == 0;
-    bool may_wait = kind->site != AT_REQUEST || kind->is_open_ended || (kind->leaves & REPLY) != 0;
+    bool may_wait = kind->site != AT_REQUEST || kind->is_open_ended || (kind->preserves & REPLY) != 0;
 
     if (!plan->is_real)
         return trial->first_open_ended == trial;
@@ -132,9 +132,9 @@ static int priority(const struct sweep *sweep, const struct trial *trial)
         return 4 * is_first + (kind->is_open_ended && sweep->options.budget_us == 0);
     if (!is_first && sweep->options.budget_us == 0)
         return may_wait;
-    if (may_wait && kind->leaves != REPLY)
+    if (may_wait && kind->preserves != REPLY)
         return 4 * is_first + 1;
-    return 4 * is_first + (kind->leaves == EFFECT ? 3 : 2);
+    return 4 * is_first + (kind->preserves == EFFECT ? 3 : 2);
 }
 
 /* Returns true if `trial` should run before `other`. With a real server, each fault is tried on all commands
@@ -252,7 +252,7 @@ static void finish_rerun(struct sweep *sweep, struct trial *trial)
         return;
     }
     rerun.is_announced = trial->is_announced && rerun.result == trial->result &&
-                         bytes_equal(buffer_bytes(&rerun.cause), buffer_bytes(&trial->cause));
+                         bytes_equal(buffer_bytes(&rerun.signature), buffer_bytes(&trial->signature));
     rerun.reproduced = true;
     rerun.original = NULL;
     if (has_passed) {
@@ -285,7 +285,7 @@ static void finish_run(struct sweep *sweep, struct trial *trial)
 static bool has_unconfirmed(const struct plan *plan)
 {
     for (size_t i = 0; i < plan->count && plan->is_real; i++) {
-        bool is_confirmed = !trial_has_failed(&plan->trials[i]) || plan->trials[i].is_accepted;
+        bool is_confirmed = !trial_has_failed(&plan->trials[i]) || plan->trials[i].is_allowed;
 
         for (size_t k = 0; k < plan->count && !is_confirmed; k++)
             is_confirmed = plan->trials[k].group == plan->trials[i].group && plan->trials[k].reproduced;

@@ -100,7 +100,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
         return false;
     reply_bulks(&request, &(struct bytes){line, strlen(line)}, 1);
     has_reply =
-        conn_ask(&server->env, server->control, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, arena, reply);
+        conn_query(&server->env, server->control, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, arena, reply);
     buffer_fini(&request);
     if (!has_reply)
         buffer_printf(server->error, "%s did not reply to %s",

@@ -150,14 +150,14 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
     struct server *server = &slot->server;
     enum trial_result result = TRIAL_PASSED;
     struct value jobs, requests, reply = {0};
-    bool kills_worker = trial->fault.kind != NULL && (trial->fault.kind->where & WORKERS) != 0;
+    bool kills_worker = trial->fault.kind != NULL && (trial->fault.kind->scope & WORKERS) != 0;
 
     if (!server_query(server, "jobs", arena, &jobs) || !server_query(server, "requests", arena, &requests))
         return;
     if (sweep->has_stable_baseline) /* job count mismatches are the summary unless the test failed */
-        result = verdict_of_jobs(&sweep->jobs, &jobs,
-                                 trial->failure_summary.size == 0 ? &trial->failure_summary
-                                                                  : &trial->job_diagnoses);
+        result = verdict_compare_jobs(&sweep->jobs, &jobs,
+                                      trial->failure_summary.size == 0 ? &trial->failure_summary
+                                                                       : &trial->job_diagnoses);
     if (trial->job_diagnoses.size > 0)
         buffer_add_char(&trial->job_diagnoses, '\n');
     if (requests.kind != VALUE_NIL_ARRAY && !fault_was_triggered(&requests, trial) && result == TRIAL_PASSED)
@@ -171,18 +171,18 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
     if (!trial_has_failed(trial) && !sweep->verbose && sweep->options.html == NULL)
         return;
     if (server_query(server, "transcript", arena, &reply)) {
-        verdict_add_transcript(&trial->transcript, &reply, sweep->verbose ? NULL : trial->step,
+        verdict_add_transcript(&trial->short_transcript, &reply, sweep->verbose ? NULL : trial->step,
                                !sweep->plan.is_real);
         if (sweep->options.html != NULL)
-            verdict_add_excerpt(&trial->excerpt, &reply, trial->step,
+            verdict_add_excerpt(&trial->html_transcript, &reply, trial->step,
                                 trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS);
     }
     /* A replacement worker is expected to repeat the request, and every connection repeats setup commands. */
     trial->was_resent = trial->step[0] != '\0' && !kills_worker &&
-                        !bytes_have_word(bytes_of(SETUP_COMMANDS), ',', trial->victim.data) &&
+                        !bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', trial->request_command.data) &&
                         verdict_was_resent(&reply, &sweep->transcript, trial->step);
     if (server_query(server, "why", arena, &reply))
-        verdict_add_reasons(&trial->job_diagnoses, &reply, &jobs);
+        verdict_add_diagnoses(&trial->job_diagnoses, &reply, &jobs);
 }
 
 /* Uses the test's own error message as the failure summary, if possible, and computes the signature. */
@@ -194,7 +194,7 @@ static void summarize_failure(struct sweep *sweep, struct trial *trial, struct b
         trial->failure_summary.size = 0;
         text_add_printable(&trial->failure_summary, error);
     }
-    cause_write(trial, error);
+    cause_set_signature(trial, error);
 }
 
 static void finish_trial(struct sweep *sweep, struct slot *slot)
@@ -207,10 +207,10 @@ static void finish_trial(struct sweep *sweep, struct slot *slot)
     if (exit_info->error != 0)
         buffer_printf(&sweep->error, "cannot run %s: %s", sweep->argv[0], strerror(exit_info->error));
     trial->took_us = real_now_us() - slot->start_us;
-    verdict_add_new_lines(&trial->output, output, &sweep->output);
+    verdict_add_new_lines(&trial->new_output, output, &sweep->output);
     if (sweep->options.html != NULL)
         buffer_add_bytes(
-            &trial->printed,
+            &trial->output_tail,
             bytes_after(output, output.size > OUTPUT_TAIL_MAX ? output.size - OUTPUT_TAIL_MAX : 0));
     trial->result = evaluate_exit(slot, exit_info->status, &trial->failure_summary);
     evaluate_server_state(sweep, slot, &arena);
@@ -250,7 +250,7 @@ static uint64_t measure_progress(struct slot *slot)
     for (size_t i = 0; i < requests.count; i++) {
         struct bytes command = value_field(&requests.items[i], "command")->text;
 
-        progress += command.size > 0 && !bytes_have_word(bytes_of(POLLING_COMMANDS), ',', command.data);
+        progress += command.size > 0 && !bytes_list_contains(bytes_of(POLLING_COMMANDS), ',', command.data);
     }
     slot->has_overflowed = requests.kind == VALUE_NIL_ARRAY;
     slot->has_new_requests = requests.count > slot->request_count;
@@ -268,16 +268,16 @@ static void measure_stall(struct slot *slot)
     struct cpu_usage usage = {0};
     int64_t now = real_now_us(), interval_us = now - slot->checked_us, effective_delta_us;
 
-    subprocess_observe(slot->test.supervisor, &usage);
-    subprocess_observe(slot->server.process, &usage);
-    effective_delta_us = usage.is_ready ? usage.ran_us - slot->cpu_time_us : 2 * CHECK_INTERVAL_US;
+    subprocess_add_cpu_usage(slot->test.supervisor, &usage);
+    subprocess_add_cpu_usage(slot->server.process, &usage);
+    effective_delta_us = usage.is_runnable ? usage.cpu_time_us - slot->cpu_time_us : 2 * CHECK_INTERVAL_US;
     effective_delta_us =
         effective_delta_us > 0 ? effective_delta_us : 0; /* the total drops when threads exit */
     if (effective_delta_us < interval_us && !slot->has_new_requests)
         slot->stalled_us += interval_us - effective_delta_us;
-    if (usage.is_ready || usage.ran_us - slot->cpu_time_us > interval_us / 5)
+    if (usage.is_runnable || usage.cpu_time_us - slot->cpu_time_us > interval_us / 5)
         slot->active_at_us = now;
-    slot->cpu_time_us = usage.ran_us;
+    slot->cpu_time_us = usage.cpu_time_us;
     slot->checked_us = now;
 }
 

@@ -39,12 +39,12 @@ static int64_t run_baseline(struct sweep *sweep, struct value *jobs)
                             server_query(server, "unsupported", &plan->arena, &plan->unsupported))) &&
         server_query(server, "jobs", &plan->arena, jobs) &&
         server_query(server, "transcript", &plan->arena, &sweep->transcript)) {
-        plan_read_requests(plan, &requests, &write_commands);
+        plan_load_requests(plan, &requests, &write_commands);
         if (trial_has_failed(&baseline)) {
             buffer_printf(error, "%s failed with no fault injected: %s%s", name,
                           baseline.failure_summary.data,
                           baseline.result == TRIAL_HUNG ? "; it must exit on its own" : "");
-            text_add_lines(error, buffer_bytes(&baseline.output), OUTPUT_LINES, "\n  ");
+            text_add_lines(error, buffer_bytes(&baseline.new_output), OUTPUT_LINES, "\n  ");
         }
         if (requests.kind == VALUE_NIL_ARRAY)
             buffer_printf(error, "%s%s sent too many requests; try a shorter test",
@@ -59,7 +59,7 @@ static int64_t run_baseline(struct sweep *sweep, struct value *jobs)
                                                   "{port} --bind 127.0.0.1 --save \"\"'"
                                                 : "");
         if (error->size > 0 && !trial_has_failed(&baseline))
-            text_add_lines(error, buffer_bytes(&baseline.output), OUTPUT_LINES, "\n  ");
+            text_add_lines(error, buffer_bytes(&baseline.new_output), OUTPUT_LINES, "\n  ");
     }
     baseline_output_add(&sweep->output, buffer_bytes(&sweep->slots[0].test.output));
     trial_reset(&baseline);
@@ -86,7 +86,7 @@ static bool measure_baseline(struct sweep *sweep)
     sweep->baseline_us = took_us - slot->stalled_us;
     sweep->baseline_cpu_us = slot->cpu_time_us;
     sweep->connect_us = slot->connect_us > 0 ? slot->connect_us : sweep->baseline_us;
-    sweep->has_stable_baseline = verdict_of_jobs(&jobs, &sweep->jobs, &difference) == TRIAL_PASSED;
+    sweep->has_stable_baseline = verdict_compare_jobs(&jobs, &sweep->jobs, &difference) == TRIAL_PASSED;
     if (!sweep->has_stable_baseline)
         print_error("job counts differ between two fault-free runs; cannot detect lost or duplicate jobs");
     buffer_fini(&difference);
@@ -163,7 +163,7 @@ static int sweep_faults(struct sweep *sweep)
     plan->sample = sweep->options.is_quick ? sweep->options.occurrence : 0;
     if (!plan_check_only(plan, &sweep->error))
         return EXIT_INVALID;
-    plan_make(plan);
+    plan_build(plan);
     if (plan->count == 0)
         buffer_printf(&sweep->error, "no faults match --only %s", plan->only);
     scheduler_run_all(sweep);
@@ -203,10 +203,10 @@ static bool must_trigger(struct bytes step)
     struct bytes word;
 
     step = bytes_trim(step);
-    if (!bytes_is_word(bytes_cut(&step, ' '), "fault"))
+    if (!bytes_is_nocase(bytes_cut(&step, ' '), "fault"))
         return false;
     while (step.size > 0 && !bytes_is(word = bytes_cut(&step, ' '), ":"))
-        if (bytes_is_word(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
+        if (bytes_is_nocase(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
             return false;
     return true;
 }
@@ -238,18 +238,18 @@ static int run_custom_trial(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
     struct trial trial = {
-        .victim = bytes_of("command"), .title = options->fault.data, .step = options->fault.data};
+        .request_command = bytes_of("command"), .title = options->fault.data, .step = options->fault.data};
     const struct trial *planned;
     struct bytes steps = buffer_bytes(&options->fault);
     struct proxy_step step;
     struct buffer untriggered = {0};
     int code = EXIT_INVALID;
 
-    plan_make(&sweep->plan);
+    plan_build(&sweep->plan);
     planned = plan_find_step(&sweep->plan, options->fault.data);
     if (planned != NULL)
         trial = *planned;
-    else if (sweep->plan.is_real && proxy_step_read(proxy_step_next(&steps), &step, &sweep->error))
+    else if (sweep->plan.is_real && proxy_step_parse(proxy_step_next(&steps), &step, &sweep->error))
         trial.fault = (struct fault){.kind = fault_find(step.action->name), .command = step.command};
     sweep->verbose = true;
     if (scheduler_run_one(sweep, &trial) && (options->save == NULL || save_run(sweep)) &&
@@ -260,7 +260,7 @@ static int run_custom_trial(struct sweep *sweep)
         if (untriggered.size > 0 && trial.result == TRIAL_PASSED)
             trial.result = TRIAL_MISSED;
         code = trial_has_failed(&trial) || untriggered.size > 0 ? EXIT_FAILED : EXIT_PASSED;
-        printf("\n%s\n%s\n%s%s%s%s\n", buffer_bytes(&trial.transcript).data,
+        printf("\n%s\n%s\n%s%s%s%s\n", buffer_bytes(&trial.short_transcript).data,
                buffer_bytes(&trial.job_diagnoses).data, buffer_bytes(&untriggered).data,
                trial_result_name((int)trial.result), message.size > 0 ? ": " : "",
                buffer_bytes(&message).data);
@@ -284,27 +284,27 @@ static bool parse_fault_option(const char *value, void *field)
 
 static bool parse_summary_option(const char *value, void *field)
 {
-    return cli_read_text(value, field) && output_check(value, &summary_kind) == NULL;
+    return cli_parse_string(value, field) && output_check(value, &summary_kind) == NULL;
 }
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--only",       "NAME,...",    "names such as GETJOB,reply-lost",  "test only these commands and faults", cli_read_text, offsetof(struct sweep_options, only)},
+    {"--only",       "NAME,...",    "names such as GETJOB,reply-lost",  "test only these commands and faults", cli_parse_string, offsetof(struct sweep_options, only)},
     {"--quick",      NULL,          NULL,                               "inject each fault only once per command name", NULL, offsetof(struct sweep_options, is_quick)},
-    {"--occurrence", "N",           "a positive integer",               "with --quick, target the Nth occurrence of each command (default 1)", option_read_number, offsetof(struct sweep_options, occurrence)},
-    {"--jobs",       "N",           "a number from 1 to 1024",          "number of parallel runs (default 2 per CPU)", option_read_jobs, offsetof(struct sweep_options, jobs)},
-    {"--budget",     "DURATION",    "a duration such as 3m",            "stop after this long and report partial results; with --spawn, the faults most likely to lose jobs run first", option_read_duration, offsetof(struct sweep_options, budget_us)},
-    {"--timeout",    "DURATION",    "a duration such as 30s",           "abort a run after this long without progress (default 10s, or less if the test has shorter timeouts); with --spawn, limit the whole run (default twice the fault-free run time plus 20s)", option_read_duration, offsetof(struct sweep_options, timeout_us)},
-    {"--spawn",      "COMMAND",     "a command",                        "use a real server started by COMMAND, such as redis-server --port {port} --bind 127.0.0.1", cli_read_text, offsetof(struct sweep_options, spawn)},
-    {"--cluster",    "OPTIONS",     "options such as 3 seed=2",         "cluster size and options, as for mockd's `new` command (default 3)", cli_read_text, offsetof(struct sweep_options, cluster)},
-    {"--allow",      "RESULT,...",  "results such as added-twice",      "allow these failures, such as added-twice or `hung at GETJOB`", cli_read_text, offsetof(struct sweep_options, allow)},
-    {"--allow-file", "FILE",        "a file",                           "read allowed failures from FILE, one per line", cli_read_text, offsetof(struct sweep_options, allow_file)},
+    {"--occurrence", "N",           "a positive integer",               "with --quick, target the Nth occurrence of each command (default 1)", option_parse_number, offsetof(struct sweep_options, occurrence)},
+    {"--jobs",       "N",           "a number from 1 to 1024",          "number of parallel runs (default 2 per CPU)", option_parse_jobs, offsetof(struct sweep_options, jobs)},
+    {"--budget",     "DURATION",    "a duration such as 3m",            "stop after this long and report partial results; with --spawn, the faults most likely to lose jobs run first", option_parse_duration, offsetof(struct sweep_options, budget_us)},
+    {"--timeout",    "DURATION",    "a duration such as 30s",           "abort a run after this long without progress (default 10s, or less if the test has shorter timeouts); with --spawn, limit the whole run (default twice the fault-free run time plus 20s)", option_parse_duration, offsetof(struct sweep_options, timeout_us)},
+    {"--spawn",      "COMMAND",     "a command",                        "use a real server started by COMMAND, such as redis-server --port {port} --bind 127.0.0.1", cli_parse_string, offsetof(struct sweep_options, spawn)},
+    {"--cluster",    "OPTIONS",     "options such as 3 seed=2",         "cluster size and options, as for mockd's `new` command (default 3)", cli_parse_string, offsetof(struct sweep_options, cluster)},
+    {"--allow",      "RESULT,...",  "results such as added-twice",      "allow these failures, such as added-twice or `hung at GETJOB`", cli_parse_string, offsetof(struct sweep_options, allow)},
+    {"--allow-file", "FILE",        "a file",                           "read allowed failures from FILE, one per line", cli_parse_string, offsetof(struct sweep_options, allow_file)},
     {"--update",     NULL,          NULL,                               "write the current failures to the --allow-file file", NULL, offsetof(struct sweep_options, update)},
-    {"--format",     "plain|junit", "plain or junit",                   "output format (default plain)", option_read_junit, offsetof(struct sweep_options, is_junit)},
+    {"--format",     "plain|junit", "plain or junit",                   "output format (default plain)", option_parse_format, offsetof(struct sweep_options, is_junit)},
     {"--summary",    "FILE",        "a new file or an earlier summary", "also write a Markdown summary", parse_summary_option, offsetof(struct sweep_options, summary)},
     {"--fault",      "STEP",        "a step such as crash A",           "run the test once with this fault and print the transcript (repeat to combine faults)", parse_fault_option, offsetof(struct sweep_options, fault)},
-    {"--save",       "FILE",        "a file",                           "with --fault, save the run as a scenario", cli_read_text, offsetof(struct sweep_options, save)},
-    {"--html",       "FILE",        OPTION_HTML,                        "write an HTML report", option_read_html, offsetof(struct sweep_options, html)},
+    {"--save",       "FILE",        "a file",                           "with --fault, save the run as a scenario", cli_parse_string, offsetof(struct sweep_options, save)},
+    {"--html",       "FILE",        OPTION_HTML,                        "write an HTML report", option_parse_html_path, offsetof(struct sweep_options, html)},
     {"--help",       NULL,          NULL,                               "print this help", NULL, offsetof(struct sweep_options, show_help)},
     {0},
 };
@@ -342,7 +342,7 @@ static int print_help(void)
         width = (int)strlen(fault_kind(i)->name) > width ? (int)strlen(fault_kind(i)->name) : width;
     for (size_t i = 0; fault_kind(i) != NULL; i++) {
         buffer_printf(&faults, "  %-*s  ", width, fault_kind(i)->name);
-        buffer_add_wrapped(&faults, fault_kind(i)->what, (size_t)width + 4, TEXT_WIDTH);
+        buffer_add_wrapped(&faults, fault_kind(i)->description, (size_t)width + 4, TEXT_WIDTH);
         buffer_add_char(&faults, '\n');
     }
     fputs(faults.data, stdout);
@@ -389,12 +389,12 @@ static int run_sweep(struct sweep *sweep)
     struct proxy_step step;
 
     sweep->start_us = real_now_us();
-    signals_hold(&sweep->blocked_signals);
+    signals_block_fatal(&sweep->blocked_signals);
     sweep->slots = xcalloc(SLOTS_PER_JOB * options->jobs, sizeof(*sweep->slots));
     sweep->plan.only = options->only;
     sweep->plan.is_real = options->spawn != NULL;
     while (options->spawn != NULL && steps.size > 0 && sweep->error.size == 0)
-        proxy_step_read(proxy_step_next(&steps), &step, &sweep->error);
+        proxy_step_parse(proxy_step_next(&steps), &step, &sweep->error);
     if (sweep->error.size == 0 && load_allow_file(sweep) &&
         server_start(&sweep->slots[0].server, options->spawn, &sweep->error)) {
         sweep->slot_count = 1;

@@ -45,13 +45,13 @@ static void write_faults(FILE *out, const struct plan *plan)
     for (size_t i = 0; fault_kind(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind(i);
 
-        if ((kind->where & (plan->is_real ? REAL_SERVER : CLUSTER)) == 0)
+        if ((kind->scope & (plan->is_real ? REAL_SERVER : CLUSTER)) == 0)
             continue;
-        fprintf(out, "%s{\"name\": \"%s\", \"what\": \"%s\"", comma, kind->name, kind->what);
+        fprintf(out, "%s{\"name\": \"%s\", \"what\": \"%s\"", comma, kind->name, kind->description);
         write_flag(out, "isBefore", kind->site >= BEFORE_CONNECTION);
         write_flag(out, "isOpenEnded", kind->is_open_ended);
-        write_flag(out, "hasEffect", (kind->leaves & EFFECT) != 0);
-        write_flag(out, "hasReply", (kind->leaves & REPLY) != 0);
+        write_flag(out, "hasEffect", (kind->preserves & EFFECT) != 0);
+        write_flag(out, "hasReply", (kind->preserves & REPLY) != 0);
         fputs("}", out);
         comma = ",\n";
     }
@@ -62,7 +62,7 @@ static void write_results(FILE *out)
 {
     fputs(", \"results\": [", out);
     for (int result = 0; result < TRIAL_RESULT_COUNT; result++) {
-        const char *meaning = trial_result_meaning(result);
+        const char *meaning = trial_result_description(result);
 
         fprintf(out, "%s{\"name\": \"%s\"", result > 0 ? ",\n" : "", trial_result_name(result));
         html_report_member(out, "meaning", bytes_of(meaning != NULL ? meaning : ""));
@@ -110,18 +110,18 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     results_add_command(&repeat, sweep, trial);
     fprintf(out, "{\"fault\": \"%s\", \"number\": %" PRIu64 ", \"result\": \"%s\", \"took_us\": %" PRId64,
             trial->fault.kind->name, trial->number, trial_result_name((int)trial->result), trial->took_us);
-    write_flag(out, "isKnown", trial->is_accepted);
+    write_flag(out, "isKnown", trial->is_allowed);
     write_flag(out, "isSentAgain", trial->was_resent);
     if (trial->group != NULL)
         fprintf(out, ", \"group\": %td", trial->group - sweep->plan.trials);
     html_report_member(out, "address", buffer_bytes(&anchor));
     html_report_member(out, "command", trial->command);
-    html_report_member(out, "victim", trial->victim);
+    html_report_member(out, "victim", trial->request_command);
     html_report_member(out, "why", buffer_bytes(&trial->failure_summary));
     html_report_member(out, "reasons", buffer_bytes(&trial->job_diagnoses));
-    html_report_member(out, "news", buffer_bytes(&trial->output));
-    html_report_member(out, "printed", buffer_bytes(&trial->printed));
-    html_report_member(out, "said", buffer_bytes(&trial->excerpt));
+    html_report_member(out, "news", buffer_bytes(&trial->new_output));
+    html_report_member(out, "printed", buffer_bytes(&trial->output_tail));
+    html_report_member(out, "said", buffer_bytes(&trial->html_transcript));
     html_report_member(out, "repeat", buffer_bytes(&repeat));
     if (sweep->plan.is_real && trial_has_failed(trial))
         results_add_regression_test(&test, sweep, trial);

@@ -51,8 +51,8 @@ static enum trial_result compare_queue(const struct value *baseline, const struc
                                                : TRIAL_PASSED;
 }
 
-enum trial_result verdict_of_jobs(const struct value *baseline, const struct value *actual,
-                                  struct buffer *message)
+enum trial_result verdict_compare_jobs(const struct value *baseline, const struct value *actual,
+                                       struct buffer *message)
 {
     enum trial_result worst = TRIAL_PASSED;
 
@@ -245,7 +245,7 @@ static void add_diagnosis(struct buffer *out, const struct value *why, size_t at
     buffer_add_char(out, '\n');
 }
 
-void verdict_add_reasons(struct buffer *out, const struct value *why, const struct value *jobs)
+void verdict_add_diagnoses(struct buffer *out, const struct value *why, const struct value *jobs)
 {
     for (size_t i = 0; i < why->count; i++) {
         size_t first = 0;
@@ -431,7 +431,7 @@ void verdict_add_excerpt(struct buffer *out, const struct value *transcript, con
         if (shown > after)
             continue;
         if (i > fault + 1 && hit.size > 0 && bytes_equal(request, hit))
-            buffer_add_text(out, SENT_AGAIN "\n");
+            buffer_add_text(out, RESEND_MARKER "\n");
         add_transcript_line(out, transcript, i, EXCERPT_LINE_MAX);
     }
     if (shown > after)

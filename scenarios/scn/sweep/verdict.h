@@ -9,8 +9,8 @@
 
 /* Compares the number of jobs added to and delivered from each queue in two replies to `jobs`. Job bodies are
  * ignored because they may vary between runs. Appends any differences to `message`. */
-enum trial_result verdict_of_jobs(const struct value *baseline, const struct value *actual,
-                                  struct buffer *message);
+enum trial_result verdict_compare_jobs(const struct value *baseline, const struct value *actual,
+                                       struct buffer *message);
 
 /* The output of one or more baseline runs. A zero-initialized struct is empty. */
 struct baseline_output {
@@ -36,7 +36,7 @@ bool verdict_is_new(struct bytes line, const struct baseline_output *baseline);
 void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *baseline);
 
 /* Appends each distinct diagnosis in a `why` reply on its own line. Job bodies are looked up in `jobs`. */
-void verdict_add_reasons(struct buffer *out, const struct value *why, const struct value *jobs);
+void verdict_add_diagnoses(struct buffer *out, const struct value *why, const struct value *jobs);
 
 /* Returns true if the test resent the request that `step` targeted. A request that also repeats in the
  * `baseline` transcript does not count as resent. */
@@ -47,7 +47,7 @@ bool verdict_was_resent(const struct value *transcript, const struct value *base
 void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step,
                             bool show_others);
 
-#define SENT_AGAIN "# Again" /* transcript line that precedes a resend of the target request */
+#define RESEND_MARKER "# Again" /* transcript line that precedes a resend of the target request */
 
 /* Appends the transcript from a few requests before the fault through `after` requests starting at the fault.
  * If more requests follow, appends their count, e.g. "# 12 more". */

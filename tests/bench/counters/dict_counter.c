@@ -147,8 +147,8 @@ int64_t disq_counter_count(struct disq_counter *counter, const char *prefix, int
     return key != NULL ? (int64_t)key->count : 0;
 }
 
-size_t disq_counter_keys(struct disq_counter *counter, int64_t now_us, struct disq_origin *origins,
-                         size_t size)
+size_t disq_counter_list_origins(struct disq_counter *counter, int64_t now_us, struct disq_origin *origins,
+                                 size_t size)
 {
     size_t count = 0;
 

@@ -110,7 +110,7 @@ static void compare(struct run *run, int key)
     check(run, disq_counter_max(run->counter, run->time_us, &max) == (run->live_keys > 0),
           "presence of a maximum");
     check(run, run->live_keys == 0 || origin_matches(run, &max, best), "maximum");
-    check(run, disq_counter_keys(run->counter, run->time_us, all, KEYS_MAX) == (size_t)run->live_keys,
+    check(run, disq_counter_list_origins(run->counter, run->time_us, all, KEYS_MAX) == (size_t)run->live_keys,
           "number of keys");
     for (int i = 0; i < run->live_keys; i++)
         check(run, origin_matches(run, &all[i], run->order[i]), "key order");
