@@ -149,7 +149,7 @@ foreach(queue bullmq celery rq)
     mark_slow(system/queue_${queue})
 endforeach()
 add_shell_test(examples $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:example-hello>)
-add_shell_test(examples_without_a_job $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:example-hello>)
+add_shell_test(examples_empty_queue $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:example-hello>)
 
 # Build the external test project with the same compiler and instrumentation as this project.
 if(CMAKE_C_COMPILER_ID MATCHES Clang)

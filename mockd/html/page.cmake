@@ -3,7 +3,7 @@
 # is set, or the sweep report if NAME is sweep_page. EXTENSION names a CMake script that customizes the page.
 set(here ${CMAKE_CURRENT_LIST_DIR})
 set(document page.html)
-set(scripts element.js map.js log.js explain.js advice.js cause.js diagram.js chart.js page.js)
+set(scripts element.js map.js log.js explain.js advice.js diagnosis.js diagram.js chart.js page.js)
 set(title "Cluster events")
 
 # Computes the Base64-encoded SHA-256 hash of `text` in the format that Content-Security-Policy requires.
@@ -39,7 +39,7 @@ elseif(LIVE)
 elseif(NAME STREQUAL sweep_page)
     set(document sweep.html)
     set(title "Fault sweep report")
-    set(scripts element.js conversation.js map.js sweep.js)
+    set(scripts element.js transcript.js map.js sweep.js)
     file(READ ${here}/sweep.css text)
     string(APPEND style "${text}")
 endif()

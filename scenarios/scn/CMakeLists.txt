@@ -16,10 +16,10 @@ target_link_libraries(page PRIVATE project_options)
 add_library(scn_runner STATIC
     runner/calls.c
     runner/client_steps.c
-    runner/clients.c
+    runner/run_client.c
     runner/conn.c
     runner/conn_steps.c
-    runner/files.c
+    runner/scenario_files.c
     runner/html_report.c
     runner/junit_report.c
     runner/match.c

@@ -92,7 +92,7 @@ label_test(bench/own_client bench)
 
 include(report.cmake)
 
-add_executable(bench-mockd-load mockd/main.c mockd/inside.c mockd/tcp.c)
+add_executable(bench-mockd-load mockd/main.c mockd/in_process.c mockd/tcp.c)
 target_link_libraries(bench-mockd-load PRIVATE base_options bench-lab bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
 target_compile_options(bench-mockd-load PRIVATE ${release_flags})
 target_link_options(bench-mockd-load PRIVATE ${lto_flags})

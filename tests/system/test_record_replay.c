@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that scenarios can be recorded and replayed. Must be run from the source directory. */
 #include "mockd/serve.h"
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "tests/explore/generator.h"
 #include "tests/support/test.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/files.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/sweep/fault.h"
 #include "tests/support/test.h"
 

@@ -27,7 +27,7 @@ add_unit_test(test_command_name scn_sweep)
 add_unit_test(test_real_server scn_sweep)
 add_unit_test(test_exchanges scn_sweep)
 add_unit_test(test_sweep scn_sweep)
-target_sources(test_sweep PRIVATE support/scripted_runs.c)
+target_sources(test_sweep PRIVATE support/sweep_fixture.c)
 target_link_options(test_sweep PRIVATE -Wl,--wrap=poll,--wrap=real_now_us,--wrap=isatty,--wrap=memcmp,--wrap=strcmp)
 
 # Helper program that runs tests/system/test_proxy.py behind the fault proxy.

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/report.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/options.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the scheduling and output of `scn sweep`. Simulated runs take 50 ms by default. */
-#include "scenarios/scn/runner/files.h"
-#include "tests/support/scripted_runs.h"
+#include "scenarios/scn/runner/scenario_files.h"
+#include "tests/support/sweep_fixture.h"
 #include "tests/support/test.h"
 
 #include <signal.h>

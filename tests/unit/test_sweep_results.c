@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests sweep reporting: the results table, failure groups, JUnit and HTML output, and the allow list. */
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/page.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/results.h"
 #include "scenarios/scn/sweep/sweep_page.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests running scenarios over TCP, against a cluster served by a background thread. */
 #include "mockd/serve.h"
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/run.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "tests/support/test.h"
 
 #include <fnmatch.h>

@@ -185,7 +185,7 @@ TEST_NO_FIXTURE(promptly_acked_job_has_no_diagnosis)
     mockd_free(f.cluster);
 }
 
-/* The HTML report highlights the events that a diagnosis cites (see cause.js). */
+/* The HTML report highlights the events that a diagnosis cites (see diagnosis.js). */
 TEST_WITH(diagnosis_cites_its_events, setup, teardown, struct fixture *f)
 {
     struct buffer out = {0}, address = {0};

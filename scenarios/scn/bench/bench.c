@@ -3,7 +3,7 @@
  * count. */
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/bench/measure.h"
-#include "scenarios/scn/runner/files.h"
+#include "scenarios/scn/runner/scenario_files.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #include "scenarios/scn/bench/measure.h"
 
 #include "scenarios/scn/runner/client_steps.h"
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/meter.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/runner/steps.h"
 
 #include <errno.h>

@@ -3,9 +3,9 @@
 
 #include "mockd/base/node_name.h"
 #include "scenarios/scn/runner/calls.h"
-#include "scenarios/scn/runner/clients.h"
 #include "scenarios/scn/runner/meter.h"
 #include "scenarios/scn/runner/run.h"
+#include "scenarios/scn/runner/run_client.h"
 #include "scenarios/scn/runner/steps.h"
 
 static bool parse_client_name(struct parser *parser)

@@ -2,8 +2,8 @@
 #include "scenarios/scn/runner/conn_steps.h"
 
 #include "mockd/base/reply.h"
-#include "scenarios/scn/runner/clients.h"
 #include "scenarios/scn/runner/run.h"
+#include "scenarios/scn/runner/run_client.h"
 #include "scenarios/scn/runner/steps.h"
 
 #define RETRY_US 50000 /* interval between retries of a command under `within` */

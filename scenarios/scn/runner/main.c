@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Entry point of scn. `scn run` parses all scenarios first, then runs the valid ones sequentially. */
 #include "mockd/server/output_file.h"
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/runner/options.h"
 #include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/runner/server_change.h"
 
 #include <errno.h>

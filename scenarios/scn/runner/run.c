@@ -2,10 +2,10 @@
 #include "scenarios/scn/runner/run.h"
 
 #include "scenarios/scn/runner/calls.h"
-#include "scenarios/scn/runner/clients.h"
 #include "scenarios/scn/runner/match.h"
 #include "scenarios/scn/runner/meter.h"
 #include "scenarios/scn/runner/mock_steps.h"
+#include "scenarios/scn/runner/run_client.h"
 #include "scenarios/scn/runner/steps.h"
 
 #include <stdlib.h>

@@ -2,9 +2,9 @@
 #include "scenarios/scn/survive/attempt.h"
 
 #include "scenarios/scn/runner/calls.h"
-#include "scenarios/scn/runner/clients.h"
 #include "scenarios/scn/runner/match.h"
 #include "scenarios/scn/runner/run.h"
+#include "scenarios/scn/runner/run_client.h"
 #include "scenarios/scn/runner/steps.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "scenarios/scn/survive/results.h"
 
 #include "mockd/server/output_file.h"
-#include "scenarios/scn/runner/files.h"
+#include "scenarios/scn/runner/scenario_files.h"
 
 #include <inttypes.h>
 #include <stdio.h>

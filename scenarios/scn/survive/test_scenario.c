@@ -2,8 +2,8 @@
 #include "scenarios/scn/survive/test_scenario.h"
 
 #include "mockd/base/node_name.h"
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/run.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/runner/steps.h"
 #include "scenarios/scn/survive/attempt.h"
 

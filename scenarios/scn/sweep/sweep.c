@@ -4,9 +4,9 @@
 
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/proxy/proxy_step.h"
-#include "scenarios/scn/runner/files.h"
 #include "scenarios/scn/runner/process_pool.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/runner/target.h"
 #include "scenarios/scn/sweep/allow_list.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCN_RUNNER_FILES_H
-#define SCN_RUNNER_FILES_H
+#ifndef SCN_RUNNER_SCENARIO_FILES_H
+#define SCN_RUNNER_SCENARIO_FILES_H
 
 /* Functions for finding and loading scenario files. */
 

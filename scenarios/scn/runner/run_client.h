@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCN_RUNNER_CLIENTS_H
-#define SCN_RUNNER_CLIENTS_H
+#ifndef SCN_RUNNER_RUN_CLIENT_H
+#define SCN_RUNNER_RUN_CLIENT_H
 
 /* Logic shared by direct node connections and client library instances. Each can have at most one blocked
  * command, and a later step must read that command's reply. */

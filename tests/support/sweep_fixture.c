@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "tests/support/scripted_runs.h"
+#include "tests/support/sweep_fixture.h"
 
 #include "mockd/base/reply.h"
 #include "scenarios/scn/runner/options.h"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Checks that the example programs exit if GETJOB returns no job, and that they report an error if their first
 # argument is not a valid address.
-# usage: examples_without_a_job.sh MOCKD EXAMPLES
+# usage: examples_empty_queue.sh MOCKD EXAMPLES
 set -e
 export MOCKD=$1
 . fixtures/shell/mockd.sh

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/clients.h"
+#include "scenarios/scn/runner/run_client.h"
 
 #include "scenarios/scn/runner/calls.h"
 #include "scenarios/scn/runner/meter.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef TESTS_SUPPORT_SCRIPTED_RUNS_H
-#define TESTS_SUPPORT_SCRIPTED_RUNS_H
+#ifndef TESTS_SUPPORT_SWEEP_FIXTURE_H
+#define TESTS_SUPPORT_SWEEP_FIXTURE_H
 
 /* Runs `scn sweep` in-process by replacing the functions of sweep/server.h and runner/subprocess.h with
  * mocks. A table defines how the test command behaves. Virtual time advances only when scn calls poll. */
