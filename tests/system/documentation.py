@@ -25,7 +25,6 @@ TREE, OUTPUT = DIR / "a tree", DIR / "output"
 NOT_RUN = {
     "     0.000 s  A>": "sample output",
     "✗ ": "sample output",
-    "             BRPOP": "sample output",
     "pip install": "covered by tests/fixtures",
     "python3 -m venv": "requires Celery; covered by tests/system/queues.sh",
     "PYTHONPATH=": "tests/fixtures runs pytest",
