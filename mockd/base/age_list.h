@@ -34,8 +34,8 @@ struct age_node *age_list_first(const struct age_list *list);
 /* Returns the entry after `entry`, or NULL at the end of the list. */
 struct age_node *age_list_next(const struct age_list *list, const struct age_node *entry);
 
-/* Returns the first entry whose sequence number is at least `number`, or NULL. Takes constant time if that
- * entry is list->mark, and linear time otherwise. */
+/* Returns the first entry whose sequence number is at least `number`, or NULL. The lookup is O(1) when it
+ * resumes at list->mark, and O(n) otherwise. */
 struct age_node *age_list_seek(const struct age_list *list, uint64_t number);
 
 #endif

@@ -75,8 +75,8 @@ bool bytes_list_contains(struct bytes list, char separator, const char *word);
  * job12, are not considered typos. */
 bool bytes_are_similar(struct bytes a, struct bytes b);
 
-/* Returns true if `bytes` equals `word`, ignoring case. This avoids strncasecmp, whose cost varies with the
- * addresses of its arguments. */
+/* Returns true if `bytes` equals `word`, ignoring case. strncasecmp is not used because its running time
+ * depends on where its arguments are in memory. */
 static inline bool bytes_is_nocase(struct bytes bytes, const char *word)
 {
     size_t matched = 0;

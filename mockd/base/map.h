@@ -5,7 +5,7 @@
 #include "mockd/base/bytes.h"
 
 /* An intrusive hash table. Each entry holds its own key and a struct map_link, and is owned by the caller.
- * Iteration is not supported because the order would differ between platforms. */
+ * Iteration is deliberately unsupported, because the order would differ between platforms. */
 struct map {
     struct bytes (*key_of)(const void *entry);
     size_t link_offset; /* offset of the struct map_link within an entry */

@@ -121,8 +121,8 @@ static bool fail_expected_value(struct cursor *cursor, const char *at)
 
 static bool parse_value(struct pattern *pattern, struct cursor *cursor, int depth);
 
-/* On malformed input, the parsers below may return false without recording an error. In that case,
- * parse_value records a generic one. */
+/* The parsers below may return false on malformed input without recording an error, in which case parse_value
+ * reports a generic "expected a value" error. */
 
 static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
 {
@@ -317,7 +317,7 @@ static bool parse_value(struct pattern *pattern, struct cursor *cursor, int dept
         return cursor_fail(cursor, cursor->at, "expected a value");
     pattern->source.data = cursor->at;
     if (!dispatch_value(pattern, cursor, depth))
-        return fail_expected_value(cursor, pattern->source.data); /* preserves any earlier error */
+        return fail_expected_value(cursor, pattern->source.data); /* does not overwrite an earlier error */
     pattern->source.size = (size_t)(cursor->at - pattern->source.data);
     return true;
 }

@@ -11,7 +11,7 @@
 void reply_status(struct buffer *out, const char *text);
 void reply_status_bytes(struct buffer *out, struct bytes text);
 
-/* Appends an error reply such as "ERR syntax error" (code first), replacing CR and LF with spaces. */
+/* Appends an error reply, such as "ERR syntax error". Any CR or LF in the text is replaced with a space. */
 void reply_error(struct buffer *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Like reply_error, but accepts client-supplied text that may contain NULs. */

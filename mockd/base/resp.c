@@ -27,8 +27,7 @@ void resp_fini(struct resp *resp)
     *resp = (struct resp){0};
 }
 
-/* When the buffer is full, it is compacted only if at least half of its contents have been consumed. This
- * keeps the amortized cost per byte constant. */
+/* Compacts a full buffer only if at least half has been consumed, which keeps the cost per byte constant. */
 void resp_feed(struct resp *resp, const void *bytes, size_t size)
 {
     struct buffer *in = &resp->in;
@@ -94,7 +93,7 @@ static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int6
     struct bytes digits;
     size_t i = 1;
 
-    /* This fast path handles almost all headers, using a third as many instructions as the general case. */
+    /* Fast path for short, well-formed headers. It takes a third as many instructions as the code below. */
     for (; i < rest->size && i < FAST_HEADER_MAX && rest->data[i] >= '0' && rest->data[i] <= '9'; i++)
         sum = sum * 10 + rest->data[i] - '0';
     if (i > 1 && i + 1 < rest->size && rest->data[i] == '\r' && sum <= max) {

@@ -11,7 +11,7 @@ struct resp {
     size_t start;        /* offset of the current request in `in` */
     size_t at;           /* offset of the next argument from `start`, or 0 if not inside an array */
     int64_t args_left;   /* number of arguments left to parse */
-    const char *request; /* request address that `argv` is based on; used to detect buffer moves */
+    const char *request; /* last known address of the request, used to detect that `in` has moved */
 
     struct bytes *argv; /* arguments of the current request */
     size_t argc;
@@ -29,7 +29,7 @@ enum {
 };
 
 enum resp_result {
-    RESP_REQUEST, /* a complete request was parsed (internally, a complete header) */
+    RESP_REQUEST, /* a complete request was parsed (or, within resp.c, a complete header) */
     RESP_MORE,    /* more input is needed */
     RESP_ERROR,   /* protocol error; all subsequent calls also return RESP_ERROR */
 };
@@ -43,8 +43,8 @@ void resp_feed(struct resp *resp, const void *bytes, size_t size);
  * until the next call on this parser. */
 enum resp_result resp_next(struct resp *resp, const struct bytes **argv, size_t *argc);
 
-/* Returns input that reproduces the error on a new connection. Call only after RESP_ERROR. The result is the
- * client's own input, except for quoting errors, where in-place unescaping has overwritten the original. */
+/* After RESP_ERROR, returns input that reproduces the error on a new connection. This is the client's own
+ * input, except for quoting errors, where in-place unescaping has overwritten the original. */
 struct bytes resp_bad_input(const struct resp *resp);
 
 /* Returns the number of buffered bytes that have not been consumed yet. */

@@ -45,10 +45,10 @@ const struct value *value_field(const struct value *map, const char *key);
 /* Appends the value in scenario syntax. */
 void value_print(const struct value *value, struct buffer *out);
 
-/* Appends a pattern that matches the first reply in `bytes`. If scenario syntax cannot express the text, a
- * status is printed as a wildcard and an error as its code alone. Values of the keys in `wildcard_keys`, an
- * optional NULL-terminated list, are also printed as wildcards. If `bytes` does not start with a complete
- * reply, the entire input is printed as a quoted string. */
+/* Appends a pattern that matches the first reply in `bytes`, or all of `bytes` as a quoted string if there is
+ * no complete reply. A status that scenario syntax cannot express becomes a wildcard, and such an error is
+ * reduced to its code. The values of the keys in `wildcard_keys` (a NULL-terminated list, or NULL) also
+ * become wildcards. */
 void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct buffer *out);
 
 /* Prefix of the transcript comment that names the fault injected into the next request. */

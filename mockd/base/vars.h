@@ -4,8 +4,8 @@
 
 #include "mockd/base/bytes.h"
 
-/* A table of scenario variables, each of which is bound to a string only once. The parser also uses a table
- * to track which variables are in scope on each line. A zero-initialized table is empty. */
+/* A table of scenario variables. Each variable holds a string and cannot be reassigned. The parser also uses
+ * such a table to track which variables are in scope. A zero-initialized table is empty. */
 struct vars {
     struct var {
         struct buffer name;

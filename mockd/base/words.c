@@ -68,7 +68,7 @@ static bool is_name_start(char c)
     return isalpha((unsigned char)c) || c == '_';
 }
 
-/* A name may have a suffix consisting of a dot and lowercase letters, as in $A.port. */
+/* Variable names are C identifiers with an optional lowercase suffix after a dot, as in $A.port. */
 struct bytes scan_variable_name(const char *at, const char *end)
 {
     const char *dot, *p = at;
@@ -423,7 +423,7 @@ static const char *find_status_end(const struct cursor *cursor)
     return at.at;
 }
 
-/* Parses a variable in a pattern. $name expands to a whole string or status, and ${name} to a substring. */
+/* Parses a variable in a pattern. $name stands for a whole string or status, and ${name} for a substring. */
 static bool parse_pattern_variable(struct word *word, struct cursor *cursor, enum lex_state state)
 {
     const char *at = cursor->at;

@@ -58,7 +58,7 @@ size_t lowercase_name_size(const char *text);
 /* Returns true if `name` is bound. Otherwise, records an error at `at` and returns false. */
 bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name);
 
-/* Parses a decimal integer with an optional minus sign. Returns false if it is missing or overflows. */
+/* Parses an optionally negative decimal integer. Returns false if there are no digits or on overflow. */
 bool cursor_parse_integer(struct cursor *cursor, int64_t *integer);
 
 /* Parses `word` as an integer from `low` to `high` inclusive. `what` names the value in error messages. */
@@ -88,7 +88,8 @@ struct word {
 /* Appends literal text to the word. The bytes are not copied, so they must outlive the word. */
 void word_add(struct word *word, struct cursor *cursor, struct bytes bytes);
 
-/* Parses one character, a \$ escape, or a ${name} to be expanded as `form`. The input must not be empty. */
+/* Consumes one character, \$ escape or ${name} reference and appends it to the word. `form` controls how a
+ * reference is expanded. The cursor must not be at the end of the input. */
 bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form form);
 
 /* Parses a quoted string. Double quotes support all escape sequences, while single quotes support only \'. */

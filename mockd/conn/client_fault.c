@@ -12,10 +12,10 @@
 #include <stdlib.h>
 
 struct client_fault {
-    struct client_fault_rule rule; /* private copy, whose `after` and `times` count down */
+    struct client_fault_rule rule; /* private copy; `after` and `times` are decremented */
     struct arena arena;            /* owns the fault's strings */
     const char *text;              /* text of the step that created the fault */
-    struct activity *entry; /* NULL once ended, although a blocked command's reply may still be affected */
+    struct activity *entry; /* NULL once the fault has ended, though it may still affect blocked requests */
     struct list_node in_list;
     struct list_node sessions; /* sessions that reference this fault */
     struct rng rng;            /* per-fault stream, so that faults do not affect each other */
@@ -106,7 +106,7 @@ static void arm_throttle(struct throttle *throttle)
 {
     struct clock *clock = throttle->session->loop->clock;
 
-    clock_arm(clock, &throttle->timer, clock_now_us(clock) + throttle->every_us);
+    clock_arm(clock, &throttle->timer, clock_now_us(clock) + throttle->interval_us);
 }
 
 static void throttle_on_timer(struct timer *timer)
@@ -139,10 +139,10 @@ static void throttle_output(struct session *session, struct client_fault *fault,
                                   .open = session->client.out.size - size - session->sent,
                                   .held = size,
                                   .step = step,
-                                  .every_us = rule->duration_min_us,
+                                  .interval_us = rule->duration_min_us,
                                   .timer.fire = throttle_on_timer};
     if (range_us > 0)
-        throttle->every_us += (int64_t)rng_below(&fault->rng, range_us + 1);
+        throttle->interval_us += (int64_t)rng_below(&fault->rng, range_us + 1);
     session->throttle = throttle;
     session->loop->timed_faults++;
     arm_throttle(throttle);
@@ -177,21 +177,21 @@ static void act_dribble(struct session *session, struct client_fault *fault, siz
 
 static const struct client_fault_action actions[] = {
     /* clang-format off */
-    {"error",   NEEDS_REPLY,                  false, act_reply},
-    {"reply",   NEEDS_REPLY,                  false, act_reply},
-    {"close",   0,                            false, act_truncate},
-    {"reset",   0,                            false, act_reset},
+    {"error",    NEEDS_REPLY,                  false, act_reply},
+    {"reply",    NEEDS_REPLY,                  false, act_reply},
+    {"close",    0,                            false, act_truncate},
+    {"reset",    0,                            false, act_reset},
     {"no-reply", 0,                            false, act_reply},
-    {"hang",    0,                            false, act_hang},
-    {"truncate",     NEEDS_COUNT,                  true,  act_truncate},
-    {"dribble", NEEDS_COUNT | NEEDS_DURATION, true,  act_dribble},
-    {"delay",   NEEDS_DURATION,               true,  act_delay},
-    {"late",    0,                            true,  act_late},
+    {"hang",     0,                            false, act_hang},
+    {"truncate", NEEDS_COUNT,                  true,  act_truncate},
+    {"dribble",  NEEDS_COUNT | NEEDS_DURATION, true,  act_dribble},
+    {"delay",    NEEDS_DURATION,               true,  act_delay},
+    {"late",     0,                            true,  act_late},
     /* clang-format on */
 };
 
-/* This action delays the reply by 0 us. The reply is sent at the same virtual time as the step but after it,
- * because the step's timer was armed first. */
+/* A zero-length delay ensures that the step runs before the reply is sent. Both timers expire at the same
+ * virtual time, and the step's timer is armed first. */
 const struct client_fault_action client_fault_step = {"step", NEEDS_STEP, true, act_delay};
 
 const struct client_fault_action *client_fault_action_find(const char *name)
@@ -235,8 +235,8 @@ static void end_fault(void *owner)
     free_if_done(fault);
 }
 
-/* Returns true if `name` identifies the client. It can be the session name, the event log label (the client
- * number or NAME.NUMBER), or the name set by CLIENT SETNAME. */
+/* Returns true if `name` identifies the client. Accepts the session name, NAME.NUMBER (just NUMBER for an
+ * unnamed session), or the name set with CLIENT SETNAME. */
 static bool matches_client_name(const struct session *session, const char *name)
 {
     char number[SESSION_NAME_SIZE + 24];
@@ -261,7 +261,7 @@ static bool matches_request(const struct client_fault_rule *rule, const struct s
                                              : client_is_blocked_on(client, bytes_of(rule->queue))));
 }
 
-/* Returns true if the request triggers the fault. A matching request decrements `after` if it is nonzero. */
+/* Returns true if the request triggers the fault. The first `after` matches are counted but skipped. */
 static bool should_trigger(struct client_fault *fault, const struct session *session,
                            const struct bytes *argv, size_t argc)
 {

@@ -29,7 +29,7 @@ enum client_fault_needs {
 struct client_fault_action {
     const char *name;
     unsigned needs;   /* bitmask of NEEDS_* flags */
-    bool sends_reply; /* sends at least part of the real reply, so the command always runs */
+    bool sends_reply; /* true if part or all of the real reply is sent, so the command must run */
     /* Modifies the reply, which starts at offset `start` and is empty if the command did not run. */
     void (*act)(struct session *session, struct client_fault *fault, size_t start);
 };
@@ -73,10 +73,11 @@ extern const struct client_fault_action client_fault_step;
 /* Returns the action with the given name (case-insensitive), or NULL. */
 const struct client_fault_action *client_fault_action_find(const char *name);
 
-/* Adds a client fault using a copy of `rule`. If multiple faults match a request, the newest applies. A rule
- * that names a command also applies to clients that are already blocked in that command. The fault is
- * registered in the activity list with `name` (which may be NULL) and `text`, and is unfinished until its
- * first hit if must_hit is set. activity_stop ends the fault and releases its delayed replies. */
+/* Adds a client fault using a copy of `rule`. If several faults match a request, the newest applies. A rule
+ * that names a command also applies to clients already blocked in that command.
+ *
+ * The fault is added to the activity list with `name` (which may be NULL) and `text`. If must_hit is set, it
+ * counts as unfinished until its first hit. activity_stop ends it and releases any delayed replies. */
 void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, const char *name,
                       const char *text);
 
@@ -107,7 +108,7 @@ struct throttle {
     size_t open; /* bytes that can be sent now */
     size_t held; /* bytes still held, following the sendable bytes */
     size_t step; /* bytes released each time the timer fires */
-    int64_t every_us;
+    int64_t interval_us;
     bool ends_with_input; /* release the output on the next client input instead of on the timer */
     struct timer timer;
 };

@@ -14,7 +14,7 @@ enum {
     SERVED_MAX = 64,        /* maximum sessions served between socket polls */
     TASKS_SOON_US = 1000,
     FOLLOW_US = 1000,
-    PAUSE_US = 100000, /* lag after which the process is considered to have been suspended */
+    PAUSE_US = 100000, /* lag that indicates a suspended process (see skip_pause) */
 };
 
 #define LIVELOCK_BACKOFF_US INT64_C(1000000)
@@ -205,11 +205,12 @@ static void catch_up(struct loop *loop, int64_t now_us)
     move_clock(loop, now_us);
 }
 
-/* Detects that the process was suspended or starved of CPU while a timer was due. In that case, jumps the
- * clock to the present and returns true so that pending input is read before timers fire. Otherwise, a node
- * would suspect remote peers whose replies are still unread. Without remote nodes, the threshold is one
- * second because a recording cannot replay a jump. A longer pause still requires one, or a timely ACKJOB
- * would be read after the job's RETRY (at least one second) had expired. */
+/* Checks whether the process was suspended or starved of CPU while a timer was due. If so, jumps the clock to
+ * the present and returns true, so that pending input is read before timers fire. Otherwise, a node would
+ * suspect remote peers whose replies are merely unread.
+ *
+ * A recording cannot replay a jump, so without remote nodes only pauses over one second are skipped. That is
+ * the minimum RETRY, so a longer pause could redeliver a job whose ACKJOB arrived in time. */
 static bool skip_pause(struct loop *loop, int64_t real_us)
 {
     bool has_remote_nodes = loop->bus != NULL && loop->bus->remote_count > 0;
@@ -238,7 +239,7 @@ static bool run_pass(struct loop *loop)
 
     loop->single_request_mode = !clock_is_real(loop->clock);
     for (round = 0; round < SERVED_ROUNDS_MAX && served < SERVED_MAX && moved > 0; round++) {
-        /* Match replay order, in which requests run one at a time after the timers of the same instant. */
+        /* Use the same order as a replay, which fires all due timers before each request. */
         moved = serve_pass(loop, true);
         served += moved;
         if (moved > 0)
@@ -285,7 +286,7 @@ void loop_run_tasks_soon(struct loop *loop)
     loop->tasks_at_real_us = loop->real_us + TASKS_SOON_US;
 }
 
-/* Runs the tasks and advances a virtual clock as far as they allow. Returns the next real wakeup time. */
+/* Runs the tasks and advances a virtual clock as far as they allow. Returns when to wake, in real time. */
 static int64_t advance_time(struct loop *loop)
 {
     int64_t until_us, next_us;

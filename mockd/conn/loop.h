@@ -26,14 +26,13 @@ struct loop {
     struct client_faults *client_faults; /* the cluster's client faults, or NULL if there is no cluster */
     const struct bus *bus;               /* the cluster bus, or NULL */
     const struct observer *observer;     /* observer assigned to new sessions, or NULL */
-    uint64_t wakes;                      /* total number of wakeups and closes of node client sessions */
+    uint64_t wakes;                      /* total number of times a node session was woken or closed */
     bool single_request_mode;            /* run one request per session at a time (see run_pass) */
     int64_t real_us;                     /* real time most recently supplied by the caller */
     bool is_idle;                        /* set by the host when every client is waiting for a reply */
 
-    /* Number of active timed faults and delayed replies. Clients measure these in real time, so while any
-     * exist, a virtual clock follows real time up to follow_until_us. Setting follow_until_us to 0 disables
-     * this. */
+    /* Number of active timed faults and delayed replies. Clients measure these in real time, so while the
+     * count is nonzero, a virtual clock follows real time until it reaches follow_until_us (0 to disable). */
     size_t timed_faults;
     int64_t follow_until_us;
 
@@ -54,7 +53,7 @@ struct loop {
     struct list_node pass_end; /* sentinel in `woken` that marks the end of the current pass */
     struct list_node tasks;
     int64_t tasks_at_real_us; /* real time at which to rerun tasks (see loop_run_tasks_soon) */
-    int64_t followed_real_us; /* real time up to which the virtual clock has advanced, or 0 */
+    int64_t followed_real_us; /* real time that the virtual clock has caught up to, or 0 */
     bool is_catching_up;      /* true while the clock steps through overdue timers */
     bool has_skipped;         /* true if the last loop_serve_at call only skipped a pause */
     unsigned idle_rounds;     /* consecutive timer-only rounds at the current instant */
@@ -78,9 +77,9 @@ void loop_free(struct loop *loop);
 int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), void *ctx);
 
 /* Fires due timers, serves sessions and runs tasks at real time `real_us` (microseconds from an arbitrary
- * origin). A virtual clock does not advance unless a task requests it. Feed all available input before
- * calling. Returns the real time of the next call, which is `real_us` if work remains or CLOCK_NEVER if none
- * is scheduled. Call earlier if client input arrives. */
+ * origin). Feed all available input first. A virtual clock does not advance unless a task requests it.
+ * Returns the real time at which to call again: `real_us` if work remains, or CLOCK_NEVER if nothing is
+ * scheduled. Call again sooner if client input arrives. */
 int64_t loop_serve_at(struct loop *loop, int64_t real_us);
 
 /* Serves the sessions and fires the timers that are due now, without advancing the clock or running tasks.

@@ -48,8 +48,7 @@ static void rewind_offset(size_t *offset, size_t size)
     *offset -= *offset > size ? size : *offset;
 }
 
-/* Compacts the buffer only when at least half of it has been sent, so that each byte is moved at most once on
- * average. */
+/* Compacts the buffer only once half of it has been sent, which keeps the cost per byte constant. */
 void session_sent(struct session *session, size_t size)
 {
     struct buffer *out = &session->client.out;
@@ -194,7 +193,7 @@ static void close_session(struct session *session)
     if (session->is_closed)
         return;
     session->is_closed = true;
-    session->loop->wakes += node != NULL; /* makes `--clock auto` recheck the waiting clients */
+    session->loop->wakes += node != NULL; /* makes `--clock auto` recheck which clients are waiting */
     log_client(session, EVENT_CLIENT, session->end == SESSION_RESET ? "reset" : "closed", "");
     client_fault_detach(session);
     session_report_change(session, SESSION_CLOSED);
@@ -325,7 +324,7 @@ static void finish_reply(struct session *session)
     struct client *client = &session->client;
     struct bytes reply = output_from(session, session->finished);
 
-    /* A node command produces exactly one reply, except for MONITOR, which streams replies. */
+    /* A command produces at most one reply, except for MONITOR, which streams replies. */
     assert(client->node == NULL || client->is_monitor || reply_size(reply) == (ssize_t)reply.size);
     if (session->client_fault != NULL && client_is_blocked(client) &&
         !client_fault_runs_command(session->client_fault)) {
@@ -391,7 +390,7 @@ static void handle_parse_result(struct session *session, enum resp_result result
         resp_fini(&session->reader);
 }
 
-/* Executes buffered requests. Returns true if it reached the output limit, so more requests may remain. */
+/* Executes buffered requests. Returns true if it stopped at the output limit and requests may remain. */
 static bool run_buffered_requests(struct session *session)
 {
     struct client *client = &session->client;

@@ -16,7 +16,7 @@ enum {
     SESSION_WAITING_MAX = 1 << 16, /* maximum input bytes accepted while the node is stopped */
 };
 
-/* I/O callbacks for a session, implemented by sockets (server/socket.h) and memory (memory_conn.h). */
+/* I/O callbacks for a session. See server/socket.h and memory_conn.h for the implementations. */
 struct transport {
     /* Sends as much of session_output as possible and reports the amount with session_sent. If output
      * remains, the transport must call loop_wake when it can send more. */
@@ -36,7 +36,7 @@ enum session_end {
 };
 
 enum session_change {
-    SESSION_OPENED,   /* a socket connected; other sessions open with their first request */
+    SESSION_OPENED,   /* a socket was accepted; other sessions open implicitly on their first request */
     SESSION_DEFERRED, /* the node is stopped, so further client input is deferred */
     SESSION_READ,     /* the node has processed all deferred input */
     SESSION_FAULTED,  /* session->client_fault is being applied to the reply or running its step */
@@ -55,8 +55,8 @@ struct observer {
     void *ctx;
 };
 
-/* Logs the first request in `requests` as unread by the node. `what` is the keyword printed between the
- * client label and the request. */
+/* Logs an EVENT_UNREAD for the first request in `requests`. `what` is the keyword printed between the client
+ * label and the request, such as "waits with". */
 void session_log_unread(struct log *log, const char *node, const char *label, const char *what,
                         struct bytes requests);
 
@@ -68,9 +68,9 @@ struct request_handler {
 };
 
 /* A client connection, which parses requests, executes them in order and sends the replies. The session is
- * embedded in the transport's struct and owned by the loop, which serves it after loop_wake. session.c,
- * loop.c and client_fault.c are mutually dependent: the loop serves sessions, sessions check for faults, and
- * both sessions and faults call back into the loop to schedule work. */
+ * embedded in the transport's struct and is owned by the loop, which serves it after loop_wake. session.c,
+ * loop.c and client_fault.c depend on each other: the loop serves sessions, sessions check for faults, and
+ * both wake sessions through the loop. */
 struct session {
     struct client client;
     struct resp reader;
@@ -145,8 +145,7 @@ bool session_accepts_input(const struct session *session);
  * bounded amount of output so that other sessions are not starved. May free the session. */
 void session_serve(struct session *session);
 
-/* Closes the session and may free it. If `is_reset` is true, the client receives ECONNRESET instead of
- * EOF. */
+/* Closes the session, possibly freeing it. If `is_reset` is true, the client gets ECONNRESET, not EOF. */
 void session_close(struct session *session, bool is_reset);
 
 /* Notifies the session's observer, if any, of a state change. */

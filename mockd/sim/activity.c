@@ -44,7 +44,7 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     struct activity *entry = xcalloc(1, sizeof(*entry));
     struct activity *older = name != NULL ? activity_find(activity, name) : NULL;
 
-    /* Free a finished entry with the same name, because activity_find can no longer return it. */
+    /* The new entry shadows any older entry with the same name, so free the older one if it is done. */
     if (older != NULL && older->done && older->unfinished == NULL)
         free_entry(older);
     entry->log = activity->log;

@@ -8,9 +8,9 @@
 
 struct log;
 
-/* Registry of the faults and background clients in a run. Steps use it to look them up by name, read their
- * hit counts and stop them. The list owns its entries. An entry can outlive its fault so that steps can still
- * read the hit count. */
+/* Registry of the faults and background clients in a run, which lets steps look them up by name, read their
+ * hit counts and stop them. The list owns its entries. An entry can outlive its fault so that the hit count
+ * remains available. */
 struct activity_list {
     struct log *log;          /* event log; the owner must set this field and initialize `entries` */
     uint64_t count;           /* total number of entries ever added */
@@ -24,7 +24,7 @@ struct activity {
     char *text;             /* text of the step that started the activity */
     const char *unfinished; /* reason the test cannot end yet (e.g. ACTIVITY_NEVER_HIT), or NULL */
     bool done;
-    uint64_t hits;             /* messages or requests hit by the fault, or jobs handled by the client */
+    uint64_t hits;             /* number of messages or requests affected, or of jobs handled */
     void *owner;               /* the fault or background client */
     void (*stop)(void *owner); /* stops the owner, which then calls activity_end */
     struct list_node in_list;

@@ -59,8 +59,8 @@ void bus_log_message(const struct bus_message *message, const char *what, const 
 /* Releases one reference to the connection, and frees the connection if none remain. */
 static void unref_connection(struct connection *connection)
 {
-    assert(connection->users > 0);
-    if (--connection->users > 0)
+    assert(connection->refcount > 0);
+    if (--connection->refcount > 0)
         return;
     list_remove(&connection->in_list);
     for (int i = FORWARD; i <= BACK; i++)
@@ -122,7 +122,8 @@ static const void *find_holding_fault(const struct bus *bus, const struct bus_me
                : NULL;
 }
 
-/* Returns the message's delay without faults. Remote messages and connection refusals have no delay. */
+/* Returns the message's latency in the absence of faults. Remote messages get none because they cross a real
+ * network, and a refused connection is reported immediately. */
 static int64_t normal_delay_us(const struct bus_message *message)
 {
     const struct bus *bus = message->bus;
@@ -164,7 +165,7 @@ static void enqueue_message(struct connection *connection, struct bus_message *m
     message->held_by = NULL;
     message->late = (struct message_delay){0};
     message->timer = (struct timer){.fire = message_on_arrival};
-    connection->users++;
+    connection->refcount++;
     list_append(&connection->bus->messages, &message->on_bus);
     list_append(&connection->messages, &message->on_connection);
 }
@@ -255,13 +256,13 @@ static struct bus_message *first_unread(const struct bus_end *end)
     return NULL;
 }
 
-/* Reads every unread message at one end, because Disque drains a connection before moving to the next. */
+/* Delivers all unread messages at one end of a connection. Disque also drains each connection in turn. */
 static void read_pending_messages(struct input *input)
 {
     const struct bus_end *end = container_of(input, const struct bus_end, input);
     struct bus_message *message;
 
-    end->connection->users++;
+    end->connection->refcount++;
     while ((message = first_unread(end)) != NULL)
         deliver_message(message);
     unref_connection(end->connection);
@@ -296,7 +297,7 @@ static bool is_connection_held(const struct connection *connection)
                                                                      .bus = connection->bus}) != NULL;
 }
 
-/* Returns true if the message has reached its node, even if it is unread. Such a message cannot be held. */
+/* Returns true if the message has reached its node, read or not. Link faults can no longer hold it. */
 static bool has_arrived(const struct bus_message *message)
 {
     return message->held_by == NULL && message->timer.at_us <= clock_now_us(message->bus->clock);
@@ -420,7 +421,7 @@ void bus_open(struct bus *bus, struct channel *channel, int from, int to)
     assert(to < bus->node_count + bus->remote_count);
     assert(!bus_is_open(channel));
     channel->connection = connection;
-    *connection = (struct connection){.bus = bus, .channel = channel, .from = from, .to = to, .users = 1};
+    *connection = (struct connection){.bus = bus, .channel = channel, .from = from, .to = to, .refcount = 1};
     for (int i = FORWARD; i <= BACK; i++) {
         connection->ends[i].connection = connection;
         input_init(&connection->ends[i].input, read_pending_messages);

@@ -47,8 +47,8 @@ struct bus_message {
 /* Message kind that the bus uses to notify a node of a lost channel. */
 enum { BUS_SIGNAL = -1 };
 
-/* The initiating node's end of a connection, embedded in one of that node's structs. A channel with every
- * field except on_lost zeroed is closed. */
+/* The initiating node's handle for a connection, embedded in one of that node's structs. To initialize a
+ * closed channel, zero every field except on_lost. */
 struct channel {
     /* Called after the channel closes because the peer went down or was unreachable. May be NULL. */
     void (*on_lost)(struct channel *channel);
@@ -60,7 +60,7 @@ enum connection_state {
     CONNECTION_WAITING, /* held by a fault since it was opened */
     CONNECTION_OPEN,
     CONNECTION_REFUSED, /* the peer was down, and the BUS_SIGNAL is still in flight */
-    CONNECTION_LOST,    /* the peer went down later, and the BUS_SIGNAL is still in flight */
+    CONNECTION_LOST,    /* the peer went down after connecting; the BUS_SIGNAL is in flight */
 };
 
 /* The receiving end of one direction of a connection. */
@@ -78,7 +78,7 @@ struct connection {
     int from;
     int to;
     enum connection_state state;
-    unsigned users;            /* reference count: one for the channel and one per message */
+    unsigned refcount;         /* one reference for the channel, plus one per message */
     void *link;                /* transport state if either node is remote, otherwise NULL */
     struct bus_end ends[2];    /* receiving ends at `to` (index 0) and at `from` (index 1) */
     struct list_node in_list;  /* entry in bus->waiting or in the target node's connection list */
@@ -172,8 +172,8 @@ void bus_update_holds(struct bus *bus);
 /* Returns the node's name, HOST:PORT for a remote node, or "?" if `index` is negative. */
 const char *bus_name(const struct bus *bus, int index);
 
-/* Returns the index of the node at this address, adding a remote node if the address is unknown, whether or
- * not it is reachable. Returns -1 if there is no transport or BUS_REMOTE_MAX has been reached. */
+/* Returns the index of the node at the given address. An unknown address is added as a remote node, even if
+ * it is unreachable. Returns -1 if there is no transport or BUS_REMOTE_MAX has been reached. */
 int bus_find_or_add(struct bus *bus, const char *host, int port);
 
 /* Returns the index of a node that connected through the transport, adding the node if necessary. The node is
@@ -190,8 +190,8 @@ void bus_attach(struct bus *bus, int index, bus_deliver_fn *deliver, void *recei
  * on_lost, while pending channels can still connect if the node restarts. */
 void bus_detach(struct bus *bus, int index);
 
-/* Opens a channel between two nodes. The channel must be closed. If `to` is down or is -1, the channel
- * appears open until on_lost is called later in the same instant. */
+/* Opens `channel`, which must not already be open, from one node to another. If `to` is down or is -1, the
+ * channel appears open until on_lost is called, later at the same virtual time. */
 void bus_open(struct bus *bus, struct channel *channel, int from, int to);
 
 static inline bool bus_is_open(const struct channel *channel)

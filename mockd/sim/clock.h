@@ -35,13 +35,13 @@ enum timer_heap {
     TIMER_DUE,   /* the `due` heap of the timer's group */
 };
 
-/* A one-shot timer. Embed it in the owning struct and use container_of in `fire`. A timer is disarmed when
- * all fields except `fire` and `group` are zero. Keep this struct small, because every job has one. */
+/* A one-shot timer. Embed it in the owning struct and use container_of in `fire`. To initialize a timer, zero
+ * every field except `fire` and `group`. Keep this struct small, because every job has one. */
 struct timer {
     timer_fn *fire;
     struct timer_group *group; /* NULL if the timer is not in a group */
     int64_t at_us;
-    uint64_t order;      /* clock_arm sequence number; the lowest fires first if times are equal */
+    uint64_t order;      /* sequence number that breaks ties between timers with equal at_us */
     uint32_t heap_index; /* position in the heap, or 0 if disarmed */
     uint8_t heap;        /* an enum timer_heap value */
 };
@@ -55,7 +55,7 @@ struct clock {
     int64_t base_us;
     int64_t base_real_us;
     int64_t behind_us; /* rounding offset applied by clock_read */
-    bool is_exact;     /* disables rounding, for time sources that pause during processing */
+    bool is_exact;     /* true if real time pauses during processing; disables rounding */
 
     struct heap timers[TIMER_DUE];
 };

@@ -41,7 +41,7 @@ void inbox_add(struct inbox *inbox, struct input *input)
         list_append(&inbox->unread, &input->in_inbox);
 }
 
-/* A command such as DEBUG SLEEP can stop the process partway through a pass. The next call resumes it. */
+/* If a command such as DEBUG SLEEP stops the process mid-pass, the next call continues the same pass. */
 bool inbox_read(struct inbox *inbox)
 {
     inbox->is_stopped = false;

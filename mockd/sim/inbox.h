@@ -12,7 +12,7 @@ struct inbox {
     bool is_behind;            /* true while stopped or still reading the backlog */
     struct list_node unread;   /* list of struct input, in read order */
     struct list_node pass_end; /* sentinel in `unread` that marks the end of the current pass */
-    struct list_node opened;   /* list of struct input for connections opened during the backlog */
+    struct list_node opened;   /* list of struct input for connections opened while is_behind */
 };
 
 /* A connection's entry in a node's inbox, embedded in the connection's struct. */

@@ -121,7 +121,7 @@ static void record_hit(const struct rule *rule, enum link_effect effect, const s
     bus_log_message(message, words[effect], cause);
 }
 
-/* Returns the matching rule for `effect` and records a hit if the rule triggers. Otherwise returns NULL. */
+/* Applies the newest matching rule for `effect`. Returns the rule if it triggered, or NULL otherwise. */
 static struct rule *try_trigger(struct link_faults *faults, enum link_effect effect,
                                 const struct bus_message *message)
 {
@@ -182,7 +182,7 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
                     const char *text)
 {
     struct rule *rule = xcalloc(1, sizeof(*rule));
-    /* A rule that names specific message types must be hit at least once, unless it is probabilistic. */
+    /* A rule for specific message types is expected to trigger, unless it drops messages at random. */
     bool must_hit = spec->kinds != LINK_ALL_KINDS &&
                     (!(spec->effects & LINK_EFFECT(LOSS)) || spec->loss == PROBABILITY_ONE);
 

@@ -47,7 +47,7 @@ void link_faults_free(struct link_faults *faults);
 void link_fault_add(struct link_faults *faults, const struct link_rule *rule, const char *name,
                     const char *text);
 
-/* Removes every hold rule that covers `link`, including rules that also cover other links. */
+/* Removes every hold rule that overlaps `link`, even if the rule also applies to other links. */
 void link_fault_release(struct link_faults *faults, const struct link_rule *link);
 
 /* Removes all rules and partitions, and releases all held messages. */

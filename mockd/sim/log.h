@@ -19,7 +19,7 @@ enum event_kind {
     EVENT_QUEUE,
     EVENT_JOB,     /* a job changed state on a node */
     EVENT_CLIENT,  /* a client connected or disconnected, or its ADDJOB got too few replicas */
-    EVENT_UNREAD,  /* a request arrived that the node cannot read yet */
+    EVENT_UNREAD,  /* a request arrived that the node will read later or never */
     EVENT_REQUEST, /* a node read a request */
     EVENT_HIT,     /* a request triggered a fault */
     EVENT_REPLY,
@@ -58,7 +58,7 @@ struct event {
     bool is_crash;   /* for "down": true if the node crashed, false if it shut down cleanly */
 };
 
-/* The client command, message or keyword to which subsequent job events are attributed. */
+/* The cause recorded for subsequent job events, such as a client command or a bus message. */
 struct event_cause {
     const char *from; /* client label, or "" if there is none */
     char by[32];
@@ -93,7 +93,7 @@ static inline bool log_is_on(const struct log *log)
     return log->on_event != NULL;
 }
 
-/* Returns the retained events (at least the last 16 MB of lines). Valid until the next event is logged. */
+/* Returns the retained events (at least the last 16 MB of text), valid until the next event is logged. */
 const struct event *log_events(const struct log *log, size_t *count);
 
 /* Appends up to `count` of the most recent events as lines, each terminated by `end`. */
