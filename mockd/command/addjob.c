@@ -170,7 +170,7 @@ static void cancel_replication(struct client *client)
     assert(client->job->replication_waiter == &client->replication_waiter);
     client->job->replication_waiter = NULL;
     node_drop_job(client->job, GONE_REPL_TIMEOUT);
-    client->job = NULL; /* cleared last so that node_drop_job can log which client was waiting */
+    client->job = NULL; /* cleared last because the event log needs it to identify the client */
 }
 
 static void retry_replication(struct client *client)

@@ -67,7 +67,7 @@ static inline bool client_is_blocked(const struct client *client)
     return client->wait != NULL;
 }
 
-/* Returns true if the client's node is frozen or in DEBUG SLEEP. A frozen node sends no replies. */
+/* Returns true if the client's node is frozen or in DEBUG SLEEP, in which case no replies are sent. */
 static inline bool client_is_frozen(const struct client *client)
 {
     return client->node != NULL && client->node->group.paused > 0;
@@ -89,7 +89,7 @@ void client_cancel_wait(struct client *client);
 /* Returns true if the client is blocked in a GETJOB or ADDJOB on `queue`. */
 bool client_is_blocked_on(const struct client *client, struct bytes queue);
 
-/* Record `size` bytes of input or output in the node's statistics and reset the client's idle time. */
+/* These functions add `size` bytes to the node's traffic statistics and reset the client's idle time. */
 void client_count_input(struct client *client, size_t size);
 void client_count_output(struct client *client, size_t size);
 

@@ -61,14 +61,14 @@ struct subcommand {
 bool command_run_subcommand(const struct subcommand *subcommands, size_t count, struct client *client,
                             const struct bytes *argv, size_t argc);
 
-/* Returns true if `name` is "POST" or "Host:", which indicates an HTTP request. Like Redis, mockd closes such
- * connections so that a malicious web page cannot send commands in the body of a POST request. */
+/* Returns true if `name` is "POST" or "Host:", a header that browsers always send. Like Redis, mockd closes
+ * such connections so that a malicious web page cannot send commands in an HTTP request body. */
 bool command_is_http(struct bytes name);
 
 /* Returns the name of the numeric ADDJOB option at `index`, e.g. "retry", or NULL if out of range. */
 const char *addjob_option_name(size_t index);
 
-/* Returns the request's queue name arguments and stores their number in `*count` (0 if there are none). */
+/* Returns a request's queue names and sets `*count`, which is 0 if there are none or argv[0] is unknown. */
 const struct bytes *command_queues(const struct bytes *argv, size_t argc, size_t *count);
 
 /* Returns true if `queue` is one of the request's queue name arguments. */

@@ -58,7 +58,7 @@ void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
     reply_array_since(out, start);
 }
 
-/* Implements PAUSE. Options accumulate, so "in out" equals "all", and "none" clears any earlier options. */
+/* Implements PAUSE. Options are cumulative: "in out" is equivalent to "all", and "none" resets them. */
 void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
 {
     bool has_state = false, is_bcast = false;

@@ -125,7 +125,7 @@ static bool append_job_if_match(struct buffer *out, const struct scan *scan, con
     return true;
 }
 
-/* Scans from the cursor and replies. Stops after COUNT matches or 10 * COUNT entries, unless COUNT < 0. */
+/* Runs one scan step, which ends after COUNT matches or 10 * COUNT entries (no limit if COUNT < 0). */
 static void scan_and_reply(struct client *client, const struct scan *scan, struct age_list *list)
 {
     struct age_node *entry = age_list_seek(list, scan->cursor);

@@ -31,7 +31,7 @@ static void mark_acked(struct job *job)
 
 /* Drops the job and returns false if all holders have confirmed the ACK. Otherwise sends SETACK to the
  * unconfirmed holders (all nodes for a dummy ACK). Like Disque, this compares only the set sizes, so a
- * confirmation from a node that imported the job counts even if that node is not in `holders` (S-05). */
+ * confirmation also counts if it comes from an importing node that is missing from `holders` (S-05). */
 static bool try_collect(struct job *job)
 {
     struct node *node = job_node(job);
@@ -94,7 +94,7 @@ bool ack_by_command(struct node *node, const struct job_id *id)
         collect_and_rearm(job);
         return false;
     }
-    /* An early ACK unblocks the pending ADDJOB. Real Disque later crashes in this case (S-30). */
+    /* An early ACK unblocks the pending ADDJOB. In real Disque, this case later crashes the server (S-30). */
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return true;
     mark_acked(job);
@@ -118,8 +118,8 @@ bool ack_fast(struct node *node, const struct job_id *id)
     return true;
 }
 
-/* Sends GOTACK. As in Disque, the append-only file is flushed (by node_serve_and_flush) before the message
- * can arrive, and the message is sent even if the flush fails. */
+/* Sends GOTACK. As in Disque, the append-only file is flushed before the peer can receive the message (see
+ * node_serve_and_flush), but a failed flush does not prevent the message from being sent. */
 static void send_gotack(struct node *node, struct peer *to, const struct job_id *id, bool is_known)
 {
     message_send(node, to, message_new_for_job(MSG_GOTACK, id, 0, is_known));
@@ -148,7 +148,7 @@ void ack_on_setack(struct node *node, struct peer *sender, const struct message 
     collect_and_rearm(job);
 }
 
-/* Returns true if this node has started garbage collection, which adds it to nodes_confirmed. */
+/* Returns true if this node has started garbage collection, whose first step is to confirm its own ACK. */
 static bool is_collecting(const struct job *job)
 {
     return !node_set_is_empty(&job->nodes_confirmed);

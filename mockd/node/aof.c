@@ -133,11 +133,11 @@ const char *aof_start(struct node *node)
     while (rest.size > 0 && (rc = replay_next_command(node, &rest)) > 0)
         valid_size = size - rest.size;
     if (rc < 0)
-        return "its append-only file is broken";
+        return "its append-only file is corrupt";
     if (rc == 0)
         disk_truncate(node->disk, DISK_JOBS, valid_size);
-    /* Reschedule with the saved RNG state so that deleted jobs, which recordings omit, cannot affect
-     * timing. */
+    /* Restore the RNG state and reschedule the surviving jobs. Recordings omit deleted jobs, so those jobs
+     * must not affect the jitter of the others. */
     node->jitter_rng = jitter;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE) {

@@ -221,7 +221,7 @@ static int parse_line(struct bytes text, struct buffer *value, bool *is_valid)
     *is_valid = true;
     if (!bytes_has_prefix(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
         name = result == LINE_WORD ? config_find(word) : -1;
-        /* Reject "yes", because ignoring it would lose the jobs that this setting is meant to restore. */
+        /* Reject "yes" instead of ignoring it, because the jobs it should restore would be lost. */
         must_be_off = result == LINE_WORD && bytes_is_nocase(word, "aof-enqueue-jobs-once");
         *is_valid = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
         for (result = line_next_word(&line, &word), *is_valid &= result == LINE_WORD; result == LINE_WORD;

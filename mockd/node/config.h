@@ -15,7 +15,7 @@ enum config_name {
     CONFIG_CLUSTER_NODE_TIMEOUT,
     CONFIG_MAXMEMORY_POLICY,
     CONFIG_APPENDONLY,
-    /* The remaining parameters are read only at disque-server startup. */
+    /* The remaining parameters apply to disque-server and can only be set at startup. */
     CONFIG_PORT,
     CONFIG_DAEMONIZE,
     CONFIG_BIND,

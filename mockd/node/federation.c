@@ -13,7 +13,7 @@ enum {
     BROADCAST_MAX_MS = 30000,
     REQUEST_MIN_MS = 25,
     REQUEST_MAX_MS = 2000,
-    SOURCE_TTL_S = 5, /* whole seconds for which a peer remains a source after supplying a job */
+    SOURCE_TTL_S = 5, /* how long a peer remains a source after it last supplied a job */
     RATE_WINDOW_MS = 5000,
     RATE_PERIOD_MS = 1000,
     RATE_MIN_MS = 50,
@@ -49,7 +49,8 @@ static void count_import(struct queue *queue)
     imports->current++;
 }
 
-/* Records a peer as a source and resets the request backoff. A new source also resets broadcast backoff. */
+/* Records that a peer supplied a job. Resets the request backoff and, for a new source, the
+ * broadcast backoff. */
 static void record_source(struct queue *queue, size_t index)
 {
     struct imports *imports = &queue->imports;

@@ -15,7 +15,7 @@ enum { HANDSHAKES_MAX = 500 };
  * is not an IP address or `port` is invalid. */
 bool handshake_start_with_ip(struct node *node, struct bytes host, int64_t port);
 
-/* Starts a handshake with a known-valid address, whose host may be a name, unless one is in progress. */
+/* Like handshake_start_with_ip, but skips address validation, so the host may also be a name. */
 void handshake_start(struct node *node, struct address address);
 
 /* Returns true if fewer than HANDSHAKES_MAX handshakes are in progress. */

@@ -11,7 +11,7 @@ enum { PING_TICKS = 10, PING_SAMPLE = 5, FIRST_TICK_US = 1000 };
 
 /* ---- Gossip ---- */
 
-/* Gossip covers a tenth of the known nodes (at least 3), with up to 3 random draws per entry. */
+/* Each heartbeat gossips about a tenth of the known nodes (at least 3), using up to 3 draws per entry. */
 enum { GOSSIP_DIVISOR = 10, GOSSIP_MIN = 3, GOSSIP_DRAWS = 3 };
 
 static void add_gossip_entry(struct message *message, struct peer *peer)
@@ -240,7 +240,7 @@ static void learn_own_address(struct node *node, const struct message *message)
 }
 
 /* Verifies the sender of a heartbeat received on the outbound channel to `peer`, completing any pending
- * handshake. Returns false if the sender is not `peer`. */
+ * handshake. Returns false if another node sent it, or if the handshake failed and `peer` was freed. */
 static bool verify_sender(struct peer *peer, struct peer *sender, const struct message *message)
 {
     if (peer->is_in_handshake)
@@ -281,7 +281,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
         return;
     if (peer == NULL && message->type == MSG_PING && sender->address.bus_index != message->base.from)
         peer_set_address(sender, address_from_bus_index(node->bus, message->base.from));
-    /* Ignore the flag in a MEET that this node sent to itself, because it may predate CLUSTER LEAVING. */
+    /* Ignore the leaving flag in a MEET that this node sent to itself, because it may be out of date. */
     if (sender != node->self && sender->is_leaving != message->sender_is_leaving) {
         sender->is_leaving = message->sender_is_leaving;
         membership_changed(node);

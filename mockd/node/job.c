@@ -144,7 +144,7 @@ void node_add_job(struct job *job, enum node_event reason)
     job_event(job, reason);
     map_add(&node->jobs, job);
     age_list_add(&node->jobs_by_age, &job->by_age);
-    /* The queue name is logged only in this first event for the job. */
+    /* This is the only log event for the job that includes its queue name. */
     log_event(node->log, EVENT_JOB, .node = node->name, .word = job_state_name(job->state),
               .job = job->id.text, .retry_s = job->retry_s, .delay_s = job->delay_s,
               .ttl_s = job->etime_s - node_now_s(node),

@@ -26,7 +26,7 @@ enum job_flag {
      * and sends QUEUED to the other holders. Corresponds to Disque's BCAST_QUEUED. */
     JOB_WAS_QUEUED = 1,
     JOB_BCAST_WILLQUEUE = 2, /* send WILLQUEUE to the other holders before requeueing */
-    JOB_DELIVERED = 4,       /* fetched from this node by a client or a peer; not replicated */
+    JOB_DELIVERED = 4,       /* fetched from this node by a client or a peer; flag is never serialized */
 };
 
 /* Time between sending WILLQUEUE and requeueing the job. */
@@ -97,7 +97,7 @@ static inline bool job_may_be_queued(const struct job *job)
     return job->qtime_ms != 0;
 }
 
-/* Converts a DELAY or RETRY to milliseconds. As in Disque, values from 4294968 s overflow 32 bits (S-04). */
+/* Converts a DELAY or RETRY to milliseconds. As in Disque, the result wraps around at 32 bits (S-04). */
 static inline int64_t job_seconds_to_ms(uint32_t span_s)
 {
     return (uint32_t)(span_s * 1000u);

@@ -8,8 +8,8 @@ struct job;
 
 /* A queue's jobs, sorted by creation time and then by ID. A zero-initialized array is empty.
  *
- * Appending at the tail and removing from the head move no other elements. Other operations shift the shorter
- * side, which keeps requeueing cheap because requeued jobs usually belong near the head. */
+ * Appending at the tail and removing from the head take amortized constant time. Other operations shift the
+ * shorter side, which keeps requeueing cheap because requeued jobs usually belong near the head. */
 struct job_array {
     struct job **slots;
     size_t start; /* index of the oldest job; earlier slots are unused */

@@ -31,7 +31,7 @@ struct node_id node_id_new_salted(struct rng *rng, uint64_t salt)
     return unique;
 }
 
-/* Disque stores the TTL in a 32-bit int, so large values wrap around (S-04). */
+/* Generates a job ID. Disque stores the TTL in a 32-bit int, so large values wrap around (S-04). */
 struct job_id job_id_new(struct rng *rng, const struct node_id *creator, int64_t ttl_s, bool at_most_once)
 {
     static const char digits[] = "0123456789abcdef";

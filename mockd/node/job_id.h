@@ -29,7 +29,7 @@ struct node_id node_id_new_salted(struct rng *rng, uint64_t salt);
 
 struct job_id job_id_new(struct rng *rng, const struct node_id *creator, int64_t ttl_s, bool at_most_once);
 
-/* Parses a job ID, returning false if it is invalid. Like Disque, checks only the length, "D" and dashes. */
+/* Parses a job ID, or returns false. As in Disque, only the length, prefix and dashes are validated. */
 bool job_id_parse(struct bytes bytes, struct job_id *id);
 
 /* Returns the TTL encoded in the ID. Invalid hexadecimal digits are treated as 0. */

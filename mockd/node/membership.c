@@ -8,7 +8,7 @@
 
 enum { BAN_DURATION_MS = 60000, PINGS_PER_TICK = 16 };
 
-/* Number of messages in a handshake. membership_join adds them to the statistics without sending them. */
+/* Messages exchanged in a handshake. membership_join skips the handshake but still counts them. */
 enum { MESSAGES_TO_JOIN = 2 };
 
 enum { PRIORITY_GOOD = 1, PRIORITY_DISCONNECTED = 5, PRIORITY_SUSPECTED = 10, PRIORITY_BAD = 100 };

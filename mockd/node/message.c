@@ -87,7 +87,6 @@ struct message *message_clone(const struct message *message)
     return clone;
 }
 
-/* Logs a message as sent or received, depending on `kind`. */
 static void log_message(struct log *log, enum event_kind kind, const char *from, const char *to,
                         const struct message *message)
 {
@@ -103,7 +102,7 @@ static void log_message(struct log *log, enum event_kind kind, const char *from,
               .message = message->base.number);
 }
 
-/* Logs an outgoing message and assigns it a sequence number, which is logged again on arrival. */
+/* Logs an outgoing message and assigns it a sequence number, which links it to its arrival in the log. */
 static void log_outgoing(struct log *log, const char *from, const char *to, struct message *message)
 {
     if (!log_is_on(log) || message->type <= MSG_PONG)

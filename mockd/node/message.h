@@ -44,7 +44,7 @@ enum message_flag {
 enum gossip_flag {
     GOSSIP_SUSPECTED = 1,
     GOSSIP_FAILED = 2,
-    GOSSIP_NO_ADDRESS = 16, /* honored when received, but never sent */
+    GOSSIP_NO_ADDRESS = 16, /* honored in incoming gossip, but never set by mockd */
     GOSSIP_LEAVING = 128,
 };
 
@@ -67,7 +67,7 @@ struct message {
     union {
         struct job_id job_id;       /* job that a single-job message refers to */
         struct node_id node_id;     /* FAIL: ID of the failed node */
-        char local_host[HOST_SIZE]; /* heartbeats: receiver's local address if the sender is remote, or "" */
+        char local_host[HOST_SIZE]; /* heartbeats: receiver's IP address if the sender is remote, or "" */
     };
     /* ENQUEUE: delay in seconds
      * SETACK: number of holders known to the sender
@@ -127,7 +127,7 @@ typedef void message_fn(struct node *node, struct peer *sender, const struct mes
  * `local_host` is the connection's local address. */
 void message_receive_remote(struct message *message, struct connection *connection, const char *local_host);
 
-/* Logs a message's arrival. For remote destinations, call this when sending, as arrival is not observable. */
+/* Logs a message's arrival. Delivery to a remote node cannot be observed, so log it at send time. */
 void message_log_arrival(const struct message *message, struct log *log);
 
 #endif

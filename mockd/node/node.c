@@ -93,8 +93,8 @@ static void read_inbox(struct timer *timer)
         clock_arm(node->clock, timer, clock_now_us(node->clock));
 }
 
-/* Runs after all overdue timers have fired. Reading the inbox is deferred once more, so that clients that
- * received a reply from those timers can run first. */
+/* Called when a resumed node has run all its overdue timers. Defers reading the inbox once more, so that
+ * clients unblocked by those timers run first. */
 static void on_resumed(struct timer *timer)
 {
     const struct node *node = container_of(timer, struct node, inbox_timer);

@@ -44,10 +44,10 @@ struct node {
     enum node_event events_end;      /* exclusive upper bound of the events passed to on_event */
     void *ctx;                       /* user data passed to on_event and on_exit */
     uint64_t *command_counts;        /* one counter per command_table entry, or NULL */
-    const struct address *announced; /* client-facing address of each local node */
+    const struct address *announced; /* advertised address of each local node; port is 0 if unset */
     int64_t skew_us;                 /* offset of the node's wall clock from the cluster clock */
     bool no_jitter;
-    uint64_t salt; /* random node ID salt if remote nodes can join, otherwise 0 */
+    uint64_t salt; /* keeps node IDs distinct across processes; 0 if no remote node can join */
 
     const char *name; /* display name, such as "A" or "B" */
     uint64_t run;     /* number of times this node was started before */
@@ -92,7 +92,7 @@ struct node {
     struct age_list clients;  /* list of struct client; see command/client.h */
     uint64_t client_count;    /* total number of client connections since startup */
     bool is_refusing;         /* true if the node refuses new connections */
-    bool is_ignoring;         /* true if refused connection attempts are silently dropped */
+    bool is_ignoring;         /* true if refused connections time out instead of failing */
     size_t monitor_count;     /* number of clients in MONITOR mode */
     struct timer_group group; /* all of the node's timers; paused while the node is suspended */
     struct inbox inbox;       /* input that arrived while the node was suspended */
@@ -158,7 +158,7 @@ static inline int64_t node_cron_period_us(const struct node *node)
     return 1000 / config_number(&node->config, CONFIG_HZ) * 1000;
 }
 
-/* Returns the time of the first future tick at or after `at_us`. Ticks are `period_us` apart (§9.1). */
+/* Returns the time of the first future tick at or after `at_us`, given the tick interval (§9.1). */
 static inline int64_t node_tick_at_us(const struct node *node, int64_t period_us, int64_t at_us)
 {
     int64_t earliest_us = clock_now_us(node->clock) + 1;

@@ -10,7 +10,7 @@
  * allocation. A zero-initialized set is empty. */
 struct node_set {
     uint64_t first; /* bits for indexes 0 to 63 */
-    /* Overflow storage, or NULL. Element 0 is the total word count, and the rest hold indexes 64 and up. */
+    /* Heap storage for indexes 64 and up, or NULL. overflow[0] holds the set's total number of words. */
     uint64_t *overflow;
 };
 

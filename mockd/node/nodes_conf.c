@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* Prefix of the line that stores variables. Disque never writes one and ignores unknown variables (§7.2). */
+/* Prefix of the variables line in nodes.conf. Disque writes no variables and ignores unknown ones (§7.2). */
 #define VARS "vars "
 #define RUN  "mockd-run "
 
@@ -70,7 +70,7 @@ static bool parse_address(struct bus *bus, struct bytes text, struct address *ad
     return true;
 }
 
-/* Replaces a nonzero timestamp with the current time, so that downtime does not make peers look failed. */
+/* Parses a saved timestamp. Nonzero values become the current time, so downtime does not cause timeouts. */
 static int64_t parse_timestamp(const struct node *node, struct bytes word)
 {
     return bytes_equal(word, bytes_of("0")) ? 0 : node_now_ms(node);

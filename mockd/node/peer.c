@@ -196,7 +196,7 @@ bool address_equal(const struct address *a, const struct address *b)
     return a->port == b->port && strcmp(a->host, b->host) == 0;
 }
 
-/* Whitespace would corrupt nodes.conf. A single colon means HOST:PORT, because IPv6 needs at least two. */
+/* Rejects whitespace, which would corrupt nodes.conf, and a single colon, which indicates HOST:PORT. */
 bool address_is_valid_host(struct bytes text)
 {
     const char *colon = memchr(text.data, ':', text.size);

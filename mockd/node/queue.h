@@ -5,7 +5,7 @@
 #include "mockd/node/federation.h"
 #include "mockd/node/job_array.h"
 
-/* Directions that PAUSE can block. Input covers ADDJOB and jobs from other nodes; output covers GETJOB. */
+/* Directions that PAUSE can block. Input covers ADDJOB and replicas; output covers GETJOB and exports. */
 enum queue_pause { PAUSED_IN = 1, PAUSED_OUT = 2, PAUSED_ALL = 3 };
 
 /* A node-local queue, which holds jobs in creation order (§5.8) and tracks the clients blocked on it. Queues

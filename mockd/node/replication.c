@@ -32,8 +32,8 @@ static size_t add_random_holders(struct job *job, size_t max_new)
     return added;
 }
 
-/* If holders were added, the job is resent to the existing holders with the updated list. Otherwise, only
- * unconfirmed holders are retried, skipping any whose channel has a send backlog. */
+/* If new holders were added, the existing holders also receive the job again so that they learn the updated
+ * list. Otherwise the job is resent only to unconfirmed holders whose channel has no backlog. */
 size_t replication_send(struct job *job, size_t max_new, unsigned flags)
 {
     struct node *node = job_node(job);
@@ -245,7 +245,7 @@ void replication_on_timer(struct job *job)
     job_rearm(job);
 }
 
-/* Returns the message's job, or NULL if it is unknown or acknowledged. Replies SETACK if acknowledged. */
+/* Returns the job that a message refers to, or NULL. For an acked job, replies SETACK and returns NULL. */
 static struct job *find_or_send_setack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);

@@ -31,7 +31,7 @@ struct wire {
     bool is_invalid;    /* true if the input was truncated or contained an invalid length */
 };
 
-/* Encodes or decodes raw bytes. Inlined because ADDJOB encodes the job once for every replica. */
+/* Encodes or decodes raw bytes. Inlined because this is a hot path and `size` is usually a constant. */
 static inline void codec_bytes(struct wire *wire, void *bytes, size_t size)
 {
     if (wire->out != NULL) {

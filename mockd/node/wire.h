@@ -30,8 +30,8 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
 /* Appends the serialized job to a REPLJOB or YOURJOBS message and sets message->job_id. */
 void wire_add_job(struct message *message, const struct job *job);
 
-/* Decodes one job from `in`, preserving its state and omitting unknown holders (§8.1). Returns NULL if the
- * input is malformed. The caller must pass the job to job_add_replica or job_free. */
+/* Decodes one job from `in`, adding `since_s` to its expiration time and omitting unknown holders (§8.1).
+ * Returns NULL if the input is malformed. The caller must pass the job to job_add_replica or job_free. */
 struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s);
 
 #endif
