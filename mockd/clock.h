@@ -41,8 +41,8 @@ extern "C" {
 #pragma GCC visibility push(default) /* all other library symbols are hidden */
 
 /* Sets the calling thread's clocks to `now_us` (microseconds since the Unix epoch), or restores real time if
- * `now_us` is 0. CPU-time clocks and kernel timers are not affected. When virtual time starts, `seed` seeds
- * getentropy and getrandom. Intended for use as mockd_serve_options.set_clock. */
+ * `now_us` is 0. CPU-time clocks and kernel timers are not affected. When virtual time starts, getentropy and
+ * getrandom are seeded with `seed`. Pass this function as mockd_serve_options.set_clock. */
 void mockd_set_clock(int64_t now_us, uint64_t seed);
 
 #pragma GCC visibility pop

@@ -74,8 +74,8 @@ enum mockd_clock {
 struct mockd_options {
     int nodes;             /* number of nodes, at most 1000. Default: 1 */
     uint64_t seed;         /* seed for all randomness, including IDs. Default: 1 */
-    int64_t link_delay_us; /* one-way latency between nodes, or negative for none. Default: 1000; for a served
-                              cluster, 20 with a real-time clock and none otherwise */
+    int64_t link_delay_us; /* one-way latency between nodes, or negative for none. Default: 1000. Served
+                              clusters default to 20 with MOCKD_WALL and to no latency otherwise */
     int base_port;         /* node i uses port base_port + i, at most 65535. Default: 7711 */
     bool no_jitter;        /* disable the +/-250 ms of jitter that Disque adds to some timers */
     bool no_join;          /* start the nodes standalone instead of joined into a cluster */
@@ -88,8 +88,8 @@ struct mockd_options {
 
     enum mockd_clock clock;
 
-    /* Real time for which all clients must be idle before MOCKD_AUTO skips past the RETRY time of a delivered
-     * job, which a client may still be processing. A negative value disables the wait. Default: 5000000 */
+    /* With MOCKD_AUTO, how long (in real time) all clients must be idle before the clock skips past the RETRY
+     * time of a job that may still be in progress. A negative value disables the wait. Default: 5000000 */
     int64_t idle_timeout_us;
 
     /* Callback for each line of the event log (see below), or NULL to disable logging. `line` has no trailing
@@ -194,10 +194,10 @@ void mockd_end_log(struct mockd *cluster);
 /* Syntax of the options for a served cluster, which also include the clock settings. */
 #define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [idle_timeout=DURATION]"
 
-/* Parses the arguments in `argv` into `options`, leaving unspecified options unchanged. Returns 0, or
- * MOCKD_INVALID with the index of the offending argument in outcome->word and a message in outcome->text.
- * Even on failure, sets *config to NULL or to a new string for options->config, which the caller must
- * free(). */
+/* Parses `argv` (see MOCKD_OPTIONS_USAGE) into `options`, leaving unspecified options unchanged. Returns 0,
+ * or MOCKD_INVALID with the index of the offending argument in outcome->word and a message in outcome->text.
+ * *config receives the string allocated for options->config, or NULL if there is none. The caller must free()
+ * it, even on failure. */
 int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
                         struct mockd_outcome *outcome);
 
@@ -301,7 +301,7 @@ struct mockd_step;
 struct mockd_outcome {
     int line;            /* 1-based line number at which mockd_server_step stopped */
     int word;            /* 0-based index of the offending argument, after MOCKD_INVALID */
-    int offset;          /* offset of the error within that argument, if only part of it is invalid */
+    int offset;          /* offset of the error in argv[word], if only part of it is invalid */
     int64_t again_at_us; /* cluster time at which to run the step again, after MOCKD_AGAIN */
     char text[300];      /* failure reason or expected value; on success, the step's output or "" */
     char got[300];       /* actual value after MOCKD_FAILED, or "" */
@@ -327,8 +327,8 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
 /* Returns the 1-based number of the fault or background client started by `step`, or 0 if there is none. */
 uint64_t mockd_step_fault(const struct mockd_step *step);
 
-/* Returns the reason why the fault or background client numbered `fault` is unfinished (for example, the
- * fault never triggered), or NULL if it does not prevent the test from ending. */
+/* Checks the fault or background client with the number `fault`. Returns the reason why it is unfinished (for
+ * example, it never triggered), or NULL if it has finished or is not required to. */
 const char *mockd_fault_unfinished(const struct mockd *cluster, uint64_t fault);
 
 /* ---- Recordings and the event log ---- */
@@ -393,7 +393,7 @@ enum mockd_event_kind {
 /* A structured view of an event log line. */
 struct mockd_event {
     enum mockd_event_kind kind;
-    const char *node, *from, *word; /* `word` is the message type or command name */
+    const char *node, *from, *word; /* involved parties, and the message type or command name */
 };
 
 /* Stores the event that is currently being logged in *event. May be called only from options.on_event. */

@@ -47,8 +47,8 @@ struct event_base;
 struct mockd_serve_options {
     /* Cluster options. If base_port is 0, the system assigns each node a free port. on_event is called on the
      * server thread, and also from mockd_serve and mockd_server_free. With MOCKD_MANUAL or MOCKD_AUTO, the
-     * `hits` and `expect` steps first wait for clients in real time, for the `within` duration but at most 10
-     * s. */
+     * `hits` and `expect` steps first wait for clients in real time, for the duration given by `within` or 10
+     * seconds, whichever is shorter. */
     struct mockd_options cluster;
 
     double speed; /* ratio of cluster time to real time, 0.001 to 1000; requires MOCKD_WALL. Default: 1 */
@@ -66,9 +66,9 @@ struct mockd_serve_options {
     void (*set_clock)(int64_t now_us, uint64_t seed);
 };
 
-/* Creates a cluster and starts serving it, using the defaults if `options` is NULL. On failure, returns NULL
- * and stores a message of at most `error_size` bytes in `error`. Possible causes include invalid options, a
- * port in use, and libev overriding libevent's symbols. Free the server with mockd_server_free. */
+/* Creates a cluster and starts serving it, using the defaults if `options` is NULL. Free the server with
+ * mockd_server_free. On failure (for example, invalid options, a port in use, or libev overriding libevent's
+ * symbols), returns NULL and writes a message to `error`, which may be NULL if `error_size` is 0. */
 struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size);
 
 /* Closes all connections, stops the server thread and frees the cluster. Calls still blocked in other threads
@@ -82,8 +82,8 @@ int mockd_server_port(const struct mockd_server *server, int node);
 /* The functions below are thread-safe and block until the server thread has handled the request. If called
  * from the server thread itself (in on_event or a mockd_server_call callback), they fail with MOCKD_INVALID.
  *
- * If options.base is set, call them only from the thread that runs the event loop. A step that takes time
- * runs the loop while it waits, so such a step fails with MOCKD_INVALID if called from an event callback. */
+ * If options.base is set, call them only from the thread that runs the event loop. They also work in event
+ * callbacks, except that a step that has to wait fails with MOCKD_INVALID because it must run the loop. */
 
 /* Runs a script like mockd_step, with the same return values, and stores the line number and result of the
  * last step in *outcome. If `outcome` is NULL, failures are printed to stderr instead. */

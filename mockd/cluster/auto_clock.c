@@ -27,11 +27,11 @@ struct auto_clock {
     bool is_reply_pending;
     int64_t retry_at_us;         /* earliest requeue time of any job held by a connected client */
     const struct client *worker; /* client that holds the job due at retry_at_us */
-    int64_t held_retry_at_us;    /* last retry_at_us value that paused the clock */
+    int64_t held_retry_at_us;    /* most recent retry_at_us for which the clock was paused */
     int64_t held_until_real_us;  /* real time at which a real cluster would requeue the job */
 };
 
-/* Returns true if a job for one of the waiter's queues is queued on any node or will be queued later. */
+/* Returns true if a responsive node has a job that is, or will be, queued on one of the waiter's queues. */
 static bool has_pending_job(const struct mockd *cluster, const struct waiter *waiter)
 {
     FOR_EACH_NODE_UP (node, cluster)

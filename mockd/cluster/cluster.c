@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Implements the functions in mockd.h that create, run, inspect and free a cluster. The functions that run
- * steps are in steps/step.c. */
+/* Implements the functions in mockd.h that create, run and inspect a cluster. Steps are run by steps/step.c.
+ * mockd_free is in why/why.c, because it appends the diagnoses to the event log. */
 #include "mockd/cluster/cluster.h"
 
 #include "mockd/cluster/auto_clock.h"
@@ -34,7 +34,7 @@ static struct mockd_options with_defaults(const struct mockd_options *params, bo
         options.nodes = 1;
     if (options.seed == 0)
         options.seed = 1;
-    /* On virtual time, a served cluster has no link delay, so jobs can replicate while time is paused. */
+    /* A served cluster whose clock can pause has no link delay, so that jobs replicate while it is paused. */
     if (options.link_delay_us == 0)
         options.link_delay_us = !is_served                    ? LINK_DELAY_US
                                 : options.clock == MOCKD_WALL ? SERVED_LINK_DELAY_US
@@ -156,9 +156,9 @@ static void init_loop(struct mockd *cluster, const struct cluster_options *param
     cluster->loop->real_us = params->time.real_us;
 }
 
-/* Creates a clock that starts on a whole second, as in a replay, because Disque truncates some timestamps to
- * seconds. If there are jobs to load from disk, starts at the exact time so that they are not requeued
- * early. */
+/* Creates the cluster's clock. It starts on a whole second so that a replay behaves identically, because
+ * Disque truncates some timestamps to seconds. If jobs will be loaded from disk, it starts at the exact time
+ * instead, so that they are not requeued early. */
 static struct clock *new_clock(const struct real_time *time, const struct disk *disks, int count)
 {
     int64_t now_us = time->speed > 0 ? time->unix_time_us : MOCKD_EPOCH_US;

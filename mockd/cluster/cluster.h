@@ -21,7 +21,7 @@ enum { CLUSTER_NODES_MAX = 1000 };
 /* Called when a node starts or stops accepting client connections. */
 typedef void cluster_accepting_fn(void *ctx, int node, bool is_accepting);
 
-/* A simulated cluster. Only the cluster, steps and server layers may access its fields. */
+/* A simulated cluster. Its fields are internal and not part of the public API. */
 struct mockd {
     struct mockd_options options; /* options with defaults applied; `config` is NULL after startup */
     const char *config_overrides; /* lines applied after each node's configuration file, or NULL */
@@ -32,7 +32,7 @@ struct mockd {
     struct bus *bus;
     struct log log;
     struct buffer event_lines; /* storage for the text returned by mockd_events */
-    uint64_t instants;         /* number of simulation instants so far (debug builds only) */
+    uint64_t instants;         /* number of time steps simulated so far (debug builds only) */
     struct loop *loop;
     bool is_loop_borrowed;
     struct activity_list activities; /* faults and background clients */
@@ -40,7 +40,7 @@ struct mockd {
     struct client_faults *client_faults;
     struct list_node background_clients;   /* clients started by steps/background.c, oldest first */
     int64_t drained_at_real_us;            /* real time of the last `drain` check, or 0 if none */
-    int64_t drain_next_us;                 /* next time a job that `drain` awaits is queued, or CLOCK_NEVER */
+    int64_t drain_next_us;                 /* next enqueue of a job that blocks `drain`, or CLOCK_NEVER */
     struct auto_clock *auto_clock;         /* NULL unless the cluster is served with MOCKD_AUTO */
     struct delivery_check *delivery_check; /* NULL unless options.check_delivery is set */
     struct recording *recording;           /* NULL unless options.record is set */
@@ -50,7 +50,7 @@ struct mockd {
     void *accepting_ctx;
     struct process *processes;
     int process_count;
-    /* Address advertised for each of CLUSTER_NODES_MAX nodes, kept across resets. Port 0 means not set. */
+    /* Advertised addresses (port 0 if unset), CLUSTER_NODES_MAX in all. Preserved across resets. */
     struct address *announced;
 };
 
@@ -96,7 +96,7 @@ const char *cluster_conn_name(const char *name);
 struct deferred_step {
     struct list_node in_list;
     const char *text; /* step text if scheduled with `after`, otherwise NULL */
-    void (*free)(struct deferred_step *later);
+    void (*free)(struct deferred_step *step);
 };
 
 static inline bool cluster_has_node(const struct mockd *cluster, int index)

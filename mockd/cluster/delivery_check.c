@@ -75,8 +75,8 @@ static bool is_finished(const struct delivery_check *check, const struct tracked
     return (is_done || tracked->expires_at_us <= check->now_us) && !check->is_held(check->ctx, &tracked->id);
 }
 
-/* Drops jobs that were finished in two consecutive passes, which gives in-flight messages time to arrive. One
- * job per queue is retained, because `drain` rejects queues that never had a job. */
+/* Stops tracking jobs that were found finished in two consecutive passes; the wait lets in-flight messages
+ * arrive. One job per queue is retained, because the `drain` step rejects queues that never had a job. */
 static void prune_finished_jobs(struct delivery_check *check)
 {
     size_t alive = 0;
@@ -101,7 +101,7 @@ static void prune_finished_jobs(struct delivery_check *check)
     check->prune_at = check->count + (alive > PRUNE_INTERVAL_MIN ? alive : PRUNE_INTERVAL_MIN);
 }
 
-/* Counts the job under the first finding that applies to it, if any. */
+/* Counts the job in the first finding category that applies to it, if any. */
 static void classify_job(const struct delivery_check *check, const struct tracked_job *tracked,
                          struct delivery_report *report)
 {
@@ -111,8 +111,8 @@ static void classify_job(const struct delivery_check *check, const struct tracke
                         check->now_us - tracked->acked_at_us > check->link_delay_us &&
                         !tracked->was_forgotten && check->had_no_fault(check->ctx, tracked->added_at_us);
     const bool findings[] = {
-        /* A job is not lost while any node holds it, even if that node never delivers it. Losing a job is
-         * allowed if every holder lost its replica. */
+        /* A job is not lost while any node holds it, even if that node never delivers it. Nor is it a
+         * violation if all of its replicas were evicted or discarded. */
         [DELIVERY_LOST] = tracked->deliveries == 0 && tracked->has_reply && !tracked->is_at_most_once &&
                           !tracked->done && tracked->expires_at_us > check->now_us &&
                           tracked->forgotten < tracked->repl && !check->is_held(check->ctx, &tracked->id),

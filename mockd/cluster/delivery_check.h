@@ -13,9 +13,9 @@
  * Unlike history.h, this module does not use the event log. Logging may be disabled, and the log discards old
  * events that would be needed to detect the loss of an old job. */
 
-/* The possible findings, each with its step keyword and the default number of occurrences allowed. The first
- * four violate Disque's guarantees. Each delivery and each undelivered job is counted under the first finding
- * that applies. */
+/* The categories of findings, each with its keyword in `check delivery` and the number of occurrences allowed
+ * by default. The first four violate Disque's guarantees. Each delivery and each undelivered job is counted
+ * in the first category that applies. */
 /* clang-format off */
 #define DELIVERY_FINDINGS(X) \
     X(LOST,              "lost",              0) \
@@ -54,7 +54,7 @@ typedef bool delivery_held_fn(void *ctx, const struct job_id *id);
 /* The delivery history of one job. */
 struct tracked_job {
     struct job_id id;
-    struct buffer queue; /* queue name; like `body`, set only if a client added the job */
+    struct buffer queue; /* queue name; `queue` and `body` are empty unless a client added the job */
     struct buffer body;
     bool is_added; /* true if the job was added by ADDJOB or loaded from a file */
     bool has_reply;
@@ -65,7 +65,7 @@ struct tracked_job {
     bool is_expired;    /* true if the job expired before it was delivered */
     bool was_forgotten; /* true if any node lost its replica, even if a restart restored it */
     bool is_finished;   /* true if the last pruning pass found the job no longer deliverable */
-    unsigned repl;      /* replication factor; losing this many replicas may lose the job */
+    unsigned repl;      /* replication factor; the job may be lost if this many replicas are lost */
     unsigned forgotten; /* number of nodes that lost their replica */
     uint64_t deliveries;
     uint64_t nacks;
@@ -92,7 +92,7 @@ struct delivery_check {
     struct delivery_report totals; /* running totals, excluding findings for undelivered jobs */
 };
 
-/* Creates a delivery checker. `link_delay_us` is the latency between nodes, which is how long after an ACKJOB
+/* Creates a delivery checker. `link_delay_us` is the latency between nodes. For that long after an ACKJOB,
  * another node may still legitimately deliver the job. */
 struct delivery_check *delivery_check_new(int64_t link_delay_us, delivery_no_fault_fn *had_no_fault,
                                           delivery_held_fn *is_held, void *ctx);

@@ -145,8 +145,8 @@ void process_skew(struct process *process, int64_t skew_us)
     node_skew(process->node, skew_us);
 }
 
-/* The node is disconnected first, so that freeing its clients and jobs sends no messages. An in-memory
- * nodes.conf is written only here, whereas a real file is written on every change. */
+/* Disconnects the node from its peers before freeing it, so that freeing its clients and jobs sends no
+ * messages. An in-memory nodes.conf is written only here, whereas a real file is written on every change. */
 void process_stop(struct process *process, bool is_crash)
 {
     struct node *node = process->node;
@@ -181,8 +181,8 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
     process->disk = disk != NULL ? disk : &process->own_disk;
     process->exit_timer = (struct timer){.fire = on_exit_timer};
     /* The run number seeds the node's random generators, so that job IDs are not reused after a restart. If
-     * nodes.conf is missing, use the size of the append-only file, which is unlikely to match an earlier
-     * run. */
+     * nodes.conf is missing, the size of the append-only file serves as the run number, because it is
+     * unlikely to have been used before. */
     process->runs = disk_file_exists(process->disk, DISK_NODES_CONF)
                         ? nodes_conf_run(disk_bytes(process->disk, DISK_NODES_CONF)) + 1
                         : disk_bytes(process->disk, DISK_JOBS).size;

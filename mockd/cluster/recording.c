@@ -132,8 +132,8 @@ static struct recorded_conn *find_or_create_conn(struct recording *recording, st
     return conn;
 }
 
-/* Records client input. Input sent while the node was suspended is inserted at the connection's placeholder,
- * because the arrival order determines the order in which the node reads its connections. */
+/* Records client input. Input sent while the node was suspended is inserted at the connection's placeholder
+ * to preserve the arrival order, which determines the order in which the node reads its connections. */
 static void add_input(struct recording *recording, struct recorded_conn *conn, enum recorded_kind kind,
                       struct bytes data)
 {
@@ -313,7 +313,7 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
     recording->start_us = clock_now_us(cluster->clock);
     list_init(&recording->events);
     list_init(&recording->conns);
-    /* If there is no usable configuration text, derive it from the first node's settings. */
+    /* The configuration may instead come from files or disque-server's arguments, so fall back on node 0. */
     if (config != NULL && config_accepts(bytes_of(config)))
         buffer_add_text(&recording->config, config);
     else if (cluster->processes[0].node != NULL)

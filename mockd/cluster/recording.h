@@ -41,8 +41,8 @@ struct recorded_conn {
     struct list_node in_list;
     int node;
     uint64_t number;                    /* client ID, as shown by CLIENT LIST */
-    uint64_t connection;                /* copy of session->connection */
-    uint64_t opened_after;              /* copy of session->opened_after */
+    uint64_t connection;                /* connection number used by fault rules */
+    uint64_t opened_after;              /* number of requests seen before the connection opened */
     char *name;                         /* most recent client name, or NULL */
     uint64_t opened_at;                 /* sequence number of the connection's first event */
     uint64_t ended_at;                  /* event count at close, or UINT64_MAX while open */
@@ -51,7 +51,7 @@ struct recorded_conn {
     struct recorded_event *placeholder; /* the connection's RECORDED_PLACEHOLDER event, or NULL */
     bool needs_explicit_open;           /* true if a replay must connect at the recorded time */
 
-    /* Scratch fields for steps/save.c. The fields after by_label are zero between saves. */
+    /* Scratch fields for steps/save.c. Those declared after by_label are zero between saves. */
     char label[SESSION_NAME_SIZE + 16]; /* client name in the scenario, such as "A.worker" */
     struct recorded_event *oldest;      /* oldest unanswered request, or NULL */
     struct map_link by_label;

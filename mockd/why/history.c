@@ -94,8 +94,8 @@ int64_t history_jump_us(const char *node, const struct event *begin, const struc
 
 /* ---- Messages ---- */
 
-/* Returns the next event after `from` that lost or held the same message, or NULL. While one fault holds the
- * message, only another fault counts. A closed connection counts only after the message is released. */
+/* Returns the next event after `from` in which the same message was lost or held, or NULL. While a fault is
+ * holding the message, all causes except other faults are ignored, including a closed connection. */
 static const struct event *next_stop(const struct event *from, const struct event *before)
 {
     bool is_released = from->kind == EVENT_SENT;
@@ -111,8 +111,8 @@ static const struct event *next_stop(const struct event *from, const struct even
     return NULL;
 }
 
-/* Returns when a message sent at `sent` would have been read if `stop` had been the only fault. The result is
- * 0 if the fault would not have affected the message, and INT64_MAX if it would never have been read. */
+/* Returns when a message sent at `sent` would have been read if `stop` had been the only fault. Returns 0 if
+ * the fault would not have affected the message, or INT64_MAX if it would never have been read. */
 static int64_t arrival_us(const struct job_history *history, const struct event *stop,
                           const struct event *sent)
 {
@@ -136,15 +136,15 @@ static int64_t arrival_us(const struct job_history *history, const struct event 
 }
 
 /* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE that froze the
- * receiver. If there were multiple, returns the first that was sufficient on its own. Returns `sent` if the
- * message was merely in flight, and NULL if it had arrived. */
+ * receiver. If there are several, returns the first that would have stopped it on its own. Returns `sent` if
+ * the message was merely in flight, or NULL if it had arrived. */
 static const struct event *message_outcome(const struct job_history *history, const struct event *sent,
                                            const struct event *before)
 {
     const struct event *first = next_stop(sent, before),
                        *outage = history_find_outage(history, sent->node, sent);
     const struct event *next = event_first(before, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
-    /* If `before` queues the job, the freeze matters only if a client was already blocked in GETJOB.
+    /* If the event `before` is an enqueue, a freeze matters only if a client was already blocked in GETJOB.
      * Otherwise, the thawed node reads the message before it serves the next GETJOB. */
     bool is_frozen = outage != NULL && strcmp(outage->word, "frozen") == 0 &&
                      arrival_us(history, outage, sent) >= before->at_us &&
@@ -189,7 +189,7 @@ bool history_blocks(const struct job_history *history, struct event_filter filte
 
     while (outcome != NULL) {
         fault_end = event_first(outcome, history->end, FILTER(EVENT_FAULT, "ends", .from = outcome->by));
-        /* A fault that ended on this message would not have stopped the next one. */
+        /* A fault that expired after stopping this message would not have stopped the next one. */
         if (outcome != sent && arrival_us(history, outcome, then) >= end->at_us &&
             (fault_end == NULL || fault_end->at_us > outcome->at_us))
             break;
@@ -362,7 +362,7 @@ bool history_print_lost_reply(const struct job_history *history, const struct ev
     const struct event *reply, *outage;
 
     while (end < history->end &&
-           end->at_us == job->at_us) /* replies are logged after other events of that instant */
+           end->at_us == job->at_us) /* replies are logged last among events with the same timestamp */
         end++;
     reply = event_first(job, end, FILTER(is_late ? EVENT_CONTINUED : EVENT_REPLY, .from = job->from));
     if (reply != NULL && (fault == NULL || is_late || is_one_of(fault->word, "step")))
@@ -425,7 +425,7 @@ bool history_print_not_notified(const struct job_history *history, const char *p
                                 const struct event *end)
 {
     const struct event *unread = history_unread(history, request);
-    /* If the target node sent WILLQUEUE during the delay, the receiver could have notified it in reply. */
+    /* A WILLQUEUE that arrived while the request was unread was a missed chance to notify its sender. */
     const struct event_filter query = FILTER(EVENT_ARRIVED, "WILLQUEUE", .from = filter.node);
 
     if (unread != NULL && history_find_missing(history, filter, request, end) != NULL &&
@@ -438,7 +438,7 @@ bool history_print_not_notified(const struct job_history *history, const char *p
     return history_print_missing(history, prefix, filter, request, end);
 }
 
-/* Describes any matching messages that were stopped before the first one arrived. */
+/* Describes the matching messages that were stopped before any of them got through. */
 static bool print_initial_failures(const struct job_history *history, struct event_filter sent,
                                    const struct event *request, const struct event *end)
 {
@@ -454,15 +454,15 @@ static bool print_initial_failures(const struct job_history *history, struct eve
 bool history_print_getjob_fault(const struct job_history *history, const struct event *request,
                                 const char *node, const struct event *end)
 {
-    const struct event_filter ask = FILTER(EVENT_SENT, "NEEDJOBS", .from = request->node, .node = node);
-    const struct event_filter give = FILTER(EVENT_SENT, "YOURJOBS", .from = node, .node = request->node);
+    const struct event_filter needjobs = FILTER(EVENT_SENT, "NEEDJOBS", .from = request->node, .node = node);
+    const struct event_filter yourjobs = FILTER(EVENT_SENT, "YOURJOBS", .from = node, .node = request->node);
 
     if (!history_was_run(history, request)) {
         history_print_not_run(history, request);
         return true;
     }
-    return print_initial_failures(history, ask, request, end) ||
-           print_initial_failures(history, give, request, end);
+    return print_initial_failures(history, needjobs, request, end) ||
+           print_initial_failures(history, yourjobs, request, end);
 }
 
 bool history_print_stopped_getjob(const struct job_history *history, const struct event *request,

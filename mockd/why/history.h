@@ -9,7 +9,7 @@
 struct job_history {
     struct bytes id;
     const struct job_events *log;     /* index of all jobs' events */
-    const struct event *events, *end; /* `end` is a valid event that marks the cutoff time */
+    const struct event *events, *end; /* the job's events; `end` is a sentinel with the cutoff time */
     bool has_start;                   /* false if early deliveries may have been dropped from the log */
     struct buffer *out;               /* diagnosis text */
     struct buffer *citations;         /* cited events, as written by history_cite */
@@ -23,8 +23,8 @@ void history_advise(const struct job_history *history, const char *topic);
 void history_printf(const struct job_history *history, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Cites an event as evidence for the HTML report's diagram. Appends a space and TIME to `shown`, or TIME+2
- * for the third event with that timestamp. Does nothing if `event` is NULL. */
+/* Cites an event as evidence for the HTML report's diagram by appending its timestamp to history->citations.
+ * TIME+2 denotes the third event logged at TIME. Does nothing if `event` is NULL. */
 void history_cite(const struct job_history *history, const struct event *event);
 
 /* Cites an event and appends formatted text to the diagnosis. */
@@ -40,13 +40,13 @@ enum {
 
 #define ACKS "ACKJOB FASTACK DELJOB"
 
-/* Cites an event and the fault that caused it. Returns the fault's step, or event->by if there is none. */
+/* Cites an event and the fault that caused it. Returns the fault's text, or event->by for other causes. */
 const char *history_cite_cause(const struct job_history *history, const struct event *event);
 
-/* Reports that the node's clock was changed, and cites the last change prior to `before`. */
+/* Reports that the node's clock was changed, citing the last such change preceding the event `before`. */
 void history_print_clock(const struct job_history *history, const char *node, const struct event *before);
 
-/* Returns the "down" or "frozen" event in effect for the node at `before`, or NULL if it was running. */
+/* Returns the "down" or "frozen" event in effect for `node` at the event `before`, or NULL if it was up. */
 const struct event *history_find_outage(const struct job_history *history, const char *node,
                                         const struct event *before);
 
@@ -91,8 +91,8 @@ const struct event *history_unread(const struct job_history *history, const stru
 /* Returns true if the node executed the request, and false if it was unread, intercepted or rejected. */
 bool history_was_run(const struct job_history *history, const struct event *request);
 
-/* Returns true if the event acknowledges the job. An unread acknowledgment does not count if its client was
- * still blocked in GETJOB, because it was pipelined before the client had the job. */
+/* Returns true if the event acknowledges the job. An unread acknowledgment is ignored if the client was still
+ * blocked in GETJOB, because it must have been pipelined before the job was delivered. */
 bool history_is_ack(const struct job_history *history, const struct event *event);
 
 /* Reports that the reply to GETJOB or ADDJOB did not reach the client. `job` is the state change caused by
@@ -106,8 +106,8 @@ void history_print_request(const struct job_history *history, const struct event
 /* Explains why the node did not execute a request. Call only if history_was_run returned false. */
 void history_print_not_run(const struct job_history *history, const struct event *request);
 
-/* Like history_print_missing, but for the messages triggered by `request`. Also reports that the node read
- * the request late, if the messages would otherwise have arrived. */
+/* Like history_print_missing, but for the messages triggered by `request`. If those messages were missing
+ * only because the node read the request late, also reports that delay. */
 bool history_print_not_notified(const struct job_history *history, const char *prefix,
                                 struct event_filter filter, const struct event *request,
                                 const struct event *end);
@@ -126,11 +126,11 @@ bool history_print_stopped_getjob(const struct job_history *history, const struc
 /* Returns the event that created the job, which records its RETRY and DELAY, or NULL if it was not logged. */
 const struct event *history_creation(const struct job_history *history);
 
-/* Returns the node's last "down" event before `end` if it held a replica at the time, or NULL otherwise. */
+/* Returns the node's last "down" event before `end`, or NULL if the node held no replica at that time. */
 const struct event *history_lost_replica(const struct job_history *history, const char *node,
                                          const struct event *end);
 
-/* Returns the job's RETRY in seconds, or 0 if it is unknown or the job is delivered at most once. */
+/* Returns the job's RETRY in seconds, or 0 if it is unknown or the job is an at-most-once job. */
 int64_t history_retry_s(const struct job_history *history);
 bool history_is_at_most_once(const struct job_history *history);
 

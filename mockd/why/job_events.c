@@ -119,8 +119,8 @@ static bool is_done(const struct event_group *part)
     return false;
 }
 
-/* Records a GETJOB in its queue's group and discards the completed requests and messages. The group thus
- * holds the last GETJOB, the NEEDJOBS messages sent since, and any earlier ones that never completed. */
+/* Adds a GETJOB to its queue's group and discards completed requests and messages. The group therefore holds
+ * the last GETJOB, the NEEDJOBS messages sent since then, and any earlier entries that never completed. */
 static void add_getjob(struct job_events *events, struct bytes queue, struct event_group *request)
 {
     struct event_group *group = map_get(&events->queues, queue);
@@ -159,7 +159,7 @@ static void index_getjob(struct job_events *events, const struct event *event, s
         add_getjob(events, queues[i], request);
 }
 
-/* Attaches a request to the jobs named in its arguments. index_event attaches it to the jobs it changes. */
+/* Attaches a request to the jobs named in its arguments. Other affected jobs are handled by index_event. */
 static void index_request(struct job_events *events, const struct event *event, struct event_group *request)
 {
     struct job_id id;
@@ -171,10 +171,10 @@ static void index_request(struct job_events *events, const struct event *event, 
     if (is_one_of(event->word, "GETJOB"))
         index_getjob(events, event, request);
     if (is_one_of(event->word, "PAUSE") && event->kind == EVENT_REQUEST)
-        add_event(events, &events->nodes, event);
+        add_event(events, &events->shared, event);
 }
 
-/* Indexes a message. A YOURJOBS event names only one job, so the others are found from their exports. */
+/* Indexes a message. A YOURJOBS event names only its last job; the preceding events identify the others. */
 static void index_message(struct job_events *events, const struct event *event)
 {
     struct event_group *message = new_group(events, subgroup_key(event));
@@ -207,7 +207,7 @@ static void index_event(struct job_events *events, const struct event *event)
         break;
     case EVENT_NODE:
     case EVENT_FAULT:
-        add_event(events, &events->nodes, event);
+        add_event(events, &events->shared, event);
         break;
     case EVENT_REQUEST:
         index_request(events, event, new_group(events, subgroup_key(event)));
@@ -236,7 +236,7 @@ void job_events_init(struct job_events *events, const struct log *log)
     for (size_t i = 0; i < events->count; i++)
         index_event(events, &events->first[i]);
     if (events->last_getjob != NULL)
-        add_event(events, &events->nodes, events->last_getjob);
+        add_event(events, &events->shared, events->last_getjob);
 }
 
 void job_events_fini(struct job_events *events)
@@ -284,7 +284,7 @@ void job_events_collect(const struct job_events *events, const struct event_grou
     struct buffer pointers = {0};
     const struct event **list;
 
-    add_group(&pointers, &events->nodes);
+    add_group(&pointers, &events->shared);
     add_group(&pointers, job);
     if (getjobs != NULL)
         add_group(&pointers, getjobs);

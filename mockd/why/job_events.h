@@ -26,10 +26,10 @@ struct job_events {
     bool is_complete; /* true if no events were dropped from the log */
     int64_t now_us;
     struct arena arena;
-    struct map groups;        /* job, request and message groups, by key */
-    struct map queues;        /* queue groups, by queue name */
-    struct list_node jobs;    /* job groups, in order of first appearance */
-    struct event_group nodes; /* events shared by all jobs: node changes, faults, PAUSE, the last GETJOB */
+    struct map groups;         /* job, request and message groups, by key */
+    struct map queues;         /* queue groups, by queue name */
+    struct list_node jobs;     /* job groups, in order of first appearance */
+    struct event_group shared; /* events common to all jobs: node changes, faults, PAUSE, the last GETJOB */
     const struct event *last_getjob;
 };
 

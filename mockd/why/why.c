@@ -23,7 +23,7 @@ static bool was_added(const struct event_group *job)
 
 enum { CAUSES_MAX = 3 };
 
-/* Copies `text` to `key` without the first mention of `client`, so that different workers compare equal. */
+/* Copies `text` to `key` without the first mention of `client`, so that causes match across workers. */
 static void strip_client(const char *text, const char *client, struct buffer *key)
 {
     const char *name = strstr(text, client);
@@ -75,8 +75,8 @@ static void explain_removal(const struct job_history *history)
                        is_one_of(end->by, "DELJOB") ? "deleted" : "acknowledged", end->by);
 }
 
-/* Appends one job's diagnosis, if it needs one. If `is_requested` is set, also names the client that holds
- * the job or removed it before delivery. Returns false if the log has too few of the job's events. */
+/* Appends a job's diagnosis, if it needs one. If the user asked about this job (`is_requested`), also names
+ * the client that holds it or removed it before delivery. Returns false if too few events remain. */
 static bool explain_job(const struct job_events *events, const struct event_group *job, bool is_requested,
                         bool cite_events, struct buffer *out)
 {

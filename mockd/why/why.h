@@ -6,15 +6,15 @@
 
 struct log;
 
-/* Diagnoses: one-line explanations of why a job was redelivered, lost or left over. They are derived from the
- * event log alone and are documented in docs/troubleshooting.md. A diagnosis is built in four steps:
+/* Generates diagnoses: one-line explanations of why a job was redelivered, lost or left over. They are
+ * derived from the event log alone (see docs/troubleshooting.md). A diagnosis is built in four steps:
  *
  * 1. job_events.c indexes the log by job, grouping state changes with the related requests and messages.
  * 2. why.c merges one job's events with the node and fault events into a job_history, and counts deliveries.
- * 3. With two or more deliveries, why_duplicate.c determines why the job was requeued. Otherwise,
- *    why_undelivered.c determines what kept it from clients. The first matching rule writes its clauses.
+ * 3. If the job was delivered more than once, why_duplicate.c determines why it was requeued. Otherwise,
+ *    why_undelivered.c determines why no client received it. The first matching rule writes the diagnosis.
  * 4. The rules call history.c to find the fault that stopped a message or request. A fault is named only if
- *    the outcome would have differed without it. Each clause cites its events for the HTML report.
+ *    the outcome would have differed without it. The events used as evidence are cited for the HTML report.
  *
  * Separately, why_clients.c writes notes about blocked clients, errors and jobs that were added twice. */
 

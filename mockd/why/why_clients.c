@@ -85,7 +85,7 @@ static const char *find_failure(const struct event *event)
     return NULL;
 }
 
-/* Lists the peers considered failed when ADDJOB was rejected, unless REPLICATE exceeds the cluster size. */
+/* Lists the peers that were marked as failed when ADDJOB was rejected, unless REPLICATE was unsatisfiable. */
 static void print_failed_nodes(const struct job_history *history, const struct event *rejection,
                                int node_count, struct buffer *out)
 {

@@ -3,7 +3,7 @@
 
 /* ---- Origin of a delivery ---- */
 
-/* The enqueue that led to a delivery. For a job transferred with YOURJOBS, this is on the exporting node. */
+/* The enqueue that led to a delivery. If YOURJOBS transferred the job, the origin is the exporting node. */
 struct origin {
     const struct event *queued;   /* enqueue on the origin node, or NULL if it is not in the log */
     const struct event *dequeued; /* event in which the origin node delivered or exported the job */
@@ -56,7 +56,7 @@ static bool was_frozen(const struct job_history *history, const struct event *re
     return thawed != NULL && thawed->at_us == requeue->at_us;
 }
 
-/* Returns the latest time at which another node could have sent the acknowledgment to prevent `requeue`. */
+/* Returns the latest time at which another node could have forwarded an ACK in time to prevent `requeue`. */
 static int64_t ack_deadline_us(const struct job_history *history, const struct event *requeue)
 {
     if (!was_frozen(history, requeue))
@@ -159,7 +159,7 @@ static void explain_other_holders(const struct job_history *history, const struc
     }
 }
 
-/* Explains why the job was redelivered even though a node had already executed its acknowledgment. */
+/* Explains why the job was redelivered even though a node had already processed an acknowledgment for it. */
 static void explain_ack(const struct job_history *history, const struct event *ack,
                         const struct event *delivery)
 {
@@ -214,7 +214,7 @@ static void explain_ack(const struct job_history *history, const struct event *a
     explain_other_holders(history, ack, node, end);
 }
 
-/* Returns the first executed acknowledgment in the range or, if `executed` is false, the last failed one. */
+/* Returns the first executed acknowledgment in the range, or the last failed one if `executed` is false. */
 static const struct event *find_ack(const struct job_history *history, const struct event *begin,
                                     const struct event *end, bool executed)
 {
@@ -254,7 +254,7 @@ static void explain_unexecuted(const struct job_history *history, const struct e
 
 /* ---- Job queued on two nodes ---- */
 
-/* Explains why two nodes had the job queued simultaneously. A notified node may still keep it (§8.6). */
+/* Explains why two nodes had the job queued at once. Even a notified node may keep it queued (§8.6). */
 static void explain_double_enqueue(const struct job_history *history, const struct event *requeue,
                                    const struct event *end, const struct event *cur)
 {
@@ -290,7 +290,7 @@ static void explain_double_enqueue(const struct job_history *history, const stru
 
 /* ---- Late or missing acknowledgments ---- */
 
-/* Explains why WORKING did not reach the node that requeued the job. Returns false if none was missed. */
+/* Explains why WORKING did not reach the requeuing node. Returns false if it arrived or was never sent. */
 static bool explain_working(const struct job_history *history, const struct event *working,
                             const struct event *requeue)
 {
@@ -322,8 +322,8 @@ static bool exporter_unknown(const struct job_history *history, const struct eve
            event_first(history->events, requeue, FILTER(EVENT_SENT, "REPLJOB")) == NULL;
 }
 
-/* Blames an outage of the worker's node or a clock change, unless the worker had nearly the full retry period
- * anyway. `ack` is the late acknowledgment, or NULL. Returns false if neither is the cause. */
+/* Blames an outage of the worker's node or a clock change, unless the worker still had most of the retry
+ * period. `ack` is the late acknowledgment, or NULL. Returns false if neither cause applies. */
 static bool explain_outage(const struct job_history *history, const struct event *delivery,
                            const struct event *requeue, const struct event *cur, const struct event *ack)
 {
@@ -349,7 +349,7 @@ static bool explain_outage(const struct job_history *history, const struct event
     return true;
 }
 
-/* Returns the number of jobs in the client's GETJOB reply if it acknowledged others first, or 1 otherwise. */
+/* Returns the size of the job's GETJOB batch if the client acknowledged other jobs first, or 1 otherwise. */
 static int batch_size(const struct job_history *history, const struct event *delivery,
                       const struct event *requeue)
 {
@@ -368,7 +368,7 @@ static int batch_size(const struct job_history *history, const struct event *del
     return 1;
 }
 
-/* Returns the first acknowledgment after the requeue was due, ignoring recipients of other deliveries. */
+/* Returns the first acknowledgment after the requeue was due, except those that answer another delivery. */
 static const struct event *find_late_ack(const struct job_history *history, const struct event *delivery,
                                          const struct event *requeue)
 {
@@ -429,7 +429,7 @@ static bool explain_late_delivery(const struct job_history *history, const struc
     return true;
 }
 
-/* Blames a missing QUEUED message, if the acknowledgment would have been in time after a timer reset. */
+/* Blames a missing QUEUED message if it would have reset the retry timer long enough for `ack` to arrive. */
 static bool explain_missed_queued(const struct job_history *history, const struct event *delivery,
                                   const struct event *requeue, const struct event *ack)
 {
@@ -515,7 +515,7 @@ static bool is_too_late(const struct job_history *history, const struct event *p
            !history_blocks(history, msg, ack, requeue, cur);
 }
 
-/* Returns an acknowledgment that was never executed or was read only after the `first` requeue, or NULL. */
+/* Returns an acknowledgment that was never executed or was read after the first requeue, or NULL if none. */
 static const struct event *find_unexecuted_ack(const struct job_history *history, const struct event *prev,
                                                const struct event *cur, const struct event *ack,
                                                const struct event *first)

@@ -7,8 +7,8 @@
 
 #define STATES "wait-repl active queued acked"
 
-/* Returns the next event at or after `begin` that leaves a replica in one of `states` as its final state, or
- * NULL. `is_lost` selects replicas whose node later went down instead of those that still exist. */
+/* Returns the final event of the next replica (from `begin`) that ends in one of `states`, or NULL. Considers
+ * only replicas whose node later went down if `is_lost` is set, and only surviving ones otherwise. */
 static const struct event *find_replica(const struct job_history *history, const struct event *begin,
                                         const char *states, bool is_lost)
 {
@@ -78,7 +78,7 @@ static void print_clock_setback(const struct job_history *history, const struct 
 
 /* ---- Leftover jobs ---- */
 
-/* Returns `was` if the history ends with the job's expiration, or `is` if the job still exists. */
+/* Selects the verb tense: returns `was` if the job has expired, or `is` if it still exists. */
 static const char *tense(const struct job_history *history, const char *is, const char *was)
 {
     return history->end->kind == EVENT_JOB ? was : is;
@@ -120,7 +120,7 @@ static void explain_remote_getjob(const struct job_history *history, const struc
     const struct event *reply = history_result(history, getjob, EVENT_REPLY);
     /* If GETJOB arrived before the job was queued, only a NEEDJOBS sent after the enqueue matters. */
     const struct event *resent = getjob < queued ? event_first(queued, history->end, filter) : NULL;
-    const struct event *shared = event_last(history->events, getjob, filter); /* for an earlier client */
+    const struct event *shared = event_last(history->events, getjob, filter); /* sent for another client */
     const struct event *begin = resent != NULL ? resent
                                 : shared != NULL && event_first(getjob, history->end, filter) == NULL
                                     ? shared
@@ -167,7 +167,7 @@ static void explain_remote_getjob(const struct job_history *history, const struc
     }
 }
 
-/* Returns true if the GETJOB completed, or its client was given the job, prior to `before`. */
+/* Returns true if the GETJOB completed, or its client received the job, earlier than the event `before`. */
 static bool getjob_completed(const struct job_history *history, const struct event *getjob,
                              const struct event *before)
 {
@@ -199,7 +199,7 @@ static void explain_queued(const struct job_history *history, const struct event
             (getjob == NULL || at->kind == EVENT_REQUEST || strcmp(at->node, getjob->node) != 0 ||
              !history_blocks(history, FILTER(EVENT_SENT, "NEEDJOBS", .from = at->node, .node = queued->node),
                              getjob, history->end, history->end)))
-            getjob = at; /* skipped if a fault would have kept the job from this client too */
+            getjob = at; /* ignore GETJOBs that the same fault would have blocked */
     }
     if (getjob != NULL && getjob_completed(history, getjob, queued)) {
         const struct event *reply = history_result(history, getjob, EVENT_REPLY);
@@ -251,7 +251,7 @@ static void explain_queued(const struct job_history *history, const struct event
         explain_earlier_getjobs(history, queued, getjob, history->end);
 }
 
-/* Explains a job that is stored but not queued, because of a timer or a missing ENQUEUE or YOURJOBS. */
+/* Explains a job that is stored but not queued, because a timer is pending or a message went missing. */
 static void explain_unqueued(const struct job_history *history, const struct event *replica)
 {
     const struct event_filter filter = FILTER(EVENT_SENT, "ENQUEUE YOURJOBS");
@@ -365,7 +365,7 @@ static void explain_expiry(const struct job_history *history)
     history_advise(history, "ttl-expired");
 }
 
-/* Explains a job that no node holds. Returns false if the producer never received the job's ID. */
+/* Explains a job that no node holds. Returns false if its producer got no ID or no cause was found. */
 static bool explain_lost(const struct job_history *history)
 {
     const struct event *added = event_first(history->events, history->end, FILTER(EVENT_REQUEST, "ADDJOB"));
@@ -424,8 +424,8 @@ static const struct event *find_down_with_aof(const struct job_history *history)
     return NULL;
 }
 
-/* Explains why a delivered but unacknowledged job has not been redelivered. Returns false unless a node has
- * the job queued or, if `include_held` is set, holds a replica. */
+/* Explains why a delivered but unacknowledged job has not been redelivered. Returns false if the job is not
+ * queued on any node. If `include_held` is set, a replica that is not queued is also explained. */
 static bool explain_next_delivery(const struct job_history *history, const struct event *delivery,
                                   bool include_held)
 {
