@@ -58,8 +58,7 @@ bool args_expect_end(const struct args *args);
 /* Reports the error `expected WHAT, got "ARG"` for the next argument and returns false. */
 bool args_expected(const struct args *args, const char *what);
 
-/* Reports an error like args_expected, and suggests a similar name from `usage` (see error_add_suggestion).
- */
+/* Like args_expected, but also suggests a similar name from `usage` (see error_add_suggestion). */
 bool args_unknown(const struct args *args, const char *what, const char *(*usage)(int index));
 
 /* Moves the cursor back by one argument so that an error can refer to that argument. Returns `args`. */
@@ -77,7 +76,7 @@ bool args_fail(const struct args *args, const char *format, ...) __attribute__((
 bool args_parse_node(struct args *args, int *node);
 bool args_convert_node(const struct args *args, struct bytes name, int *node);
 
-/* Reports an error and returns false if the last parsed node duplicates one at index `first` or later. */
+/* Reports an error and returns false if the node just parsed was already listed at or after argv[first]. */
 bool args_check_unique(struct args *args, int first);
 
 /* Parses a node's announced address as HOST:PORT or [HOST]:PORT. HOST may be a host name. */

@@ -17,7 +17,7 @@ enum {
 /* The configuration of a background client. */
 struct client_config {
     bool is_consumer; /* true to fetch jobs, false to add them */
-    bool acks;        /* whether a consumer acknowledges the jobs it receives */
+    bool acks;        /* true if a consumer acknowledges the jobs it receives */
     int node;
     const char *queue;
     uint64_t count;   /* number of jobs to add or fetch; UINT64_MAX for no limit */
@@ -66,7 +66,7 @@ static void pause_for(struct background_client *client, int64_t duration_us)
     client->next_at_us = clock_now_us(client->cluster->clock) + duration_us;
 }
 
-/* Encodes the next request. Uses RESP because an inline command cannot name the empty queue (S-02). */
+/* Encodes the next request as a RESP array, because inline commands disallow empty queue names (S-02). */
 static void write_request(struct background_client *client, struct buffer *request)
 {
     const struct client_config *config = &client->config;
@@ -90,7 +90,7 @@ static void write_request(struct background_client *client, struct buffer *reque
     }
 }
 
-/* Extracts the job ID from a GETJOB reply of the form [["queue", "id", "body"]]. Returns false otherwise. */
+/* Extracts the job ID from a GETJOB reply, [["queue", "id", "body"]]. Returns false for any other reply. */
 static bool parse_job_id(struct bytes reply, struct job_id *id)
 {
     struct token token;

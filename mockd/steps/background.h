@@ -9,7 +9,7 @@
 #include "mockd/base/bytes.h"
 #include "mockd/mockd.h"
 
-/* Returns the step that started the oldest running client that has a job limit, or NULL if none exists. */
+/* Returns the step text of the oldest running client with a job limit, or NULL if there is none. */
 const char *background_find_unfinished(const struct mockd *cluster);
 
 /* Returns the step that started the oldest running producer on one of `count` queues, or on any queue if

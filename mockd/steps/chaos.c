@@ -166,7 +166,7 @@ static bool run_line(struct mockd *cluster, const char *line)
     return ok;
 }
 
-/* Returns true if the node is frozen. `chaos` skips frozen nodes to avoid thawing them prematurely. */
+/* Returns true if the node is frozen. A second timed freeze would thaw the node early, so it is skipped. */
 static bool is_frozen(const struct mockd *cluster, int node)
 {
     struct mockd_node info;
@@ -224,7 +224,7 @@ static int64_t process_due_faults(struct mockd *cluster, struct mockd_step *step
     return next_us;
 }
 
-/* Injects faults for the duration of the step. Faults that are still active afterward last until `settle`. */
+/* Injects random faults until the step ends. Any faults still active then remain until `settle`. */
 int step_chaos_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     struct chaos *chaos = step->data;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The `check` step, which makes assertions about the state and history of the cluster. */
+/* The `check` step, which verifies the state and history of the cluster. */
 #include "mockd/cluster/delivery_check.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/why.h"

@@ -41,7 +41,7 @@ static bool parse_clock(struct args *args, enum mockd_clock *clock)
     return args_fail(args, "expected wall, manual or auto, got \"%s\"", args_peek(args));
 }
 
-/* Parses a two-valued option. Sets *field to `yes_value` for `yes`, and to the opposite for `no`. */
+/* Parses a boolean option. Sets *field to `yes_value` if the argument is `yes`, or else to its inverse. */
 static bool parse_bool_option(struct args *args, const char *yes, const char *no, bool *field, bool yes_value)
 {
     bool is_yes = args_accept(args, yes);
@@ -65,7 +65,7 @@ static bool parse_config(struct args *args, struct buffer *config)
     return args_advance_if(args, true);
 }
 
-/* Returns the usage string starting at the option with this index, or NULL if the index is out of range. */
+/* Returns a pointer to option number `index` within the usage string, or NULL if there is no such option. */
 static const char *option_usage(int index)
 {
     const char *at = strchr(MOCKD_SERVED_OPTIONS_USAGE, '[');

@@ -140,8 +140,8 @@ static bool cmd_save(struct control *control, struct client *client, struct args
     return is_saved;
 }
 
-/* Parses `[OPTIONS] [then STEP ...]` for the `new` command. Omitted options take their command-line values,
- * but if no options are given, the current cluster's are reused. Sets *steps only if `then` is present. */
+/* Parses `[OPTIONS] [then STEP ...]` for the `new` command. Omitted options default to their command-line
+ * values. If all are omitted, reuses the current options. Sets *steps only if `then` is present. */
 static bool parse_new_args(const struct control *control, struct args *args, struct mockd_options *options,
                            char **config, struct mockd_step **steps)
 {
@@ -159,7 +159,7 @@ static bool parse_new_args(const struct control *control, struct args *args, str
     return *steps != NULL;
 }
 
-/* Implements `new`. Its steps run before any client can reach the new cluster, and pending requests fail. */
+/* Replaces the cluster and fails all pending requests. Any steps run before clients can reach the cluster. */
 static bool cmd_new(struct control *control, struct client *client, struct args *args)
 {
     char *config = NULL, error[CONTROL_ERROR_SIZE];
@@ -292,7 +292,7 @@ static void dispatch_request(struct control *control, struct client *client, con
 
 enum { PROTOCOL_MIN = 2, PROTOCOL_MAX = 3 };
 
-/* Replies to HELLO with a map for RESP3 or an array for RESP2. No other reply depends on the protocol. */
+/* Replies to HELLO with a map in RESP3 or an array in RESP2. All other replies are the same in both. */
 static void reply_to_hello(struct buffer *out, const struct bytes *argv, size_t argc)
 {
     static const char *const fields[] = {"server",     "mockd", "version", MOCKD_VERSION, "mode",

@@ -15,7 +15,7 @@ void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line
  * step. If `after_us` is 0, only cancels the pending one. Steps scheduled by `after` are not affected. */
 void step_defer_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject);
 
-/* Consumes the remaining arguments, already joined into `line`. Returns false if they are an invalid step. */
+/* Validates `line`, the joined remaining arguments, as a step and consumes them. Returns false if invalid. */
 bool step_parse_deferred(struct args *args, const char *line);
 
 #endif

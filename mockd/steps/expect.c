@@ -19,8 +19,7 @@ struct expect_step {
 
 /* ---- Argument matching ---- */
 
-/* Returns true if `word` matches `pattern`. Patterns are literal, except that an unquoted `_` is a wildcard.
- */
+/* Returns true if `word` equals `pattern`. An unquoted `_` is a wildcard that matches any word. */
 static bool argument_matches(const char *pattern, struct bytes word)
 {
     struct arena arena = {0};
@@ -75,7 +74,7 @@ static uint64_t count_recorded(struct mockd *cluster, const struct expect_step *
     return count;
 }
 
-/* Counts requests by command alone, which needs no recording. If `consume` is set, resets the counters. */
+/* Counts requests by command name, without using the recording. If `consume` is set, resets the counters. */
 static uint64_t count_received(struct mockd *cluster, const struct expect_step *expected, bool consume)
 {
     uint64_t count = 0;
@@ -123,7 +122,7 @@ bool step_expect_parse(struct args *args, struct mockd_step *step)
     return args_parse_repeat(args, 0, &expected->count);
 }
 
-/* Succeeds if the number of matching requests is exactly as expected, and then resets the count. */
+/* Succeeds if exactly the expected number of requests match. Later `expect` steps ignore those requests. */
 int step_expect_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct expect_step *expected = step->data;
@@ -131,7 +130,7 @@ int step_expect_run(struct mockd *cluster, struct mockd_step *step, struct mockd
     uint64_t count;
 
     if (has_arguments && cluster->recording == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "matching arguments requires the `record` cluster option");
+        return step_fail(outcome, MOCKD_INVALID, "matching arguments requires options.record to be set");
     count =
         has_arguments ? count_recorded(cluster, expected, false) : count_received(cluster, expected, false);
     if (count == expected->count) {

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The `jobs` query, which lists job states, and the `drain` step, which waits for all jobs to be processed.
- */
+/* The `jobs` query, which lists job states, and the `drain` step, which waits until all jobs are done. */
 #include "mockd/base/reply.h"
 #include "mockd/cluster/delivery_check.h"
 #include "mockd/conn/loop.h"
@@ -19,10 +18,10 @@ struct job_status {
     const char *state;    /* state name, or NULL if the job's ADDJOB failed */
     int node;             /* node that most recently queued or delivered the job */
     bool is_pending;      /* true if the job can still be delivered or is being processed */
-    int64_t queued_at_us; /* time of the next enqueue, or CLOCK_NEVER if already queued or none is due */
+    int64_t queued_at_us; /* time at which the job will next be queued, or CLOCK_NEVER */
 };
 
-/* Returns the status of a job. Delayed jobs count as queued, as do jobs requeued before an ACK propagated. */
+/* Returns a job's status. Delayed jobs count as queued, as do jobs requeued because of a missed ACK. */
 static struct job_status get_job_status(const struct mockd *cluster, const struct tracked_job *tracked)
 {
     struct job_status status = {.node = tracked->node, .queued_at_us = CLOCK_NEVER};
@@ -130,8 +129,8 @@ static bool jobs_may_reappear(const struct mockd *cluster)
     return false;
 }
 
-/* Lists the first few lost jobs in outcome->got, or pending jobs if none are lost, and returns their total
- * count. Sets step->needs_cluster_time if a background consumer can fetch one of the jobs. */
+/* Lists the first few lost jobs in outcome->got and returns the number of lost jobs. If none are lost, does
+ * the same for pending jobs. Sets step->needs_cluster_time if a background consumer can fetch one. */
 static int list_unfinished_jobs(struct mockd *cluster, struct mockd_step *step, bool *is_lost,
                                 struct job_id *first, struct mockd_outcome *outcome)
 {

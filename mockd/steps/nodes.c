@@ -27,8 +27,8 @@ static void refuse_connections(struct process *process, bool is_ignoring)
     process_set_refusing(process, true);
 }
 
-/* When adding a node fault, also update heal_all (settle.c), had_no_fault (cluster.c) and the diagnosis of
- * unread requests (why/history.c). Otherwise `why` will report the wrong cause. */
+/* When adding a node fault, also update heal_all (settle.c), is_fault_free_since (cluster.c) and the
+ * diagnosis of unread requests (why/history.c). Otherwise `why` will report the wrong cause. */
 static const struct node_action {
     const char *name;
     void (*apply)(struct process *process, bool argument);

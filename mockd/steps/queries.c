@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Control port queries, which report the cluster's state without blocking, and the report for failed tests.
- */
+/* Nonblocking control port queries for the cluster's state, and the diagnostic report for failed tests. */
 #include "mockd/base/reply.h"
 #include "mockd/cluster/recording.h"
 #include "mockd/command/command.h"

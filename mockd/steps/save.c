@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Converts a cluster's recording into a scenario, for mockd_save, mockd_transcript and the control port. The
- * entry point is save_write. Requests and replies go through flush_line, which replaces IDs with variables.
- */
+/* Converts a recording into a scenario for mockd_save, mockd_transcript and the control port. The entry point
+ * is save_write. Requests and replies go through flush_line, which replaces IDs with variables. */
 #include "mockd/steps/save.h"
 
 #include "mockd/base/duration.h"
@@ -149,7 +148,7 @@ static bool accepts_any_reply(const struct recorded_event *request)
     return false;
 }
 
-/* Advances the scenario's time to the arrival of a reply, and tracks the longest wait for reply_timeout. */
+/* Advances the scenario's clock to `at_us`. The longest such wait determines the reply_timeout option. */
 static void wait_until(struct writer *writer, int64_t at_us)
 {
     if (at_us - writer->now_us > writer->longest_wait_us)
@@ -267,8 +266,8 @@ static void add_request(struct writer *writer, struct recorded_event *request)
 
 /* ---- Event sequence ---- */
 
-/* Returns true for an `expect` step on a command that may carry a password. Such steps are commented out even
- * if they have no arguments, because they would otherwise count the requests of the omitted steps. */
+/* Returns true for an `expect` step whose command may carry a password. Such steps are commented out. This
+ * includes those without arguments, which would otherwise count requests that the others had consumed. */
 static bool expects_password(const char *const *words, int count)
 {
     return count > 2 && strcasecmp(words[0], "expect") == 0 &&

@@ -35,7 +35,7 @@ static bool has_lost_ping(const struct mockd *cluster, const struct peer *peer, 
     return true;
 }
 
-/* Returns NULL if `node` has an up-to-date view of node `index`, or else a phrase such as "does not know". */
+/* Returns NULL if `node` has an up-to-date view of node `index`, or else a description of the mismatch. */
 static const char *check_peer_view(const struct mockd *cluster, const struct node *node, int index)
 {
     const struct node *other = cluster->processes[index].node;
@@ -140,7 +140,7 @@ static bool is_drained(const struct mockd *cluster, struct mockd_outcome *outcom
 
 /* ---- The `settle` step ---- */
 
-/* Runs a step that clears a fault. The step is recorded separately because replays omit a failed `settle`. */
+/* Runs a step that clears a fault. It is recorded on its own, so it is replayed even if `settle` fails. */
 static __attribute__((format(printf, 3, 4))) bool
 run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *format, ...)
 {

@@ -194,7 +194,7 @@ void mockd_step_free(struct mockd_step *step)
     }
 }
 
-/* Returns true if the step can wait. Such a step is recorded last, after the events that it waited for. */
+/* Returns true if the step can wait. Such steps are recorded on completion, after the events they await. */
 static bool can_wait(const struct mockd_step *step)
 {
     return (step->kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0;
@@ -374,7 +374,7 @@ void step_print_failure(const char *script, int rc, const struct mockd_outcome *
             has_actual ? outcome->got : "");
 }
 
-/* Runs a step until it finishes. Like scn, it then processes all due timers before the next step runs. */
+/* Runs a step until it finishes, then fires all due timers so that the next step sees their effects. */
 static int run_to_completion(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     int rc;

@@ -23,7 +23,7 @@ enum step_flag {
     CLUSTER_ACTION = 4,    /* acts immediately on nodes or links, so `fault` and `after` can run it */
     CAN_WAIT = 8,          /* accepts a `within D` timeout (default 0) */
     WAITS_BY_DEFAULT = 16, /* accepts a `within D` timeout (default 1 minute) */
-    NEEDS_CLIENTS = 32,    /* gives clients real time to act before the virtual clock advances */
+    NEEDS_CLIENTS = 32,    /* waits in real time for clients before advancing the virtual clock */
     IN_REAL_TIME = 64,     /* times out in real time, without advancing the virtual clock */
     UNRECORDED = 128,      /* omitted from recordings, which capture only the step's effects */
 };
@@ -70,8 +70,8 @@ void *step_data_new(struct mockd_step *step, size_t size);
  * MOCKD_AGAIN, or returns MOCKD_FAILED once step->within_us has elapsed. */
 step_run_fn step_wait;
 
-/* Runs a step like mockd_step_run, but gives clients in other threads or processes real time to act before
- * the clock advances. If outcome->again_at_us is TASK_WAITING, the caller must retry after every event. */
+/* Runs a step like mockd_step_run, but first waits in real time for external clients before advancing the
+ * clock. If outcome->again_at_us is TASK_WAITING, the caller must retry after every event. */
 step_run_fn step_run_with_clients;
 
 /* Joins the arguments into one scenario line, quoting them as needed. The result is allocated in `arena`. */

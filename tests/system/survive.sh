@@ -95,9 +95,9 @@ printf 'cluster 1\nfrob\n' >"$dir/invalid.scn" # a parse error must not also be 
 expect 2 'frob' "$dir/invalid.scn"
 ! grep 'scn: .*ADDJOB' "$dir/output" || fail "a parse error was also reported as a missing ADDJOB"
 printf 'cluster 1\nA> ADDJOB q b 0\n  nil\n' >"$dir/fails.scn"
-expect 2 'fails without a fault' "$dir/fails.scn"
+expect 2 'baseline .* failed' "$dir/fails.scn"
 printf 'cluster 1\nA> ADDJOB q b 0\n  $job\nA> DELJOB $job\n' >"$dir/deleted.scn"
-expect 2 'lost without a fault' "$dir/deleted.scn"
+expect 2 'baseline .* lost a job' "$dir/deleted.scn"
 expect 2 'expected one .* 2$' a.scn b.scn
 expect 2 'expected a scenario' --max-faults 2
 expect 2 '--only: .*"fire"' --only fire a.scn

@@ -12,7 +12,7 @@
 
 enum { DRAIN_TRIES_MAX = 1000 }; /* limit on consecutive drain iterations that deliver no job */
 
-static const struct bytes rest_queue = {"rest_queue", 10}; /* variable used by the drain steps */
+static const struct bytes rest_queue = {"rest_queue", 10}; /* queue variable of the drain steps */
 
 /* The state of a job as observed by clients. This can differ from the nodes' view (see delivery_check.h),
  * because a reply can be lost and a client can be killed after it receives a job. */
@@ -148,7 +148,7 @@ static void record_delivered(struct attempt *attempt, const struct step *command
     }
 }
 
-/* Records the result of a completed `work` call, which hides the worker's individual replies. */
+/* Records the job that a `work` call processed. The worker's individual replies are not visible. */
 static void record_work(struct attempt *attempt, const struct step *command, const struct value *value)
 {
     record_delivered(attempt, command, value);
@@ -165,8 +165,8 @@ static void record_aborted_work(struct attempt *attempt, int client)
         (work->is_done ? record_work : record_delivered)(attempt, attempt->commands[client], &work->result);
 }
 
-/* Marks jobs as acknowledged. In the baseline run, also records which clients had received those jobs, so
- * that filter_arguments can omit the acknowledgment in runs where none of those clients receives them. */
+/* Marks jobs as acknowledged. The baseline run also records which clients received these jobs, so that later
+ * runs can skip the acknowledgment if none of those clients receives them (see filter_arguments). */
 static void record_acked(struct attempt *attempt, const struct step *command, const struct value *value)
 {
     uint32_t *recipients =
@@ -290,7 +290,7 @@ static void send_step(struct attempt *attempt, const struct step *step)
             bind_vars(&run->vars, &step->expect.pattern, NULL);
         if (step->kind->subject == STEP_NODE)
             client_close(&run->clients[client]);
-        else if (client >= 0 && run_now_us(run) > start_us) /* time advances only if a call was made */
+        else if (client >= 0 && run_now_us(run) > start_us) /* if no time passed, no call was made */
             record_aborted_work(attempt, client);
     }
     run->has_failed = run->is_livelocked;
@@ -524,7 +524,7 @@ static void save_transcript(struct attempt *attempt)
     *attempt->script = mockd_transcript(attempt->run.target->mock);
 }
 
-/* Runs the scenario, drains the remaining jobs, clears any faults, and drains again. */
+/* Runs the scenario plus an empty step for late faults, then drains jobs before and after recovery. */
 static void run_all(struct attempt *attempt)
 {
     struct run *run = &attempt->run;
@@ -578,7 +578,7 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
     enum job_outcome outcome;
 
     options.check_delivery = false;
-    options.record |= script != NULL; /* `expect` steps also require recording */
+    options.record |= script != NULL; /* may already be set for `expect` steps */
     options.on_event = points != NULL ? on_event : NULL;
     options.event_ctx = &attempt;
     target = target_mock_new(&options, false, &(struct buffer){0});

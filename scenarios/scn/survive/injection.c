@@ -153,7 +153,7 @@ struct injection_builder {
     unsigned kinds;
 };
 
-/* Adds a fault from a printf-style step, if its kind is enabled. A timed fault is added once per duration. */
+/* Adds a fault with a printf-style step text, if its kind is enabled. Adds timed faults once per duration. */
 static __attribute__((format(printf, 5, 6))) void emit(struct injection_builder *builder, int kind,
                                                        const struct injection_point *point, int64_t after_us,
                                                        const char *format, ...)

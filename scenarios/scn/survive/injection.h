@@ -59,9 +59,9 @@ struct injection_point {
     int64_t at_us;                /* time since the start of the scenario */
     char from[8], to[8];          /* names of the sending and receiving nodes */
     char type[12];                /* message type */
-    unsigned count;               /* 1-based occurrence, per instant (messages) or step (requests) */
-    bool is_command;              /* for TARGET_CLIENT, true if the step sends a command */
-    unsigned clients;             /* for TARGET_CLIENT, bit mask of the running clients */
+    unsigned count;   /* 1-based occurrence number of this message or request; see set_occurrence */
+    bool is_command;  /* for TARGET_CLIENT, true if the step sends a command */
+    unsigned clients; /* for TARGET_CLIENT, bit mask of the running clients */
 };
 
 struct injection_points {
@@ -85,11 +85,11 @@ struct durations {
 
 void durations_add(struct durations *durations, int64_t duration_us);
 
-/* Returns the durations to try for a timed fault, given the points of a run with its maximum duration.
+/* Returns the durations to test for a timed fault. `points` must come from a run with the longest duration.
  * Nothing changes between events, so it is enough to end the fault just before and just after each one. */
 struct durations durations_new(const struct injection *injection, const struct injection_points *points);
 
-/* Returns every fault in the `kinds` bit mask at every point. Timed faults appear once per duration. */
+/* Generates a fault of each kind in the `kinds` bit mask at each point. Timed faults get one per duration. */
 struct injection_list injection_list_new(const struct injection_points *points,
                                          const struct scenario *scenario, const struct durations *durations,
                                          unsigned kinds);

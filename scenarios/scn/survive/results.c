@@ -166,8 +166,8 @@ struct shrinker {
     char *text; /* shortest transcript found so far */
 };
 
-/* Reruns the case with the current steps and durations. Keeps the new transcript and returns true if it is
- * shorter, replays successfully, and still needs every fault to produce the same outcome. */
+/* Reruns the case with the current steps and durations. If the new transcript is shorter, replays
+ * successfully and has the same outcome, and every fault is still required, keeps it and returns true. */
 static bool try_shrink(struct shrinker *shrinker)
 {
     const struct test_scenario *subject = &shrinker->subject;
@@ -189,14 +189,14 @@ static bool try_shrink(struct shrinker *shrinker)
 static void round_durations(struct shrinker *shrinker)
 {
     for (size_t i = 0; i < shrinker->count; i++) {
-        int64_t *lasts_us = &shrinker->injections[i].duration_us, exact_us = *lasts_us;
+        int64_t *duration_us = &shrinker->injections[i].duration_us, exact_us = *duration_us;
         bool is_round = exact_us == INT64_MAX;
 
         for (int64_t unit_us = 1000000; unit_us >= 1000 && !is_round; unit_us /= 10) {
-            *lasts_us = (exact_us + unit_us - 1) / unit_us * unit_us;
-            is_round = *lasts_us == exact_us || try_shrink(shrinker);
+            *duration_us = (exact_us + unit_us - 1) / unit_us * unit_us;
+            is_round = *duration_us == exact_us || try_shrink(shrinker);
         }
-        *lasts_us = is_round ? *lasts_us : exact_us;
+        *duration_us = is_round ? *duration_us : exact_us;
     }
 }
 
@@ -258,7 +258,7 @@ static void write_case(const struct search *search, struct files *found, int out
     buffer_fini(&path);
 }
 
-/* Returns true if this is a failure that is worse than the baseline and does not occur with fewer faults. */
+/* Returns true if `outcome` is a failure, is worse than the baseline, and needs every fault in the row. */
 static bool is_new_failure(const struct search *search, int row, int outcome)
 {
     const struct row *rows = search->rows;

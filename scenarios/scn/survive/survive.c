@@ -103,7 +103,7 @@ static bool parse_options(struct survive_options *options, char **argv)
 
 /* ---- Search ---- */
 
-/* Atomically counts an outcome and tracks its earliest case. `number` is encoded as in struct row. */
+/* Atomically counts an outcome and records the lowest case `number` that produced it (see struct row). */
 static void count_outcome(struct row *row, enum job_outcome outcome, uint64_t number)
 {
     uint64_t first = __atomic_load_n(&row->first[outcome], __ATOMIC_RELAXED);

@@ -40,7 +40,7 @@ struct search {
         injections;   /* faults for the baseline run; timed faults have their maximum duration */
     struct row *rows; /* ROW_COUNT rows, shared with the worker processes */
     enum job_outcome baseline_outcome; /* outcome of the fault-free run */
-    bool auto_durations;   /* compute single-fault durations, and use options.durations only for pairs */
+    bool auto_durations;   /* true to compute durations for single faults; pairs use options.durations */
     bool has_pairs;        /* true once the pass that tests pairs has started */
     uint64_t tried;        /* number of entries in `injections` tested in the current pass */
     int64_t pass_start_us; /* real time at which the current pass started */

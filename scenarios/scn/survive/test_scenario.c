@@ -65,7 +65,7 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
     if (error->size == 0 && !adds_jobs)
         buffer_printf(error, "%s: the scenario must contain an ADDJOB step", path);
     if (error->size == 0 && !scenario_passes(text.data))
-        buffer_printf(error, "%s: the scenario fails without a fault; try scn run %s", path, path);
+        buffer_printf(error, "%s: the baseline (fault-free) run failed; try scn run %s", path, path);
     if (error->size == 0) {
         add_drain_steps(&text, scenario->cluster.nodes);
         subject->scenario = parse_scenario(path, text.data, text.size);
@@ -79,8 +79,8 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
         xcalloc(1, sizeof(struct baseline) + subject->scenario->step_count * sizeof(uint32_t));
     if (attempt_run(subject, NULL, 0, NULL, NULL) == JOB_OUTCOME_LOST)
         buffer_printf(error,
-                      "%s: a job is lost without a fault; check for a deleted job, a paused queue,\n"
-                      "a background consumer, an expired TTL or a node that requires a password",
+                      "%s: the baseline (fault-free) run lost a job; check for a deleted job, a paused\n"
+                      "queue, a background consumer, an expired TTL or a node that requires a password",
                       path);
     retry_us = subject->baseline->retry_us;
     subject->short_us = (retry_us > 0 ? retry_us : SECOND_US) / 2;

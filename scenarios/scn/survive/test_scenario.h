@@ -19,12 +19,12 @@ struct test_scenario {
     size_t end;
     bool has_done; /* true if the scenario contains a `done` step */
     struct baseline *baseline;
-    const bool *kept; /* per step, false to skip the step; NULL to run all steps */
+    const bool *kept; /* for each step, whether to run it; NULL runs all steps */
     int64_t short_us; /* fault duration shorter than RETRY */
     int64_t long_us;  /* fault duration longer than RETRY plus the default node timeout */
 };
 
-/* Loads a scenario and runs its baseline. Returns false and appends to `error` if it cannot be tested. */
+/* Loads a scenario and runs it without faults. On failure, appends a message to `error` and returns false. */
 bool test_scenario_init(struct test_scenario *subject, const char *path, struct buffer *error);
 void test_scenario_fini(struct test_scenario *subject);
 
