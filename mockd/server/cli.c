@@ -9,8 +9,8 @@
 
 enum {
     OPTIONS_MAX = 32,
-    OPERAND = 1,     /* getopt_long's return value for an operand */
-    FIRST_ROW = 256, /* getopt_long returns FIRST_ROW + i for row i */
+    OPERAND = 1,        /* getopt_long's return value for an operand */
+    FIRST_OPTION = 256, /* getopt_long returns FIRST_OPTION + i for option i */
 };
 
 bool cli_parse_string(const char *value, void *field)
@@ -50,12 +50,12 @@ static bool reject_option(const struct cli *cli, const char *arg, FILE *errors)
     return false;
 }
 
-/* Stores the option that getopt_long matched for `arg`. Rejects the abbreviations that getopt_long allows, so
- * that --del cannot be mistaken for --delete-jobs. */
+/* Stores the option that getopt_long matched for `arg`. Unlike getopt_long, this rejects abbreviations, so
+ * that a typo such as --del is not interpreted as --delete-jobs. */
 static bool set_matched_option(const struct cli *cli, int code, const char *arg, const char *value,
                                void *values, FILE *errors)
 {
-    const struct cli_option *option = &cli->options[code - FIRST_ROW];
+    const struct cli_option *option = &cli->options[code - FIRST_OPTION];
 
     if (strcspn(arg, "=") != strlen(option->name))
         return reject_option(cli, arg, errors);
@@ -64,7 +64,7 @@ static bool set_matched_option(const struct cli *cli, int code, const char *arg,
 
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
 {
-    /* With a leading + or -, getopt_long neither permutes argv nor consults POSIXLY_CORRECT. */
+    /* A leading + or - stops getopt_long from permuting argv or consulting POSIXLY_CORRECT. */
     const char *short_options = cli->operands == CLI_OPERANDS ? "-:h" : "+:h";
     struct option long_options[OPTIONS_MAX + 1] = {0};
     int argc = 1, count = 0, code;
@@ -74,7 +74,7 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
     for (int i = 0; cli->options[i].name != NULL; i++) {
         assert(i < OPTIONS_MAX);
         long_options[i] =
-            (struct option){cli->options[i].name + 2, cli->options[i].value != NULL, NULL, FIRST_ROW + i};
+            (struct option){cli->options[i].name + 2, cli->options[i].value != NULL, NULL, FIRST_OPTION + i};
     }
     while (args[argc - 1] != NULL)
         argc++;
@@ -82,7 +82,7 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
     argv[0] = (char *)cli->program;
     memcpy(argv + 1, args, (size_t)argc * sizeof(*argv));
 
-    optind = 0; /* resets the parser in both glibc and musl */
+    optind = 0; /* resets getopt's internal state in both glibc and musl */
     for (int arg_index = 1; ok && (code = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;
          arg_index = optind) {
         if (code == OPERAND)

@@ -11,7 +11,7 @@
 /* An entry in an option table. The table is terminated by a zeroed entry. */
 struct cli_option {
     const char *name;     /* option name, including the leading "--" */
-    const char *value;    /* placeholder shown in the help; NULL for a flag */
+    const char *value;    /* value placeholder shown in --help; NULL for a flag */
     const char *expected; /* description of the valid values, for error messages */
     const char *help;
     bool (*parse)(const char *value, void *field); /* returns false on invalid input; NULL for a flag */

@@ -35,7 +35,7 @@ struct daemon {
  *
  * The log format matches real Disque because startup scripts wait for specific lines. */
 
-/* Opens the disque-server log. If no log file is configured, logs to stdout unless daemonized. */
+/* Opens the disque-server log. Without a log file, output goes to stdout, or is discarded when daemonized. */
 static bool open_log(struct daemon *daemon)
 {
     const char *path, *error = NULL;
@@ -127,7 +127,8 @@ static void poll_parent(evutil_socket_t fd, short what, void *ctx)
                         &(struct timeval){.tv_usec = PARENT_POLL_US});
 }
 
-/* Sets up shutdown on SIGTERM, SIGINT, SIGHUP or parent exit. nohup and disque-server ignore SIGHUP. */
+/* Arranges to shut down on SIGTERM, SIGINT or SIGHUP, and optionally when the parent process exits. SIGHUP is
+ * ignored when running under nohup or as disque-server. */
 static bool install_shutdown_handlers(struct daemon *daemon)
 {
     struct loop *loop = daemon->service.loop;
@@ -156,8 +157,9 @@ static bool install_shutdown_handlers(struct daemon *daemon)
 
 /* ---- Daemonizing ---- */
 
-/* Forks, and returns in the child a descriptor for daemonize_finish, or -1 on error. The child starts a new
- * session. The parent exits once the child is ready, or with the child's status if startup fails. */
+/* Forks a child process in a new session. In the child, returns the descriptor to pass to daemonize_finish.
+ * The parent exits once the child is ready, or with the child's status if startup fails. Returns -1 on
+ * error. */
 static int daemonize_start(void)
 {
     int pipe_fds[2] = {-1, -1}, status = 0;
@@ -198,8 +200,8 @@ static void daemonize_finish(int fd)
 /* Reports readiness by writing the listening addresses as JSON. disque-server writes the JSON only with
  * --ready-fd, because its startup scripts watch the log instead.
  *
- * Returns false if the write fails under --exit-with-parent. A broken pipe is the only way to detect a parent
- * that was killed before the first getppid call. */
+ * Returns false if the write fails and --exit-with-parent is set. If the parent was killed before our first
+ * call to getppid, the broken pipe is the only sign that it is gone. */
 static bool report_ready(struct daemon *daemon)
 {
     const struct settings *settings = daemon->settings;
@@ -232,7 +234,7 @@ static bool shutdown_daemon(struct daemon *daemon)
     bool log_ok;
 
     if (daemon->has_pidfile && lstat(pidfile, &status) == 0 &&
-        S_ISREG(status.st_mode)) /* never unlink a device */
+        S_ISREG(status.st_mode)) /* the path may be a device such as /dev/null */
         unlink(pidfile);
     log_ok = service_stop(&daemon->service);
     if (daemon->log != NULL && daemon->log != stdout)
@@ -240,7 +242,7 @@ static bool shutdown_daemon(struct daemon *daemon)
     return log_ok;
 }
 
-/* Logs the error of each node that stopped on a fatal error. Returns false if any node did. */
+/* Logs a message for each node that stopped because of a fatal error. Returns true if there were none. */
 static bool log_node_errors(const struct daemon *daemon)
 {
     const struct mockd *cluster = daemon->service.cluster;

@@ -63,7 +63,8 @@ static bool parse_args(struct disque_server *server, struct settings *settings, 
     return count > 0;
 }
 
-/* Reads the config file ("-" for stdin) up to the first NUL. CONFIG REWRITE supports only regular files. */
+/* Reads the config file, or stdin if `name` is "-", ignoring anything after a NUL byte. The path is saved
+ * only for a regular file, because CONFIG REWRITE cannot update other kinds. */
 static bool read_config_file(struct disque_server *server, const char *name)
 {
     struct stat status;

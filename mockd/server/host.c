@@ -16,9 +16,9 @@
 #include <unistd.h>
 
 enum {
-    /* Clients count as idle after this many iterations of a borrowed event base without a host_enter call. */
+    /* Number of iterations of a borrowed event base without I/O after which clients are considered idle. */
     IDLE_ITERATIONS = 3,
-    /* After this many iterations at the same virtual time, each further iteration takes ITERATION_US. */
+    /* Number of iterations after which a busy event loop starts advancing virtual time by ITERATION_US. */
     BUSY_ITERATIONS = 1000,
     ITERATION_US = 10,
 };
@@ -43,8 +43,8 @@ struct host {
 
 /* ---- Construction and destruction ---- */
 
-/* Detects the conflict by comparing versions. libev's compatibility layer overrides event_get_version with
- * its own version, but does not define event_get_version_number. */
+/* Detects libev by comparing the two version functions: libev's compatibility layer overrides
+ * event_get_version to return its own version, but does not override event_get_version_number. */
 const char *host_check_libevent(void)
 {
     if (strtoul(event_get_version(), NULL, 10) == event_get_version_number() >> 24)
@@ -71,8 +71,8 @@ static struct event_base *new_base(void)
     abort();
 }
 
-/* Polls the sockets without blocking. Skips a borrowed event base, because its owner may be calling us from
- * an event callback and event_base_loop is not reentrant. */
+/* Polls the sockets without blocking. Does nothing if the event base is borrowed, because its owner may be
+ * calling us from an event callback and event_base_loop is not reentrant. */
 static void poll_sockets(struct loop_host *in_loop)
 {
     const struct host *host = container_of(in_loop, struct host, in_loop);
@@ -176,8 +176,9 @@ static int open_echo_socket(void)
     return fd;
 }
 
-/* Waits for pending loopback traffic by sending a datagram to ourselves and reading it back. Linux normally
- * delivers packets inside send(2), but kernels before 6.5 defer delivery to another thread under load. */
+/* Waits until pending loopback traffic has been delivered, by sending ourselves a datagram that queues behind
+ * it. Linux normally delivers packets inside send(2), but kernels before 6.5 defer delivery to another thread
+ * under load. */
 static void flush_loopback(struct host *host)
 {
     char byte = 0;
@@ -215,7 +216,8 @@ static void advance_clock(struct host *host)
     event_base_update_cache_time(host->base);
 }
 
-/* Runs at the lowest priority in every event loop iteration, so that libevent never blocks. */
+/* Runs once per event loop iteration, at the lowest priority. Its zero timeout keeps libevent from
+ * blocking. */
 static void on_iteration(evutil_socket_t fd, short what, void *ctx)
 {
     struct host *host = ctx;
@@ -230,7 +232,8 @@ static const char *start_virtual_clock(struct host *host, host_set_clock *set_cl
 {
     const struct real_time now = host_time(1);
 
-    if (now.real_us == now.unix_time_us) /* the two clocks are equal only in virtual time */
+    if (now.real_us ==
+        now.unix_time_us) /* the monotonic and real-time clocks are equal only in virtual time */
         return "set_clock: another cluster on this thread is using the clock; free that cluster first";
     if (next_timer_us(host->base) != INT64_MAX)
         return "set_clock: the event base already has a pending timer";

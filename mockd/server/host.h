@@ -23,13 +23,14 @@ struct event_base *host_base(struct loop *loop);
 void host_serve(struct loop *loop);
 void host_stop(struct loop *loop);
 
-/* Serves the cluster from the program's event base, which is borrowed. Must be called before the cluster
- * opens a socket or starts its clock. If `set_clock` is not NULL, all users of the event base switch to a
- * shared virtual clock (see serve.h). Returns NULL, or an error message. */
+/* Serves the cluster from an event base that the program owns. Must be called before the cluster opens a
+ * socket or starts its clock. If `set_clock` is not NULL, all users of the event base switch to a shared
+ * virtual clock (see serve.h). Returns NULL on success, or an error message. */
 const char *host_attach(struct loop *loop, struct event_base *base, host_set_clock *set_clock, uint64_t seed);
 
-/* Disables delayed ACKs in virtual time. Call this after each read from a client. A client without
- * TCP_NODELAY buffers data for up to 40 ms while it waits for an ACK, and the clock could jump meanwhile. */
+/* Disables delayed ACKs on `fd` when running in virtual time. Call this after each read. Otherwise, a client
+ * without TCP_NODELAY may hold back data for up to 40 ms, and the virtual clock could jump in the
+ * meantime. */
 void host_set_quickack(struct loop *loop, int fd);
 
 /* Advances the cluster's clock to the current time and schedules the cluster to be served after the other

@@ -130,7 +130,7 @@ static void truncate_file(struct disk_backend *backend, size_t size)
 }
 
 /* Locks the file, reopening it if it was deleted or replaced. Returns false if it is locked elsewhere. */
-static bool claim_file(struct disk_backend *backend)
+static bool lock_file(struct disk_backend *backend)
 {
     int fd, rc;
 
@@ -156,7 +156,7 @@ static void attach_backend(struct stored_file *file, const char *path)
                                          .append = append_to_file,
                                          .replace = replace_file,
                                          .truncate = truncate_file,
-                                         .lock = claim_file,
+                                         .lock = lock_file,
                                          .free = free_backend};
 
     file->backend = xmemdup(&backend, sizeof(backend));

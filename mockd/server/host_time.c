@@ -6,7 +6,7 @@
 #include <time.h>
 
 enum {
-    SPIN_US = 50,  /* busy-wait threshold; below it, spinning is cheaper than a system call */
+    SPIN_US = 50,  /* waits shorter than this are cheaper to spin than to sleep */
     SPINS_MAX = 8, /* maximum number of consecutive busy-waits before sockets are polled again */
 };
 

@@ -11,8 +11,8 @@ struct loop;
 /* Returns the monotonic system time in microseconds. */
 int64_t host_real_us(void);
 
-/* Runs the cluster's pending work, busy-waiting for messages between nodes that are due within microseconds.
- * Returns the real time of the next wakeup. */
+/* Runs the cluster's pending work, and busy-waits for any messages between nodes that are due within a few
+ * microseconds. Returns the monotonic time of the next wakeup. */
 int64_t host_serve_now(struct loop *loop);
 
 /* Returns the parameters for a cluster clock that runs at `speed` times real time. */

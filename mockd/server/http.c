@@ -16,7 +16,7 @@
 enum {
     REQUEST_BYTES_MAX = 65536,
     UNREAD_BYTES_MAX = 64 << 20, /* limit on unread response bytes, summed over all connections */
-    FLUSH_DELAY_US = 100000,     /* time that response data is buffered before it is sent */
+    FLUSH_DELAY_US = 100000,     /* how long response data is buffered before it is sent */
 };
 
 struct http_server {
@@ -59,7 +59,7 @@ static void abort_response(struct http_response *response)
     response_free(response);
 }
 
-/* Handles a broken connection. libevent does not free the request in this case, so we must. */
+/* Handles a broken connection. libevent does not free the request in this case, so it is freed here. */
 static void on_closed(struct evhttp_connection *connection, void *ctx)
 {
     struct http_response *response = ctx;

@@ -45,8 +45,9 @@ void http_response_write(struct http_response *response, struct bytes chunk);
 /* Sends any buffered data, then finishes and frees the response. */
 void http_response_end(struct http_response *response);
 
-/* Registers a callback that runs just before an aborted response is freed. A response is aborted if the
- * browser disconnects, the server is freed, or unread data exceeds 64 MB and this response has the most. */
+/* Registers a callback that runs just before an aborted response is freed. A response is aborted when the
+ * browser disconnects or the server is freed. The response with the largest backlog is also aborted when
+ * browsers have left more than 64 MB unread in total. */
 void http_response_set_abort_cb(struct http_response *response, void (*on_abort)(void *ctx), void *ctx);
 
 #endif

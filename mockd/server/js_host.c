@@ -18,7 +18,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#pragma clang diagnostic ignored "-Wmissing-prototypes" /* only JavaScript calls the exported functions */
+
 /* ---- Functions imported from JavaScript (`fd` is a connection ID assigned by host.js) ---- */
+
+struct socket;
 
 int js_listen(struct listener *listener, const char *host, int port); /* returns the port, or -errno */
 void js_close_port(struct listener *listener);
@@ -51,7 +55,7 @@ void host_stop(struct loop *loop)
     js_stop();
 }
 
-/* Overrides libc's stub so that INFO reports the real process ID, which scripts may use to kill mockd. */
+/* Overrides Emscripten's stub so that INFO reports the real PID, which scripts may use to kill mockd. */
 pid_t getpid(void)
 {
     return js_pid();
@@ -112,7 +116,7 @@ void listener_open(struct listener *listener, void *ctx)
     listener->ctx = ctx;
 }
 
-/* Does nothing, because Node.js always accepts connections on a listening port. */
+/* Does nothing, because Node.js cannot make a listening port drop connection attempts. */
 void listener_ignore(struct listener *listener)
 {
 }
@@ -204,7 +208,7 @@ struct http_server {
 struct http_response {
     struct list_node in_server;
     int request;
-    void (*on_gone)(void *ctx);
+    void (*on_abort)(void *ctx);
     void *ctx;
 };
 
@@ -249,9 +253,9 @@ struct http_response *http_response_new(struct http_server *server, void *reques
     return response;
 }
 
-void http_response_write(struct http_response *response, struct bytes part)
+void http_response_write(struct http_response *response, struct bytes chunk)
 {
-    js_write_response(response->request, part.data, part.size);
+    js_write_response(response->request, chunk.data, chunk.size);
 }
 
 void http_response_end(struct http_response *response)
@@ -261,16 +265,16 @@ void http_response_end(struct http_response *response)
     free(response);
 }
 
-void http_response_set_abort_cb(struct http_response *response, void (*on_gone)(void *ctx), void *ctx)
+void http_response_set_abort_cb(struct http_response *response, void (*on_abort)(void *ctx), void *ctx)
 {
-    response->on_gone = on_gone;
+    response->on_abort = on_abort;
     response->ctx = ctx;
 }
 
 static void abort_response(struct http_response *response)
 {
-    if (response->on_gone != NULL)
-        response->on_gone(response->ctx);
+    if (response->on_abort != NULL)
+        response->on_abort(response->ctx);
     http_response_end(response);
 }
 
@@ -365,7 +369,7 @@ EMSCRIPTEN_KEEPALIVE int on_start(struct js_host *host, char **args)
     return RUNNING;
 }
 
-/* Returns the startup JSON line. */
+/* Returns the line of JSON that mockd prints once the nodes are ready. */
 EMSCRIPTEN_KEEPALIVE const char *ready_line(const struct js_host *host)
 {
     return host->ready.data;
@@ -376,8 +380,8 @@ EMSCRIPTEN_KEEPALIVE bool exits_with_parent(const struct js_host *host)
     return host->settings.exit_with_parent;
 }
 
-/* Runs the cluster and returns the delay in milliseconds until the next call. JavaScript must also call this
- * function after delivering any other event. */
+/* Runs the cluster's pending work and returns the number of milliseconds until the next tick is due.
+ * JavaScript must also call this function after delivering any other event. */
 EMSCRIPTEN_KEEPALIVE double on_tick(struct js_host *host)
 {
     int64_t wakeup_at_us = host_serve_now(host->service.loop);

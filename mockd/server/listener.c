@@ -79,8 +79,8 @@ static int bind_socket(const struct sockaddr *address, socklen_t size)
     return -1;
 }
 
-/* Returns a socket bound to a free port. A socket loses a kernel-assigned port when it stops listening, so a
- * temporary socket obtains the port and a second socket binds to it explicitly. */
+/* Returns a socket bound to a free port. Linux releases an automatically assigned port when its socket stops
+ * listening, so we find the port with a temporary socket and then bind a second socket to it explicitly. */
 static int bind_ephemeral_port(const struct addrinfo *address)
 {
     struct sockaddr_storage chosen;
@@ -189,7 +189,7 @@ void listener_close(struct listener *listener)
     listener->port = 0;
 }
 
-/* Uses bind(2) to test whether `host` is a local address, because binding to any other address fails. */
+/* Checks that `host` is local by binding a probe socket to it, since bind(2) fails for remote addresses. */
 bool listener_is_bound_to(const struct listener *listener, const char *host)
 {
     struct addrinfo *address;
@@ -214,7 +214,8 @@ bool listener_is_bound_to(const struct listener *listener, const char *host)
     return is_bound;
 }
 
-/* Opens or closes the Unix socket. The socket is recreated because it cannot listen after shutdown(2). */
+/* Opens or closes the Unix socket. Reopening creates a new socket, since listen(2) fails after
+ * shutdown(2). */
 static void set_path_open(struct listener *listener, bool is_open)
 {
     int error;

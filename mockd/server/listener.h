@@ -39,7 +39,7 @@ struct listener {
 struct listener *listener_bind(struct loop *loop, const char *hosts, int port, listener_fn *serve,
                                char *error, size_t error_size);
 
-/* Also listens on a Unix socket, replacing any existing one. Borrows `path`. Returns 0 or an errno value. */
+/* Adds a Unix socket at `path`, replacing any existing socket file. Borrows `path`. Returns 0 or an errno. */
 int listener_add_path(struct listener *listener, const char *path);
 
 /* Removes one socket from the listener and transfers ownership to the caller. Returns NULL if none remain. */

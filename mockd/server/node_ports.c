@@ -27,21 +27,21 @@ struct node_ports {
     struct mockd *cluster;             /* NULL until node_ports_open is called */
     struct remote_links *remote_links; /* NULL if the cluster bus port is disabled */
     int size;
-    int ports[CLUSTER_NODES_MAX];
+    int numbers[CLUSTER_NODES_MAX];
     struct node_listeners nodes[CLUSTER_NODES_MAX];
 };
 
 struct node_ports *node_ports_new(const struct listen_options *config, const struct mockd_options *options,
                                   struct loop *loop)
 {
-    struct node_ports *listeners = xcalloc(1, sizeof(*listeners));
+    struct node_ports *ports = xcalloc(1, sizeof(*ports));
 
-    listeners->config = config;
-    listeners->options = options;
-    listeners->loop = loop;
+    ports->config = config;
+    ports->options = options;
+    ports->loop = loop;
     if (config->has_bus)
-        listeners->remote_links = remote_links_new(loop);
-    return listeners;
+        ports->remote_links = remote_links_new(loop);
+    return ports;
 }
 
 static void serve_node_client(struct loop *loop, void *node, int fd)
@@ -56,27 +56,27 @@ static void close_port(struct node_listeners *entry)
     entry->port = entry->bus = NULL;
 }
 
-/* Binds the node's client port and cluster bus port. Retries if the kernel assigns a client port that is too
- * high or whose corresponding bus port is in use. */
-static bool open_port(struct node_ports *listeners, int node, char error[NODE_PORTS_ERROR_SIZE])
+/* Binds the node's client port and cluster bus port. If the kernel chooses the client port, retries until the
+ * corresponding bus port is in range and free. */
+static bool open_port(struct node_ports *ports, int node, char error[NODE_PORTS_ERROR_SIZE])
 {
-    const char *hosts = listeners->config->hosts;
-    struct node_listeners *entry = &listeners->nodes[node];
-    int base = listeners->options->base_port, port = base != 0 ? base + node : 0;
+    const char *hosts = ports->config->hosts;
+    struct node_listeners *entry = &ports->nodes[node];
+    int base = ports->options->base_port, port = base != 0 ? base + node : 0;
 
     for (int i = 0; i < (port == 0 ? BIND_ATTEMPTS_MAX : 1); i++) {
         close_port(entry);
         entry->port =
-            listener_bind(listeners->loop, hosts, port, serve_node_client, error, NODE_PORTS_ERROR_SIZE);
+            listener_bind(ports->loop, hosts, port, serve_node_client, error, NODE_PORTS_ERROR_SIZE);
         if (entry->port == NULL)
             return false;
-        listeners->ports[node] = entry->port->port;
-        if (listeners->remote_links == NULL)
+        ports->numbers[node] = entry->port->port;
+        if (ports->remote_links == NULL)
             return true;
         snprintf(error, NODE_PORTS_ERROR_SIZE, "no free port up to %d; higher ports require --bus no",
                  CLUSTER_PORT_MAX);
         if (entry->port->port <= CLUSTER_PORT_MAX)
-            entry->bus = listener_bind(listeners->loop, hosts, entry->port->port + BUS_PORT_OFFSET,
+            entry->bus = listener_bind(ports->loop, hosts, entry->port->port + BUS_PORT_OFFSET,
                                        remote_links_accept, error, NODE_PORTS_ERROR_SIZE);
         if (entry->bus != NULL)
             return true;
@@ -85,58 +85,57 @@ static bool open_port(struct node_ports *listeners, int node, char error[NODE_PO
 }
 
 /* Adds the Unix socket, if one is configured, to the first node's listener. */
-static bool open_unix_socket(struct node_ports *listeners, char error[NODE_PORTS_ERROR_SIZE])
+static bool open_unix_socket(struct node_ports *ports, char error[NODE_PORTS_ERROR_SIZE])
 {
-    const char *path = listeners->config->unixsocket;
-    int rc = path != NULL && listeners->size == 1 ? listener_add_path(listeners->nodes[0].port, path) : 0;
+    const char *path = ports->config->unixsocket;
+    int rc = path != NULL && ports->size == 1 ? listener_add_path(ports->nodes[0].port, path) : 0;
 
     if (rc != 0)
         snprintf(error, NODE_PORTS_ERROR_SIZE, "cannot listen on %s: %s", path, strerror(rc));
     return rc == 0;
 }
 
-bool node_ports_reserve(struct node_ports *listeners, int nodes, char error[NODE_PORTS_ERROR_SIZE])
+bool node_ports_reserve(struct node_ports *ports, int nodes, char error[NODE_PORTS_ERROR_SIZE])
 {
-    int size = listeners->size;
+    int size = ports->size;
 
-    while (listeners->size < nodes) {
-        if (open_port(listeners, listeners->size++, error) && open_unix_socket(listeners, error))
+    while (ports->size < nodes) {
+        if (open_port(ports, ports->size++, error) && open_unix_socket(ports, error))
             continue;
-        while (listeners->size > size)
-            close_port(&listeners->nodes[--listeners->size]);
+        while (ports->size > size)
+            close_port(&ports->nodes[--ports->size]);
         return false;
     }
     return true;
 }
 
-void node_ports_free(struct node_ports *listeners)
+void node_ports_free(struct node_ports *ports)
 {
-    if (listeners == NULL)
+    if (ports == NULL)
         return;
-    while (listeners->size > 0)
-        close_port(&listeners->nodes[--listeners->size]);
-    free(listeners->remote_links);
-    free(listeners);
+    while (ports->size > 0)
+        close_port(&ports->nodes[--ports->size]);
+    free(ports->remote_links);
+    free(ports);
 }
 
 static bool is_local_host(void *ctx, const char *host)
 {
-    const struct node_ports *listeners = ctx;
+    const struct node_ports *ports = ctx;
 
-    return listener_is_bound_to(listeners->nodes[0].port, host);
+    return listener_is_bound_to(ports->nodes[0].port, host);
 }
 
-void node_ports_configure_cluster(struct node_ports *listeners, struct cluster_options *options)
+void node_ports_configure_cluster(struct node_ports *ports, struct cluster_options *options)
 {
-    options->host =
-        listeners->config->announced != NULL ? listeners->config->announced : listeners->nodes[0].port->host;
+    options->host = ports->config->announced != NULL ? ports->config->announced : ports->nodes[0].port->host;
     options->is_local_host = is_local_host;
-    options->local_host_ctx = listeners;
-    options->ports = listeners->ports;
-    options->loop = listeners->loop;
-    if (listeners->remote_links != NULL) {
-        listeners->remote_links->source = listeners->nodes[0].bus;
-        options->transport = &listeners->remote_links->transport;
+    options->local_host_ctx = ports;
+    options->ports = ports->numbers;
+    options->loop = ports->loop;
+    if (ports->remote_links != NULL) {
+        ports->remote_links->source = ports->nodes[0].bus;
+        options->transport = &ports->remote_links->transport;
     }
 }
 
@@ -153,9 +152,9 @@ static bool all_nodes_shut_down(const struct mockd *cluster)
  * connections. `index` may refer to a reserved port that has no node. */
 static void on_accepting(void *ctx, int index, bool is_accepting)
 {
-    struct node_ports *listeners = ctx;
-    const struct mockd *cluster = listeners->cluster;
-    struct node_listeners *entry = &listeners->nodes[index];
+    struct node_ports *ports = ctx;
+    const struct mockd *cluster = ports->cluster;
+    struct node_listeners *entry = &ports->nodes[index];
     struct node *node = cluster_has_node(cluster, index) ? cluster->processes[index].node : NULL;
 
     if (node == NULL && cluster_has_node(cluster, index) && cluster->processes[index].error != NULL)
@@ -167,16 +166,16 @@ static void on_accepting(void *ctx, int index, bool is_accepting)
     if (entry->bus != NULL)
         listener_open(entry->bus, node);
     if (entry->bus != NULL && node == NULL)
-        remote_links_close_unidentified(listeners->remote_links, index);
-    if (listeners->config->stop_on_shutdown && all_nodes_shut_down(cluster))
-        host_stop(listeners->loop);
+        remote_links_close_unidentified(ports->remote_links, index);
+    if (ports->config->stop_on_shutdown && all_nodes_shut_down(cluster))
+        host_stop(ports->loop);
 }
 
-void node_ports_open(struct node_ports *listeners, struct mockd *cluster)
+void node_ports_open(struct node_ports *ports, struct mockd *cluster)
 {
-    listeners->cluster = cluster;
+    ports->cluster = cluster;
     cluster->on_accepting = on_accepting;
-    cluster->accepting_ctx = listeners;
-    for (int i = 0; i < listeners->size; i++)
-        on_accepting(listeners, i, mockd_node_is_up(cluster, i));
+    cluster->accepting_ctx = ports;
+    for (int i = 0; i < ports->size; i++)
+        on_accepting(ports, i, mockd_node_is_up(cluster, i));
 }

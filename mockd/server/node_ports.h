@@ -16,7 +16,8 @@ struct listen_options {
     bool has_bus;           /* accept connections from remote nodes on the client port + 10000 */
 };
 
-/* The TCP ports of a cluster's nodes. They can outlive the cluster, so that its replacement reuses them. */
+/* The TCP ports of a cluster's nodes. The ports can outlive the cluster so that a replacement can reuse
+ * them. */
 struct node_ports;
 
 enum { NODE_PORTS_ERROR_SIZE = CONTROL_ERROR_SIZE };
@@ -26,18 +27,18 @@ enum { NODE_PORTS_ERROR_SIZE = CONTROL_ERROR_SIZE };
 struct node_ports *node_ports_new(const struct listen_options *config, const struct mockd_options *options,
                                   struct loop *loop);
 
-/* Closes and frees all ports. The cluster must be freed first. Does nothing if `listeners` is NULL. */
-void node_ports_free(struct node_ports *listeners);
+/* Closes and frees all ports. The cluster must be freed first. Does nothing if `ports` is NULL. */
+void node_ports_free(struct node_ports *ports);
 
 /* Binds ports for `nodes` nodes. Call this before creating the cluster, because nodes need their port
  * numbers. On failure, writes a message to `error`, leaves the set unchanged and returns false. */
-bool node_ports_reserve(struct node_ports *listeners, int nodes, char error[NODE_PORTS_ERROR_SIZE]);
+bool node_ports_reserve(struct node_ports *ports, int nodes, char error[NODE_PORTS_ERROR_SIZE]);
 
 /* Fills in the host, ports, bus transport and loop in the options for a new cluster. */
-void node_ports_configure_cluster(struct node_ports *listeners, struct cluster_options *options);
+void node_ports_configure_cluster(struct node_ports *ports, struct cluster_options *options);
 
 /* Starts routing incoming connections to the nodes of `cluster`. After freeing the cluster, either call this
  * function with a new cluster or call node_ports_free. */
-void node_ports_open(struct node_ports *listeners, struct mockd *cluster);
+void node_ports_open(struct node_ports *ports, struct mockd *cluster);
 
 #endif

@@ -9,8 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* An event log starts with a `cluster` event, which `scn run --log` precedes with a comment line naming the
- * scenario. */
+/* An event log starts with a `cluster` event. In logs written by `scn run --log`, that event is preceded by a
+ * comment line naming the scenario. */
 const struct output_kind output_event_log = {"^(# [^\n]*\n)*[0-9]+\\.[0-9]{6} cluster [0-9]+\n",
                                              "file exists and is not an event log"};
 
@@ -55,7 +55,8 @@ const char *output_check(const char *path, const struct output_kind *kind)
     return status.st_size == 0 || file_matches_kind(path, kind) ? NULL : kind->mismatch_error;
 }
 
-/* Duplicates stdout or stderr instead of reopening the same file, which would overwrite earlier output. */
+/* If `path` refers to stdout or stderr, duplicates that stream, because reopening would overwrite its
+ * output. */
 const char *output_open(struct output *output, const char *path, const struct output_kind *kind)
 {
     const char *error = kind != NULL ? output_check(path, kind) : NULL;

@@ -26,7 +26,8 @@ struct output {
     FILE *file; /* NULL if not open */
 };
 
-/* Opens `path` for writing, or for appending to any file if `kind` is NULL. Returns an error or NULL. */
+/* Opens `path` for writing if output_check allows it. If `kind` is NULL, skips the check and opens the file
+ * for appending. Returns NULL on success, or an error message. */
 const char *output_open(struct output *output, const char *path, const struct output_kind *kind);
 
 /* Closes the file. Returns an error message if any write failed, or NULL on success. */

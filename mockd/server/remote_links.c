@@ -22,12 +22,12 @@ struct remote_link {
     struct bufferevent *stream; /* NULL if the connection failed or was closed */
 
     struct bus *bus;
-    struct connection *connection; /* bus connection; NULL before the first message and after closing */
+    struct connection *connection; /* bus connection; NULL until the first message, or if closed */
 
     /* The following fields describe inbound links, which are opened by the remote node. */
     struct channel channel;
     int node;                   /* index of the local node that accepted the link; -1 if outbound */
-    int port;                   /* sender port in the remote node's latest message, or -1 */
+    int port;                   /* client port advertised in the latest message, or -1 */
     char host[HOST_SIZE];       /* IP address of the remote node */
     char local_host[HOST_SIZE]; /* local IP address of the socket (also set for outbound links) */
 };
@@ -249,7 +249,7 @@ void remote_links_close_unidentified(struct remote_links *links, int node)
             abort_link(link);
 }
 
-/* Closes all remaining links. The channels of the local nodes are already closed at this point. */
+/* Closes all remaining links. By now, the local nodes have closed their own bus channels. */
 static void abort_all_links(void *ctx)
 {
     struct remote_links *links = ctx;

@@ -35,7 +35,7 @@ struct mockd_server {
     struct mockd_serve_options options;
     struct listen_options listen_options;
     struct loop *loop;
-    struct node_ports *listeners;
+    struct node_ports *ports;
     struct mockd *cluster;
     pthread_t thread; /* server thread; assigned while holding the mutex */
     bool has_thread;
@@ -108,8 +108,8 @@ static void *run_thread(void *ctx)
 
 /* ---- Calling threads ---- */
 
-/* Runs a request on the calling thread, which drives the event loop when options.base is set. Inside an event
- * callback the loop cannot be reentered, so a request that would have to wait is abandoned. */
+/* Runs a request on the calling thread, which drives the event loop when options.base is set. The loop is not
+ * reentrant, so a request made from an event callback is abandoned if it would block. */
 static int run_inline(struct mockd_server *server, struct request *request)
 {
     struct event_base *base = server->options.base;
@@ -137,7 +137,7 @@ static int submit_request(struct mockd_server *server, struct request *request)
     pthread_mutex_lock(&server->mutex);
     server->waiting++;
     if (write(server->request_pipe[1], &request, sizeof(request)) != sizeof(request))
-        abort(); /* a pipe write of this size is atomic */
+        abort(); /* unreachable, because pipe writes of this size are atomic */
     while (!request->done && !server->is_stopping)
         pthread_cond_wait(&server->changed, &server->mutex);
     if (!request->done) /* the server stopped before completing the request */
@@ -293,15 +293,15 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
         snprintf(error, NODE_PORTS_ERROR_SIZE, "%s", reason);
         return false;
     }
-    server->listeners = node_ports_new(&server->listen_options, &server->options.cluster, server->loop);
-    if (!node_ports_reserve(server->listeners, config.options.nodes, error))
+    server->ports = node_ports_new(&server->listen_options, &server->options.cluster, server->loop);
+    if (!node_ports_reserve(server->ports, config.options.nodes, error))
         return false;
     if (config.options.clock == MOCKD_WALL)
         config.time = host_time(server->options.speed);
     config.time.is_exact = server->options.set_clock != NULL;
-    node_ports_configure_cluster(server->listeners, &config);
+    node_ports_configure_cluster(server->ports, &config);
     server->cluster = cluster_new(&config);
-    node_ports_open(server->listeners, server->cluster);
+    node_ports_open(server->ports, server->cluster);
     if (server->options.base != NULL)
         return true;
     rc = pipe2(server->request_pipe, O_CLOEXEC) == 0 ? start_thread(server) : errno;
@@ -350,7 +350,7 @@ int mockd_server_free(struct mockd_server *server)
         pthread_mutex_unlock(&server->mutex);
     }
     rc = mockd_free(server->cluster);
-    node_ports_free(server->listeners);
+    node_ports_free(server->ports);
     loop_free(server->loop);
     close(server->request_pipe[0]);
     close(server->request_pipe[1]);

@@ -54,8 +54,8 @@ static bool load_file(struct disk *disk, enum disk_file file, const char *direct
     return error == 0;
 }
 
-/* Loads a node's config file. A single disque-server node uses the original file, so CONFIG REWRITE updates
- * it. With multiple nodes, each node gets an in-memory copy. */
+/* Loads a node's config file. When disque-server runs a single node, the node uses the original file so that
+ * CONFIG REWRITE can update it. With multiple nodes, each node gets an in-memory copy. */
 static bool load_config(const struct settings *settings, struct disk *disk, const char *directory)
 {
     const struct disque_server *server = settings->server;
@@ -108,12 +108,13 @@ static void configure_storage(struct service *service, struct cluster_options *c
     char *directory = server != NULL ? getcwd(NULL, 0) : NULL;
 
     if (server != NULL) {
-        service->config_words.size = 0;
-        buffer_printf(&service->config_words, "%s\n%s\ndir ", buffer_bytes(&server->arg_lines).data,
+        service->config_overrides.size = 0;
+        buffer_printf(&service->config_overrides, "%s\n%s\ndir ", buffer_bytes(&server->arg_lines).data,
                       cluster_options->options.config != NULL ? cluster_options->options.config : "");
         /* Use the absolute path, because `scn sweep` checks it with CONFIG GET dir. */
-        buffer_add_quoted(&service->config_words, bytes_of(directory != NULL ? directory : "."), SIZE_MAX);
-        cluster_options->config_overrides = service->config_words.data;
+        buffer_add_quoted(&service->config_overrides, bytes_of(directory != NULL ? directory : "."),
+                          SIZE_MAX);
+        cluster_options->config_overrides = service->config_overrides.data;
         cluster_options->options.config = server->file.data;
     }
     free(directory);
@@ -148,7 +149,7 @@ static void init_cluster(struct service *service, const struct mockd_options *op
         cluster_options.options.event_ctx = service;
     }
     configure_storage(service, &cluster_options);
-    node_ports_configure_cluster(service->listeners, &cluster_options);
+    node_ports_configure_cluster(service->ports, &cluster_options);
     cluster_init(service->cluster, &cluster_options);
 }
 
@@ -189,13 +190,13 @@ static bool start_cluster(struct service *service)
         return false;
     service->loop = loop_new();
     service->loop->on_livelock = report_livelock;
-    service->listeners = node_ports_new(&settings->listening, &settings->cluster, service->loop);
-    if (!node_ports_reserve(service->listeners, settings->cluster.nodes, error))
+    service->ports = node_ports_new(&settings->listening, &settings->cluster, service->loop);
+    if (!node_ports_reserve(service->ports, settings->cluster.nodes, error))
         return print_error("%s", error);
     /* Open the log only after reserving the ports, because opening it truncates any previous log. */
     if (!open_log(service))
         return false;
-    /* Salt the IDs, because remote nodes that join the cluster may use the same default seed. */
+    /* Salt the node and job IDs to avoid collisions with remote nodes that use the same default seed. */
     if (settings->listening.has_bus && !settings->has_explicit_seed)
         service->salt = generate_salt();
     service->cluster = xcalloc(1, sizeof(*service->cluster));
@@ -204,7 +205,7 @@ static bool start_cluster(struct service *service)
         if (service->cluster->processes[i].error != NULL)
             return print_error("node %s cannot start: %s", mockd_node_name(service->cluster, i),
                                service->cluster->processes[i].error);
-    node_ports_open(service->listeners, service->cluster);
+    node_ports_open(service->ports, service->cluster);
     return true;
 }
 
@@ -218,9 +219,9 @@ static bool has_requests(const struct recording *recording)
     return recording->dropped_requests > 0;
 }
 
-/* Saves the recording if --record was given. Later clusters get numbered files: shop.scn, shop.2.scn and so
- * on. A recording without requests never overwrites an existing file. On failure, sets `error` and returns
- * false. */
+/* Saves the recording if --record was given. Each replacement cluster gets a numbered file: shop.scn is
+ * followed by shop.2.scn and so on. A recording without requests never overwrites an existing file. On
+ * failure, writes a message to `error` and returns false. */
 static bool save_recording(struct service *service, char error[NODE_PORTS_ERROR_SIZE])
 {
     const char *record_path = service->settings->record_path, *dot;
@@ -271,13 +272,14 @@ static const char *check_replace_allowed(const struct service *service, const st
     return NULL;
 }
 
-/* Implements the `new` command. Fresh ports are bound before the old ones are released, so they differ. */
+/* Implements the `new` command. With `fresh_ports`, the new ports are bound before the old ones are released,
+ * which guarantees that they differ. */
 static bool replace_cluster(void *ctx, const struct mockd_options *options, bool fresh_ports,
                             char error[CONTROL_ERROR_SIZE])
 {
     struct service *service = ctx;
     const struct settings *settings = service->settings;
-    struct node_ports *listeners = service->listeners;
+    struct node_ports *ports = service->ports;
     const char *reason = check_replace_allowed(service, options);
 
     assert(mockd_options_check(options) == NULL);
@@ -288,33 +290,33 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
     if (reason != NULL || !save_recording(service, error))
         return false;
     if (fresh_ports)
-        listeners = node_ports_new(&settings->listening, &settings->cluster, service->loop);
-    if (!node_ports_reserve(listeners, options->nodes, error)) {
+        ports = node_ports_new(&settings->listening, &settings->cluster, service->loop);
+    if (!node_ports_reserve(ports, options->nodes, error)) {
         if (fresh_ports)
-            node_ports_free(listeners);
+            node_ports_free(ports);
         return false;
     }
     service->replace_count++;
     mockd_end_log(service->cluster);
     cluster_fini(service->cluster);
-    /* Delete the old cluster's files, but keep an append-only file that has jobs from a previous process. */
+    /* Delete the old cluster's files, unless they contain jobs from a previous process. */
     for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++) {
         disk_delete(&service->disks[i], DISK_NODES_CONF);
         if (!service->has_preexisting_jobs)
             disk_delete(&service->disks[i], DISK_JOBS);
     }
     if (fresh_ports) {
-        node_ports_free(service->listeners);
-        service->listeners = listeners;
+        node_ports_free(service->ports);
+        service->ports = ports;
         memset(service->cluster->announced, 0, CLUSTER_NODES_MAX * sizeof(struct address));
     }
     web_publish(service, NULL);
     init_cluster(service, options);
-    node_ports_open(service->listeners, service->cluster);
+    node_ports_open(service->ports, service->cluster);
     return true;
 }
 
-/* Implements the `save` command. Restricts the path so that clients cannot write files that a shell runs. */
+/* Implements the `save` command. The path is restricted so that clients cannot create shell startup files. */
 static bool save_as(void *ctx, const char *path, struct buffer *reply)
 {
     const struct service *service = ctx;
@@ -380,7 +382,7 @@ void service_describe(const struct service *service, struct buffer *line)
         buffer_printf(line, ", \"web\": %d", http_port(service->web));
     if (service->salt == 0)
         buffer_printf(line, ", \"seed\": %" PRIu64 "}\n", service->settings->cluster.seed);
-    else /* a salted run cannot be reproduced from a seed */
+    else /* the IDs are salted, so no seed can reproduce this run */
         buffer_add_text(line, ", \"seed\": null}\n");
 }
 
@@ -408,12 +410,12 @@ bool service_stop(struct service *service)
         mockd_end_log(service->cluster);
         cluster_free(service->cluster);
     }
-    node_ports_free(service->listeners);
+    node_ports_free(service->ports);
     loop_free(service->loop);
     for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++)
         disk_fini(&service->disks[i]);
     free(service->disks);
-    buffer_fini(&service->config_words);
+    buffer_fini(&service->config_overrides);
     if (service->log.file != NULL)
         reason = output_close(&service->log);
     return reason == NULL || print_error("cannot write %s: %s", service->settings->log_path, reason);

@@ -9,21 +9,21 @@
 #include <stdio.h>
 
 /* The cluster together with its control port and web UI. The host (daemon.c, or js_host.c in WebAssembly
- * builds) runs the event loop and performs the I/O. The `new` command replaces only the cluster, so the other
- * members persist. */
+ * builds) runs the event loop and performs the I/O. The `new` command replaces the cluster and leaves the
+ * other members intact. */
 struct service {
     const struct settings *settings;
     struct mockd *cluster;
-    uint64_t salt;        /* ID salt for clusters that use the initial seed; see struct node */
+    uint64_t salt;        /* salt for node and job IDs, used with the initial seed; see struct node */
     size_t replace_count; /* number of times the cluster has been replaced */
     struct loop *loop;
-    struct node_ports *listeners;
+    struct node_ports *ports;
     struct output log;               /* event log; log.file is NULL without --log */
     struct disk *disks;              /* one disk per node, or NULL if files are kept in memory */
     bool has_preexisting_jobs;       /* an append-only file from a previous process was loaded */
     bool has_preexisting_nodes_conf; /* a nodes.conf from a previous process was loaded */
     /* disque-server's command-line options, as config lines that are applied after the config file. */
-    struct buffer config_words;
+    struct buffer config_overrides;
 
     struct control_host control_host;
     struct control *control;       /* NULL if the control port and web UI are both disabled */

@@ -170,7 +170,8 @@ int settings_parse_option(struct settings *settings, char **args)
     return option->value != NULL ? 2 : 1;
 }
 
-/* Both loopback addresses, because "localhost" may resolve to either. The "-" makes ::1 optional. */
+/* Listen on both loopback addresses, because "localhost" may resolve to either. The "-" makes ::1
+ * optional. */
 #define LOCALHOST "127.0.0.1,-::1"
 
 void settings_init(struct settings *settings)
@@ -198,7 +199,7 @@ bool settings_finish(struct settings *settings)
     settings->listening.has_bus =
         settings->bus != NULL ? strcmp(settings->bus, "yes") == 0 : cluster->clock == MOCKD_WALL;
     settings->has_explicit_seed = cluster->seed != 0;
-    /* disque-server seeds from its port by default, so that servers on one host get different node IDs. */
+    /* disque-server uses its port as the default seed, so that servers on one host get different node IDs. */
     if (!settings->has_explicit_seed)
         cluster->seed = settings->server != NULL && cluster->base_port > 0 ? (uint64_t)cluster->base_port : 1;
     if (error == NULL && settings->listening.has_bus &&

@@ -55,7 +55,7 @@ static void send_events(void *ctx, struct http_response *response, struct bytes 
     buffer_fini(&lines);
 }
 
-/* When the cluster is replaced, ends every event stream so that the browsers reconnect. */
+/* When the cluster is replaced, all event streams are closed so that the browsers reconnect. */
 void web_publish(struct service *service, const char *event)
 {
     LIST_FOR_EACH_SAFE (struct viewer, viewer, &service->viewers, in_list) {
