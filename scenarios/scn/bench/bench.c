@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Implements `scn bench`, which annotates each line of a scenario with its client library instruction
- * count. */
+/* Implements `scn bench`, which reports the client library's instruction count for each scenario line. */
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/bench/measure.h"
 #include "scenarios/scn/runner/scenario_files.h"

@@ -76,7 +76,7 @@ int measure_child(const char *transport, const char *option)
                                       .uses_libevent = strcmp(transport, "libevent") == 0};
     struct measurement unused;
 
-    COUNTED((void)0); /* calibration: line 0 reports the cost of one empty probe */
+    COUNTED((void)0); /* calibrate: report the cost of an empty COUNTED() as line 0 */
     meter_report(0);
     snprintf(aligned_option, sizeof(aligned_option), "%s", option);
     return run_once(&unused, load_scenario("/dev/stdin"), &options) ? EXIT_PASSED : EXIT_FAILED;
@@ -114,8 +114,8 @@ static int spawn_child(pid_t *pid, const struct measure_options *options, char *
     return rc;
 }
 
-/* Parses the output of meter_report and subtracts the cost of the probes. Collects all output since the last
- * report in `tail`, for the error message if the child fails. */
+/* Parses the output of meter_report and subtracts the measurement overhead. Collects all output since the
+ * last report in `tail`, for use in the error message if the child fails. */
 static void parse_valgrind_log(FILE *log, struct measurement *result, int last_line, struct buffer *tail)
 {
     char text[1000];

@@ -10,7 +10,7 @@
 enum { ARGS_MAX = 63 };
 
 /* Accepted syntax of an argument or option value. */
-enum text_type { TEXT_ANY, TEXT_NUMBER, TEXT_US, TEXT_MS, TEXT_S, TEXT_YES, TEXT_PAUSE };
+enum text_type { TEXT_ANY, TEXT_NUMBER, TEXT_US, TEXT_MS, TEXT_S, TEXT_BOOL, TEXT_PAUSE };
 
 static const struct {
     const char *form;
@@ -20,20 +20,20 @@ static const struct {
     [TEXT_US] = {"a duration such as 500ms", 1},
     [TEXT_MS] = {"a duration such as 500ms", 1000},
     [TEXT_S] = {"a duration such as 10s", 1000000},
-    [TEXT_YES] = {"yes or no", 0},
+    [TEXT_BOOL] = {"yes or no", 0},
     [TEXT_PAUSE] = {"none, in, out or all", 0},
 };
 
 struct call_option {
     const char *name;
-    size_t offset; /* offset in the options struct; the field is bool for TEXT_YES, otherwise int64_t */
+    size_t offset; /* offset in the options struct; the field is bool for TEXT_BOOL, otherwise int64_t */
     enum text_type type;
 };
 
 struct call_args {
     struct bytes list[ARGS_MAX]; /* NUL-terminated positional arguments */
     size_t count;
-    int64_t number; /* parsed value of the typed argument (default DISQ_PAUSE_ASK) */
+    int64_t number; /* parsed value of the argument at call->typed_index, or DISQ_PAUSE_ASK if omitted */
     union {
         struct disq_addjob_options addjob;
         struct disq_getjob_options getjob;
@@ -41,7 +41,7 @@ struct call_args {
     } options;
 };
 
-/* Parses `text` into `field` (bool for TEXT_YES, otherwise int64_t). Returns false if `text` is invalid. */
+/* Parses `text` into `field` (bool for TEXT_BOOL, otherwise int64_t). Returns false if `text` is invalid. */
 static bool parse_text(enum text_type type, struct bytes text, void *field)
 {
     static const char *const pauses[] = {"none", "in", "out", "all"}; /* indexed by disq_pause mode */
@@ -50,7 +50,7 @@ static bool parse_text(enum text_type type, struct bytes text, void *field)
 
     if (type == TEXT_ANY)
         return true;
-    if (type == TEXT_YES) {
+    if (type == TEXT_BOOL) {
         *(bool *)field = bytes_is(text, "yes");
         return bytes_is(text, "yes") || bytes_is(text, "no");
     }
@@ -84,7 +84,7 @@ struct call {
 
     const struct call_option *options;
     size_t option_count;
-    size_t typed_index; /* index of the argument that is parsed as `type` */
+    size_t typed_index; /* index of the positional argument that must parse as `type` */
     enum text_type type;
 };
 
@@ -95,18 +95,18 @@ static const struct call_option addjob_options[] = {
     {"replicate", offsetof(struct disq_addjob_options, replicate), TEXT_NUMBER},
     {"ttl", offsetof(struct disq_addjob_options, ttl_s), TEXT_S},
     {"retry", offsetof(struct disq_addjob_options, retry_s), TEXT_S},
-    {"at_most_once", offsetof(struct disq_addjob_options, at_most_once), TEXT_YES},
+    {"at_most_once", offsetof(struct disq_addjob_options, at_most_once), TEXT_BOOL},
     {"delay", offsetof(struct disq_addjob_options, delay_s), TEXT_S},
     {"maxlen", offsetof(struct disq_addjob_options, maxlen), TEXT_NUMBER},
-    {"async", offsetof(struct disq_addjob_options, async), TEXT_YES},
-    {"allow_resend", offsetof(struct disq_addjob_options, allow_resend), TEXT_YES},
+    {"async", offsetof(struct disq_addjob_options, async), TEXT_BOOL},
+    {"allow_resend", offsetof(struct disq_addjob_options, allow_resend), TEXT_BOOL},
 };
 
 static const struct call_option getjob_options[] = {
     {"timeout", offsetof(struct disq_getjob_options, timeout_ms), TEXT_MS},
     {"count", offsetof(struct disq_getjob_options, count), TEXT_NUMBER},
-    {"nohang", offsetof(struct disq_getjob_options, nohang), TEXT_YES},
-    {"withcounters", offsetof(struct disq_getjob_options, withcounters), TEXT_YES},
+    {"nohang", offsetof(struct disq_getjob_options, nohang), TEXT_BOOL},
+    {"withcounters", offsetof(struct disq_getjob_options, withcounters), TEXT_BOOL},
 };
 
 static const struct call_option work_options[] = {{"takes", 0, TEXT_US}};

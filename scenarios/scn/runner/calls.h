@@ -3,7 +3,7 @@
 #define SCN_RUNNER_CALLS_H
 
 /* Client library calls made from a scenario, such as `getjob` in `w: getjob mail`. A step starts the call,
- * which then runs asynchronously until its result is collected. */
+ * which then runs asynchronously until the runner collects its result. */
 
 #include "scenarios/scn/runner/run.h"
 
@@ -27,7 +27,7 @@ int call_start(struct run *run, const struct step *step, struct run_client *clie
 /* Performs nonblocking I/O for the client's current call. */
 void call_process(struct run_client *client);
 
-/* Returns the deadline for the next call to call_process, in microseconds. */
+/* Returns the cluster time, in microseconds, by which call_process must be called again. */
 int64_t call_next_deadline(const struct run_client *client);
 
 /* Frees `work` and its worker. Does nothing if `work` is NULL. */

@@ -36,7 +36,7 @@ bool call_parse(struct parser *parser)
             cursor_fail(&parser->cursor, parser->cursor.end, "expected a call, such as ping"));
 }
 
-/* Translates a node list such as "A,B" to real cluster addresses. Other entries are copied unchanged. */
+/* Replaces the node names in a list such as "A,B" with their addresses. Other entries are left unchanged. */
 static struct bytes resolve_node_names(struct run *run, struct bytes names)
 {
     struct buffer addresses = {0};
@@ -61,8 +61,8 @@ bool client_run(struct run *run, const struct step *step)
     struct disq_options options = {.env = target_client_env(run->target, name)};
     struct disq_env metered = meter_env(options.env);
 
-    if (!client_check_not_blocked(run,
-                                  step->client)) /* a `repeat` loop may be replacing an existing client */
+    /* Inside a `repeat` loop, this step replaces the client from the previous iteration. */
+    if (!client_check_not_blocked(run, step->client))
         return false;
     for (size_t i = 0; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
@@ -103,7 +103,7 @@ bool call_run(struct run *run, const struct step *step)
     struct value result;
     int rc;
 
-    if (client->handle == NULL) /* tests/torture continues after a failed `client` step */
+    if (client->handle == NULL) /* the `client` step failed, but the run continued (see tests/torture) */
         return run_error(run, step, "this client was not created");
     if (client->call != NULL)
         return run_error(run, step, "this client is blocked by the call on line %d", client->blocked->line);

@@ -63,9 +63,9 @@ static void receive(struct conn *conn)
     }
 }
 
-/* If a send fails, pending input is read first because the node may have sent an error before closing the
- * connection. The output buffer is compacted only once half of it has been sent, because compacting on every
- * call would take quadratic time for large requests. */
+/* If a send fails, read any pending input before disconnecting, because the node may have sent an error
+ * reply. The output buffer is compacted only after half of it has been sent, because compacting on every call
+ * would take quadratic time for large requests. */
 void conn_send(struct conn *conn)
 {
     while (conn->state == CONN_OPEN && conn->sent < conn->out.size) {

@@ -10,7 +10,7 @@
 enum conn_state {
     CONN_NONE, /* never opened, or closed by conn_close */
     CONN_OPEN,
-    CONN_CLOSED,  /* closed by the peer; unread input may remain in this and all later states */
+    CONN_CLOSED,  /* closed by the peer; buffered input stays readable in this and the following states */
     CONN_RESET,   /* reset by the peer */
     CONN_REFUSED, /* refused by the peer */
     CONN_GARBAGE, /* closed locally after a malformed reply */

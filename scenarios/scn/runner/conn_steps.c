@@ -6,7 +6,7 @@
 #include "scenarios/scn/runner/run_client.h"
 #include "scenarios/scn/runner/steps.h"
 
-#define RETRY_US 50000 /* interval between retries of a command under `within` */
+#define RETRY_US 50000 /* retry interval for a command that follows a `within` step */
 
 bool send_parse(struct parser *parser)
 {
@@ -80,7 +80,7 @@ static bool check_expectation(struct run *run, const struct step *step)
     int64_t probe_us = run->target->probe_us;
 
     switch (step->expect.kind) {
-    case EXPECT_LATER: /* the next step starts without advancing the clock */
+    case EXPECT_LATER: /* do not wait for the reply; a later step reads it */
         client->is_raw = true;
         conn_process(&client->conn);
         return true;

@@ -29,7 +29,7 @@ static const char *skip_reason(const struct options *options, struct scenario *s
                          : cluster->no_join            ? "joined=no"
                          : cluster->link_delay_us != 0 ? "link_delay="
                          : cluster->config != NULL     ? "config."
-                                                       : NULL; /* first simulation-only option, if any */
+                                                       : NULL;
     int nodes = cluster->nodes, listed, line;
     struct buffer reason = {0};
 
@@ -231,7 +231,7 @@ static int run_command(int argc, char **argv)
     return EXIT_PASSED;
 }
 
-/* Exits with an error if writing to stdout fails, so that truncated results are not taken as complete. */
+/* Exits with an error if writing to stdout fails, so that truncated results are not mistaken for success. */
 int main(int argc, char **argv)
 {
     int code = run_command(argc, argv);

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-/* Matches values against patterns and describes mismatches. */
 #include "scenarios/scn/runner/match.h"
 
 #include "client/disq.h"
@@ -39,8 +38,8 @@ const char *job_find_name(const struct vars *vars, struct bytes id)
     return NULL;
 }
 
-/* Matches a string, status or integer against a variable, binding the variable if it is unbound. A job ID
- * cannot be bound to a second variable, because the new name is probably a typo. */
+/* Matches a string, status or integer against a variable, binding the variable if it is unbound. Refuses to
+ * bind a job ID to a second variable, because the second name is probably a typo. */
 static bool match_variable(struct vars *vars, struct bytes name, const struct value *value)
 {
     struct bytes text = value->text, bound;
@@ -102,7 +101,6 @@ static const struct value *find_item(struct match_state *m, const struct pattern
     return found;
 }
 
-/* Matches an array value against an array, set or map pattern. */
 static bool match_collection(struct match_state *m, const struct pattern *pattern, const struct value *value)
 {
     size_t step = pattern->kind == PATTERN_MAP ? 2 : 1;

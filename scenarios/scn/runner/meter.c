@@ -41,8 +41,8 @@ void meter_restore(const bool *was_on)
     meter_switch(*was_on);
 }
 
-/* Uses `status internal`, as callgrind_control does, because no valgrind client request returns the count.
- * Dumping the counters after every step would split the profile into thousands of parts. */
+/* No valgrind client request returns the instruction count, so use the `status internal` monitor command, as
+ * callgrind_control does. Dumping the counters after each step would split the profile into many files. */
 void meter_report(int line)
 {
     if (switches == 0)

@@ -8,7 +8,7 @@
 
 #include "client/disq.h"
 
-/* These macros evaluate `call`, which may be void, with counting on or off, then restore the old state. */
+/* Evaluate `call` with instruction counting on or off, then restore the previous state. */
 #define COUNTED(call)   METERED(true, call)
 #define UNCOUNTED(call) METERED(false, call)
 #define METERED(is_on, call)                                                                                 \
@@ -23,9 +23,9 @@ void meter_restore(const bool *was_on);
 /* Returns an error message if this build cannot measure, otherwise NULL. */
 const char *meter_check(void);
 
-/* Writes "line N probes P" to valgrind's log, where P is the number of on/off pairs (probes) since the last
- * report. This is followed by callgrind's status, whose "events-1: COUNT" line gives the running instruction
- * total. Writes nothing if there were no probes. */
+/* Writes "line N probes P" to valgrind's log, followed by callgrind's status, whose "events-1: COUNT" line
+ * gives the running instruction total. P is the number of probes (times that counting was switched on and off
+ * again) since the last report. Writes nothing if P is 0. */
 void meter_report(int line);
 
 /* Returns an environment that forwards each call to `inner` with instruction counting disabled. */

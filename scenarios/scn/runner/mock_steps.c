@@ -28,7 +28,7 @@ bool mock_step_parse(struct parser *parser)
     if (!words_parse_step(words, &parser->cursor))
         return false;
     if (bytes_is_nocase(word_literal(&words->list[0]), "expect"))
-        parser->scenario->cluster.record = true; /* `expect` checks arguments against the recording */
+        parser->scenario->cluster.record = true; /* `expect` matches against recorded requests */
     for (size_t i = 0; i < words->count; i++)
         if (!word_is_literal(&words->list[i]))
             return true;

@@ -101,7 +101,6 @@ static bool usage_error(FILE *errors, const char *format, const char *argument)
     return false;
 }
 
-/* Checks for missing arguments and conflicting options. */
 static bool check_options(const struct options *options, FILE *errors)
 {
     bool is_real = options->target != NULL || options->spawn != NULL;
@@ -151,8 +150,8 @@ static void print_usage(const char *usage, FILE *out)
 
 void options_print_docs_dir(FILE *out)
 {
-    /* Paths relative to the executable in a release archive, in a package (wheel, npm or container image),
-     * after `cmake --install`, and in the build tree, respectively. */
+    /* Candidate locations of the documentation, relative to the executable. In order, they cover a release
+     * archive, a package (wheel, npm or container image), `cmake --install` and the build tree. */
     static const char *const dirs[] = {"docs", "../docs", "../share/doc/mockd", "../../../docs"};
     char *self = realpath("/proc/self/exe", NULL), *found = NULL;
 

@@ -42,7 +42,7 @@ enum { JOBS_MAX = 1024 }; /* maximum number of parallel processes */
 
 #define OPTION_TRANSPORT_HELP "memory (default), or libevent: socket pairs served by a libevent loop"
 
-/* Option parsers. Each stores `value` in a field of the type noted, or returns false if it is invalid. */
+/* Option parsers. Each stores the parsed value in `field` and returns false if the value is invalid. */
 bool option_parse_number(const char *value, void *field);     /* uint64_t; must be positive */
 bool option_parse_jobs(const char *value, void *field);       /* uint64_t; from 1 to JOBS_MAX */
 bool option_parse_max_faults(const char *value, void *field); /* uint64_t; 1 or 2 */

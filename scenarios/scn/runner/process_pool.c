@@ -16,12 +16,12 @@ enum { WATCHDOG_S = 60, POLL_INTERVAL_MS = 10 };
 
 /* Pool state, in memory shared between the parent and its workers. */
 struct pool_state {
-    const struct process_pool *processes;
+    const struct process_pool *pool;
     uint64_t from, to;
-    uint64_t next;              /* next number to assign to a worker */
-    uint64_t tried;             /* count of numbers assigned so far */
+    uint64_t next;              /* next task number to assign to a worker */
+    uint64_t started;           /* number of tasks started so far */
     bool done;                  /* tells the workers to exit */
-    uint64_t numbers[JOBS_MAX]; /* each worker's current number */
+    uint64_t numbers[JOBS_MAX]; /* number of the task that each worker is running */
     pid_t pids[JOBS_MAX];       /* each worker's PID, or 0 if fork failed */
 };
 
@@ -48,7 +48,7 @@ void process_pool_arm_watchdog(void)
 
 static bool should_stop(const struct pool_state *state)
 {
-    int64_t deadline_us = state->processes->deadline_us;
+    int64_t deadline_us = state->pool->deadline_us;
 
     return state->done || (deadline_us > 0 && real_now_us() >= deadline_us);
 }
@@ -63,8 +63,8 @@ static _Noreturn void worker_main(struct pool_state *state, int index, pid_t par
             break;
         process_pool_arm_watchdog();
         state->numbers[index] = number;
-        __atomic_fetch_add(&state->tried, 1, __ATOMIC_RELAXED);
-        if (!state->processes->run_task(state->processes->ctx, number))
+        __atomic_fetch_add(&state->started, 1, __ATOMIC_RELAXED);
+        if (!state->pool->run_task(state->pool->ctx, number))
             exit(1);
     }
     exit(0);
@@ -95,7 +95,7 @@ static int reap_worker(const struct pool_state *state, int *status)
 
     if (child == 0)
         poll(NULL, 0, POLL_INTERVAL_MS);
-    for (int i = 0; i < (int)state->processes->count && child > 0; i++)
+    for (int i = 0; i < (int)state->pool->count && child > 0; i++)
         if (state->pids[i] == child)
             return i;
     return -1;
@@ -104,10 +104,10 @@ static int reap_worker(const struct pool_state *state, int *status)
 /* Starts the workers and waits for all of them to exit. Returns false if none could be started. */
 static bool run_workers(struct pool_state *state)
 {
-    const struct process_pool *processes = state->processes;
+    const struct process_pool *pool = state->pool;
     int running = 0, status;
 
-    for (int i = 0; i < (int)processes->count; i++)
+    for (int i = 0; i < (int)pool->count; i++)
         running += start_worker(state, i);
     if (running == 0)
         return false;
@@ -115,28 +115,28 @@ static bool run_workers(struct pool_state *state)
         int index = reap_worker(state, &status);
         uint64_t number;
 
-        processes->on_progress(processes->ctx, state->tried);
+        pool->on_progress(pool->ctx, state->started);
         if (index < 0)
             continue;
         running--;
         if (status == 0)
             continue;
         number = state->numbers[index];
-        state->done |= processes->stop_on_failure;
+        state->done |= pool->stop_on_failure;
         if (!should_stop(state))
             running += start_worker(state, index);
-        processes->on_failure(processes->ctx, number);
+        pool->on_failure(pool->ctx, number);
     }
     return true;
 }
 
-int64_t process_pool_run(const struct process_pool *processes, uint64_t from, uint64_t to)
+int64_t process_pool_run(const struct process_pool *pool, uint64_t from, uint64_t to)
 {
     struct pool_state *state = shared_memory_new(sizeof(*state));
-    int64_t tried;
+    int64_t started;
 
-    *state = (struct pool_state){.processes = processes, .from = from, .to = to, .next = from};
-    tried = run_workers(state) ? (int64_t)state->tried : -1;
+    *state = (struct pool_state){.pool = pool, .from = from, .to = to, .next = from};
+    started = run_workers(state) ? (int64_t)state->started : -1;
     munmap(state, sizeof(*state));
-    return tried;
+    return started;
 }

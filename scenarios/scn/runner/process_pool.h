@@ -21,11 +21,11 @@ struct process_pool {
     void (*on_failure)(void *ctx, uint64_t number);
 
     /* Called periodically in the parent process with the number of tasks started so far. */
-    void (*on_progress)(void *ctx, uint64_t tried);
+    void (*on_progress)(void *ctx, uint64_t started);
 };
 
-/* Runs tasks `from` to `to` inclusive. Returns the number run, or -1 if no worker could be started. */
-int64_t process_pool_run(const struct process_pool *processes, uint64_t from, uint64_t to);
+/* Runs tasks `from` through `to`. Returns the number of tasks started, or -1 if no worker could start. */
+int64_t process_pool_run(const struct process_pool *pool, uint64_t from, uint64_t to);
 
 /* Arms a watchdog that kills this process after 60 seconds of real time, to catch infinite loops. Each call
  * restarts the timer. */

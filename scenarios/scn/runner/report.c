@@ -8,14 +8,14 @@
 #include <stdlib.h>
 
 enum {
-    DIAGNOSES_MAX = 8,           /* diagnoses shown per scenario */
-    EVENTS_MAX = 12,             /* recent events shown per failure */
-    LINE_WIDTH = TEXT_WIDTH - 4, /* excludes the left margin */
+    DIAGNOSES_MAX = 8,           /* maximum number of diagnoses shown per scenario */
+    EVENTS_MAX = 12,             /* maximum number of recent events shown per failure */
+    LINE_WIDTH = TEXT_WIDTH - 4, /* output width, excluding the left margin */
 };
 
 static bool event_is_gossip(const char *event)
 {
-    static const char *const types[] = {"PING ", "PONG ", "MEET ", "FAIL "}; /* as in "A->B FAIL ..." */
+    static const char *const types[] = {"PING ", "PONG ", "MEET ", "FAIL "};
     size_t size = strcspn(event, " ");
 
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
@@ -52,8 +52,8 @@ static void print_lines(const struct report *report, const char *margin, struct 
 /* Prints the scenario's result line, followed by any failure details or notes. */
 static void print_result(const struct report *report, const struct result *result)
 {
-    static const char *const symbols[][2] = {/* plain, and with ANSI color codes */
-                                             [RESULT_PASSED] = {"✓", "\033[32m✓\033[0m"},
+    /* The second column adds ANSI color codes. */
+    static const char *const symbols[][2] = {[RESULT_PASSED] = {"✓", "\033[32m✓\033[0m"},
                                              [RESULT_FAILED] = {"✗", "\033[31m✗\033[0m"},
                                              [RESULT_SKIPPED] = {"-", "\033[33m-\033[0m"}};
     const struct scenario *scenario = result->scenario;
@@ -162,7 +162,7 @@ static void add_failed_step(struct buffer *out, const struct run *run)
                       BYTES_ARG(found->source));
 }
 
-/* Appends `text`, replacing each job ID that is bound to a variable with its name, such as "$job". */
+/* Appends `text`, replacing each job ID with the name of the variable bound to it, such as "$job". */
 static void add_with_job_names(struct buffer *out, const struct run *run, const char *text)
 {
     for (; *text != '\0'; text++) {
@@ -177,7 +177,7 @@ static void add_with_job_names(struct buffer *out, const struct run *run, const 
     }
 }
 
-/* Appends the diagnoses from the event log: client notes and duplicate, lost or leftover jobs. */
+/* Appends the event log's diagnoses, which explain client problems and duplicate, lost or leftover jobs. */
 static void add_diagnoses(struct buffer *out, const struct run *run)
 {
     struct mockd_bytes events = get_event_log(run);
@@ -198,7 +198,7 @@ static void add_diagnoses(struct buffer *out, const struct run *run)
         what = bytes_is(kind, "duplicate")  ? " was delivered twice"
                : bytes_is(kind, "lost")     ? " was lost"
                : bytes_is(kind, "leftover") ? " is left over"
-                                            : ""; /* a client note */
+                                            : ""; /* the diagnosis is about a client */
         buffer_printf(&text, "%.*s%s:%.*s", BYTES_ARG(job), what, BYTES_ARG(diagnosis));
         add_with_job_names(&named, run, count < DIAGNOSES_MAX ? text.data : "...");
         buffer_printf(out, "%-10s", count++ == 0 ? "why:" : "");

@@ -19,14 +19,14 @@ struct junit_cases {
     size_t counts[RESULT_COUNT];
 };
 
-/* Adds a test case to the JUnit report. The case does not have to be a scenario. */
+/* Adds a test case to the JUnit report. */
 void junit_add_case(struct junit_cases *cases, struct bytes name, const char *file, int64_t real_us,
                     enum outcome outcome, const char *explanation);
 
 /* Prints the JUnit XML report and frees the test cases. */
 void junit_print(struct junit_cases *cases, int64_t real_us, FILE *out);
 
-/* Reporter state. The caller initializes the first group of fields. */
+/* Reporter state. The caller sets the fields above `counts` and zero-initializes the rest. */
 struct report {
     FILE *out;
     FILE *log;          /* event log of the simulated clusters, or NULL */
@@ -36,7 +36,6 @@ struct report {
     bool use_color;     /* colorize the output for a terminal */
     bool uses_libevent; /* add --transport libevent to the commands that reproduce a run */
 
-    /* The remaining fields must be zero-initialized. */
     size_t counts[RESULT_COUNT]; /* number of scenarios per outcome */
     int64_t cluster_us;          /* total cluster time of all scenarios */
 
@@ -52,8 +51,8 @@ void report_event(void *report, const char *line);
 /* Records the seed and start time of a scenario. Call before creating the scenario's cluster. */
 void report_start(struct report *report, const struct scenario *scenario, uint64_t seed);
 
-/* Records a scenario's result; call one of these per scenario. report_run derives the result from the run.
- * For report_add, `run` is NULL if the scenario was skipped or its cluster could not be created. */
+/* Record a scenario's result; call exactly one of these per scenario. report_run derives the result from
+ * `run`. report_add accepts a NULL `run` if the scenario was skipped or could not be started. */
 void report_run(struct report *report, const struct run *run);
 void report_add(struct report *report, const struct scenario *scenario, const struct run *run,
                 enum outcome outcome, const char *explanation);
@@ -65,7 +64,7 @@ void report_end(struct report *report, int64_t real_us);
 
 struct result {
     const struct scenario *scenario;
-    const struct run *run; /* NULL if the scenario was skipped or aborted */
+    const struct run *run; /* NULL if the scenario was skipped or could not be started */
     enum outcome outcome;
     const char *explanation; /* reason for a failure or skip, or the notes of a passing scenario */
     const char *command;     /* command that reproduces the run, or "" */

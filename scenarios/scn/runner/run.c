@@ -14,7 +14,7 @@
  * lengths do not depend on the real clock, which keeps runs deterministic. */
 #define FIRST_SLICE_US 1000
 
-#define SHOWN_MAX 1000 /* maximum bytes shown of each failure string */
+#define SHOWN_MAX 1000 /* maximum length of each string in a failure report, in bytes */
 
 int64_t run_now_us(const struct run *run)
 {
@@ -183,7 +183,7 @@ static int wait_for_any(struct run *run, int64_t deadline_us)
 {
     const struct disq_env *env = &run->target->env;
     size_t clients = run->scenario->client_count, count = 0;
-    struct disq_ready *ready = xcalloc(clients, sizeof(*ready)); /* grown below if needed */
+    struct disq_ready *ready = xcalloc(clients, sizeof(*ready));
     int rc;
 
     for (size_t i = 0; i < clients; i++) {

@@ -17,18 +17,18 @@ struct failure {
     int64_t at_us;                  /* cluster time of the failure */
 
     /* These strings are valid until the next step runs. */
-    const char *error; /* error message, or "" for an unexpected reply. If set, the fields below are empty */
-    const char *expected;
-    const char *got;
+    const char *error;      /* error message, or "" if the failure is an unexpected reply */
+    const char *expected;   /* expected reply, or "" if `error` is set */
+    const char *got;        /* actual reply, or "" if `error` is set */
     const char *difference; /* where `expected` and `got` differ, or "" if the difference is obvious */
 };
 
 /* A scenario client: either a direct connection to a node or a disq client. */
 struct run_client {
-    const struct step *blocked; /* the blocked command or call, or NULL */
+    const struct step *blocked; /* step whose command or call is blocked, or NULL */
 
     struct conn conn;
-    bool is_raw; /* raw bytes were sent, so extra replies are allowed */
+    bool is_raw; /* replies may still be in flight after a `>>` step or a `later` expectation */
 
     struct disq *handle;     /* disq client, or NULL until the `client` step has run */
     const struct call *call; /* call in progress, or NULL */
@@ -48,12 +48,12 @@ struct run {
 
     /* Hooks that let `scn survive` continue after an unexpected reply. NULL for other commands. */
     bool (*run_step)(struct run *run, const struct step *step); /* replaces the default step runner */
-    /* Receives every reply and result, and returns true to accept it. The step's expectation is ignored. */
+    /* Called with each reply or result instead of checking the expectation. Returns true to accept it. */
     bool (*on_value)(struct run *run, const struct step *step, const struct value *value);
 
     /* Set only by `scn bench`. */
     void (*on_step)(struct run *run, const struct step *step); /* called before each step */
-    const char *client_option; /* NAME=VALUE that overrides the options of every `client` step, or "" */
+    const char *client_option; /* NAME=VALUE option to apply to every `client` step, or "" */
 
     const struct scenario *scenario;
     struct target *target;
@@ -63,11 +63,11 @@ struct run {
     struct vars vars;
     struct arena arena;         /* per-step allocations, freed before the next step */
     struct run_client *clients; /* indexed like scenario->clients */
-    struct run_fault *faults;   /* oldest first */
+    struct run_fault *faults;   /* faults to check at the end of the run, oldest first */
     size_t fault_count;
     const struct step *step;           /* current step, or NULL after the last step */
     struct buffer notes;               /* messages from successful steps, one per line */
-    int64_t jobs_added, jobs_received; /* counts only disq clients */
+    int64_t jobs_added, jobs_received; /* number of jobs added and received by disq clients */
     bool has_failed;
     bool is_livelocked; /* the run failed because the cluster never became idle */
     struct failure failure;

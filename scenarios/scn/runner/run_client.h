@@ -7,14 +7,14 @@
 
 #include "scenarios/scn/runner/run.h"
 
-/* Closes the client's connection and discards unread data. A library client is aborted as if killed. */
+/* Closes the connection and discards unread data, or aborts a disq client as if its process were killed. */
 void client_close(struct run_client *client);
 
 /* Returns true if a reply has arrived, the connection was lost or the library call has finished. `client` is
  * a struct run_client, passed as void * so that this function can be a run_wait callback. */
 bool client_is_done(void *client);
 
-/* Returns true if the struct run_client has unread data or lost its connection. A callback for run_wait. */
+/* Callback for run_wait. Returns true if the client has unread data or has lost its connection. */
 bool client_is_readable(void *client);
 
 /* Returns the reply timeout for `step`, in microseconds. */
@@ -29,7 +29,7 @@ bool client_expect_blocked(struct run *run, const struct step *step);
 /* Fails the run if any blocked command has completed early. `expected` is used in the failure report. */
 bool clients_check_blocked(struct run *run, const char *expected);
 
-/* Fails the run if the client at `index` still has a blocked command, whose reply would never be read. */
+/* Fails the run if the client at `index` has a blocked command whose reply has not been read. */
 bool client_check_not_blocked(struct run *run, int index);
 
 /* Fails the run if any client has an unread reply at the end of the scenario. */

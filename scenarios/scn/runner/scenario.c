@@ -193,7 +193,7 @@ const char *variable_find(struct bytes text, struct bytes name)
 }
 
 /* Detects misspelled variables, which would otherwise silently match any reply. A new variable is rejected if
- * it appears only once and its name resembles one of the first `known` variables. */
+ * it is used only once and its name resembles that of an existing variable (one of the first `known`). */
 static bool check_new_variables(struct parser *parser, size_t known)
 {
     const struct var *names = parser->cursor.names->entries;

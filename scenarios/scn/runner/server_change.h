@@ -2,8 +2,8 @@
 #ifndef SCN_RUNNER_SERVER_CHANGE_H
 #define SCN_RUNNER_SERVER_CHANGE_H
 
-/* Detects steps that permanently change a server for all of its clients, such as CONFIG SET, CLUSTER FORGET
- * and SHUTDOWN. scn runs these steps only on clusters that it started itself. */
+/* Detects steps whose effect on a server outlasts the scenario and affects other clients, such as CONFIG SET,
+ * CLUSTER FORGET and SHUTDOWN. scn runs these steps only on clusters that it started itself. */
 
 #include "scenarios/scn/runner/scenario.h"
 

@@ -199,8 +199,8 @@ static bool repeat_run(struct run *run, const struct step *step)
     return true;
 }
 
-/* Expectations allowed for a step that reads a reply (REPLY), sends a command (COMMAND), reads a disq
- * client's result (RESULT) or calls the disq client (CALL). */
+/* Sets of allowed expectations. REPLY and COMMAND apply to steps that read from or send on a connection;
+ * RESULT and CALL apply to steps that read a result from or call a disq client. */
 #define REPLY   (EXPECTS(VALUE) | EXPECTS(NOTHING) | EXPECTS(CLOSED) | EXPECTS(RESET) | EXPECTS(REFUSED))
 #define COMMAND (REPLY | EXPECTS(NO_ERROR) | EXPECTS(BLOCKED) | EXPECTS(LATER))
 #define RESULT  EXPECTS(VALUE)

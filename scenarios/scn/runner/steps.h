@@ -71,7 +71,7 @@ struct line_kind {
 /* Returns the step kind for this subject and keyword, or NULL. */
 const struct line_kind *line_kind_find(enum line_subject subject, struct bytes word);
 
-/* Returns the syntax of step number `index`, including mockd's steps, or NULL if `index` is past the end. */
+/* Returns the usage string of the step kind at `index` (including mockd's), or NULL if out of range. */
 const char *line_usage(int index);
 
 #endif

@@ -63,7 +63,7 @@ static int wait_for_signal(const sigset_t *signals, int timeout_ms)
     return sigtimedwait(signals, NULL, &(struct timespec){.tv_nsec = timeout_ms * 1000000L});
 }
 
-/* Kills all remaining children. If the program exited normally, they first get a grace period. */
+/* Kills all remaining children. Unless the program itself is being killed, they first get a grace period. */
 static void terminate_children(const sigset_t *signals, bool is_killed)
 {
     while (!is_killed && has_children() && wait_for_signal(signals, GRACE_MS) == SIGCHLD)
@@ -100,8 +100,8 @@ int subprocess_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
     return error;
 }
 
-/* Runs the program until it exits or the supervisor receives SIGTERM. All signals are blocked here. SIGINT,
- * SIGHUP and SIGQUIT from the terminal kill scn, which in turn triggers the SIGTERM. */
+/* Runs the program until it exits or the supervisor receives SIGTERM. The supervisor blocks all signals, so
+ * SIGINT, SIGHUP and SIGQUIT from the terminal kill only scn, whose exit then delivers the SIGTERM. */
 static struct exit_info supervise(char *const *argv, int output_fd, pid_t parent)
 {
     struct exit_info result = {0};

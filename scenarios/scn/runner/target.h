@@ -34,13 +34,13 @@ struct target {
 struct target *target_mock_new(const struct mockd_options *options, bool use_sockets, struct buffer *error);
 
 /* Checks that scenarios can run on the real cluster at `addresses` ("host:port,..."). The list must include
- * every node, and the cluster must have no jobs or paused queues. If `delete_jobs` is set, existing jobs are
- * deleted instead. Returns the number of jobs deleted, or returns -1 and sets `error`. */
+ * every node, and the cluster must have no paused queues. Existing jobs are deleted if `delete_jobs` is set,
+ * and are an error otherwise. Returns the number of jobs deleted, or -1 with `error` set. */
 int64_t target_real_prepare(const char *addresses, bool delete_jobs, struct buffer *error);
 
-/* Connects to a running cluster. Freeing the target deletes the jobs that it added and resumes the queues
- * that it paused. Termination signals such as SIGINT are deferred until that cleanup is complete. Returns
- * NULL and sets `error` if a node does not reply. */
+/* Connects to a running cluster. Freeing the target deletes any jobs that the scenario added and resumes any
+ * queues that it paused. Termination signals such as SIGINT are deferred until this cleanup is complete.
+ * Returns NULL and sets `error` if a node does not reply. */
 struct target *target_real_new(const char *addresses, struct buffer *error);
 
 /* Starts a real cluster with a shell command, replacing {n} with the node count and {port} with the first of

@@ -71,7 +71,7 @@ static struct traffic *get_traffic(struct real_cluster *real, int handle)
     return &real->traffic[handle];
 }
 
-/* Sends data and adds a cleanup request for each PAUSE. Handles inline and fragmented requests. */
+/* Sends data, and queues a cleanup request for each PAUSE command in it, even if inline or fragmented. */
 static ssize_t watched_send(void *ctx, int handle, const void *bytes, size_t size)
 {
     struct real_cluster *real = ctx;
@@ -282,7 +282,7 @@ static struct target *new_target(const char *addresses)
     return target;
 }
 
-/* Sets `error` to a message with the node address, the problem and the (possibly truncated) reply. */
+/* Sets `error` to a message containing the node's address, `what` and the start of the reply. */
 static void reject_reply(const char *address, const char *what, const struct value *reply,
                          struct buffer *error)
 {
@@ -403,7 +403,7 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, DISQ_ID_SIZE);
 }
 
-/* Adds one DELJOB request per distinct ID. A replicated job appears in `ids` once per holder. */
+/* Adds one DELJOB request per distinct ID in `ids`, which lists a replicated job once for each replica. */
 static void add_delete_requests(struct real_cluster *real, struct buffer *ids)
 {
     if (ids->size > 0)

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-/* Returns the size of the UTF-8 character at `p`, or 0 if it is invalid or not allowed in XML. */
+/* Returns the size of the UTF-8 character at `p`, or 0 if it is invalid, unprintable or illegal in XML. */
 static size_t printable_size(const unsigned char *p, size_t size)
 {
     size_t length = p[0] < 0x80 ? 1 : p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
