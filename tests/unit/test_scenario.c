@@ -139,7 +139,7 @@ TEST_NO_FIXTURE(rejects_invalid_values)
 
 TEST_NO_FIXTURE(rejects_invalid_durations)
 {
-    ASSERT_ERRORS({"cluster 1\nwait 5\n", "2:6", "unit"}, {"cluster 1\ncrash A for 5\n", "2:13", "unit"},
+    ASSERT_ERRORS({"cluster 1\nwait 5\n", "2:6", "unit"}, {"cluster 1\ncrash A for 5\n", "2:13", "duration"},
                   {"cluster 1\nwait\n", "2:5", "duration"}, {"cluster 1\nwait 5s 6s\n", "2:9", "6s"},
                   {"cluster 1\nwithin x\nA> PING\n", "2:8", "duration"});
 }
