@@ -48,8 +48,8 @@ bool client_processes_supported(void)
 
 /* ---- Finding the process that owns a connection ---- */
 
-/* Returns the inode inode of the socket at the other end of `fd`, or 0 if not found. Also searches the IPv6
- * table, because Java uses IPv6 sockets for IPv4 connections. */
+/* Returns the inode of the socket at the other end of `fd`, or 0 if not found. Also searches the IPv6 table,
+ * because Java uses IPv6 sockets for IPv4 connections. */
 static unsigned long find_socket(int fd)
 {
     static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
@@ -159,8 +159,8 @@ int client_processes_depth(const struct client_processes *processes, int index)
 
 /* ---- Killing processes ---- */
 
-/* Kills a process and its descendants. Stops the process first so that it cannot fork or reap a child, which
- * would allow the child's PID to be reused. */
+/* Kills a process and its descendants. The process is stopped first so that it can neither fork new children
+ * nor reap existing ones, whose PIDs could then be reused. */
 static bool kill_with_children(void *context, pid_t pid)
 {
     kill(pid, SIGSTOP);
@@ -177,7 +177,7 @@ static int send_signal(const struct client_process *process, int signo)
 void client_process_kill(const struct client_process *process)
 {
     if (process->handle < 0 || send_signal(process, SIGSTOP) != 0)
-        return; /* the process found already exited */
+        return; /* the process has already exited */
     visit_children(process->pid, kill_with_children, NULL);
     send_signal(process, SIGKILL);
 }

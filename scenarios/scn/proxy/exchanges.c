@@ -9,7 +9,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#define GAP_US 500000 /* the transcript shows pauses between requests that are longer than this */
+#define GAP_US 500000 /* minimum pause between requests that is shown in the transcript */
 
 enum {
     REPLY_MAX_BYTES = 200,    /* maximum recorded length of a reply, in bytes */
@@ -69,8 +69,8 @@ static bool step_matches(const struct active_step *step, const struct exchange *
            (!step->step.action->workers_only || exchange->sender.depth > 0);
 }
 
-/* Returns true if the step's trigger depends on the reply. In a sweep, this applies only to blocking pops, so
- * that the fault skips a worker that receives no job. */
+/* Returns true if the reply determines whether the step triggers. In a sweep, this is the case only for
+ * blocking pops, so that the fault is not injected into a worker that received no job. */
 static bool depends_on_reply(const struct exchanges *all, const struct active_step *step,
                              const struct exchange *exchange)
 {
@@ -96,7 +96,7 @@ static bool is_empty(const struct value *reply)
     return true;
 }
 
-/* Applies the step to the exchange if the step's `after` count has been reached and it has hits remaining. */
+/* Applies the step to the exchange once `after` matches have been skipped, up to `count` times. */
 static void hit_if_due(struct active_step *step, struct exchange *exchange)
 {
     if (step->candidates++ < step->step.after || step->hits >= step->step.count)

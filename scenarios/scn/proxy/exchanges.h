@@ -25,7 +25,7 @@ struct active_step {
     struct proxy_step step;
     uint64_t candidates; /* number of matching requests so far */
     uint64_t hits;       /* number of requests that triggered the step */
-    bool canceled;       /* true if the step has been canceled */
+    bool canceled;       /* true if `cancel` has disabled the step */
 };
 
 /* A request and its reply. */
@@ -48,8 +48,8 @@ struct exchanges {
     struct scripts scripts;
     struct vars passwords;     /* placeholders assigned by password_print_placeholder */
     struct active_step *steps; /* list of steps, newest first */
-    /* True for `scn proxy`, false for a sweep. With a fixture, reply faults wait for a non-empty reply,
-     * because a test meant to lose a job would otherwise pass when the fault hit an empty poll. The
+    /* True for `scn proxy`, false for a sweep. With a fixture, faults on replies skip empty replies.
+     * Otherwise, the fault could hit an empty poll, and a test of job loss would pass by accident. The
      * transcript also omits repeated exchanges. */
     bool is_for_fixture;
     bool has_refused; /* true if the server has rejected a request as read-only or out of memory */
@@ -77,8 +77,8 @@ struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const stru
 /* Completes the exchange with `reply`, replacing any reply recorded earlier. */
 void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct bytes reply);
 
-/* Append mockd-style replies to `requests` and `transcript COUNT`. Requests have the extra fields `process`,
- * `depth`, `is-queued` (by MULTI) and `is-chosen` (targeted by a fault, even if it has had no effect yet). */
+/* Build the replies to `requests` and `transcript COUNT` in mockd's format. Requests have the extra fields
+ * `process`, `depth`, `is-queued` (by MULTI) and `is-chosen` (targeted by a fault, even without effect). */
 void exchanges_list(const struct exchanges *all, struct buffer *out);
 void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer *out);
 

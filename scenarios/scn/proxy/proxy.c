@@ -17,14 +17,14 @@
 #include <unistd.h>
 
 #define IDLE_US          100000  /* idle time required before a fault breaks a connection */
-#define IDLE_WAIT_MAX_US 1000000 /* maximum time to wait for that idle period */
-#define LATE_MIN_US      130000  /* requests sent within this time do not release a late reply */
+#define IDLE_WAIT_MAX_US 1000000 /* maximum time to wait for traffic to become idle */
+#define LATE_MIN_US      130000  /* minimum delay before a new request can release a late reply */
 #define LATE_MAX_US      5000000 /* maximum delay of a late reply if the client keeps waiting */
 
 enum {
     BACKLOG_MAX_BYTES = 1 << 20, /* stop reading from one side when the other has this much unsent data */
     REPLY_STRING_MAX = 250,      /* maximum recorded length of a string in a reply, in bytes */
-    PID_LOOKUPS_MAX = 64,        /* connections to identify in a baseline run */
+    PID_LOOKUPS_MAX = 64,        /* maximum number of PID lookups in a baseline or fixture run */
 };
 
 /* ---- Connections ---- */
@@ -212,8 +212,8 @@ static void handle_request(struct proxy *proxy, struct link *link, struct bytes 
     complete_unforwarded(proxy, link);
 }
 
-/* Returns true if `reply` is a reply to the request and not a Pub/Sub message. SUBSCRIBE confirmations look
- * like messages and arrive once per channel. In RESP2, a subscriber can otherwise send only PING. */
+/* Returns true if `reply` answers the request, as opposed to being a Pub/Sub message. SUBSCRIBE replies look
+ * like messages and arrive once per channel. The only other command a RESP2 subscriber sends is PING. */
 static bool is_reply_to(const struct exchange *exchange, struct bytes reply, struct bytes resp2)
 {
     bool is_list = reply.data[0] == '*' || reply.data[0] == '>';
@@ -282,14 +282,14 @@ static void forward_replies(struct proxy *proxy, struct link *link)
     }
     buffer_consume(&link->server.in, link->server.in.size - replies.size);
     flush_late_replies(link, LATE_MAX_US);
-    conn_send(&link->client); /* send only, because a request read here would not wake the next poll */
+    conn_send(&link->client); /* do not read here, or the next poll would miss the request */
     if ((link->client.state != CONN_OPEN && !is_closing(link)) ||
         (link->server.state != CONN_OPEN && link->state == LINK_OPEN && link->late_at_us == 0))
         link->state = LINK_CLOSING;
 }
 
-/* Waits until each request that `lose-write` may undo has completed or blocked. This must happen before the
- * next request, which triggers a SAVE. Skips clients that are not reading their replies. */
+/* Waits until each request that `lose-write` may undo has completed or blocked. Call this before forwarding
+ * the next request, which triggers a SAVE. Skips clients that are not reading their replies. */
 static void await_held_replies(struct proxy *proxy)
 {
     LIST_FOR_EACH (struct link, link, &proxy->links, in_list)
@@ -345,8 +345,8 @@ static void forward_requests(struct proxy *proxy, struct link *link)
         shutdown(link->server.handle, SHUT_WR); /* the server sends any remaining replies, then closes */
 }
 
-/* Stops the server and schedules its restart, which clears the script cache. If the data is preserved, first
- * forwards the replies to all commands that were executed before the SAVE. */
+/* Stops the server and schedules a restart, which also clears the script cache. If the data is preserved, the
+ * replies to all commands executed before the SAVE are forwarded first. */
 static void restart_server(struct proxy *proxy)
 {
     bool has_data = proxy->restart == RESTART_WITH_DATA;
@@ -488,7 +488,7 @@ void proxy_run(struct proxy *proxy, const sigset_t *stop_signals)
         ready = xrealloc(ready, count * sizeof(*ready));
         wait_for_input(proxy, signals, ready);
         control_read(&proxy->control,
-                     &proxy->server.env); /* read first, so replies cover all prior traffic */
+                     &proxy->server.env); /* read first so that replies reflect all earlier traffic */
         if (proxy->exchanges.is_for_fixture)
             proxy->refused_us -= real_now_us() - proxy->last_loop_at_us;
         proxy->last_loop_at_us = real_now_us();

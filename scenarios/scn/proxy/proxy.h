@@ -3,8 +3,8 @@
 #define SCN_PROXY_PROXY_H
 
 /* A fault-injecting proxy between a test and a real server. It forwards each complete request and reply
- * unchanged unless a fault is triggered (proxy_step.h). Its control port (control.h) accepts the same
- * commands as mockd's, so the rest of the sweep works with either backend. */
+ * unchanged unless a fault is triggered (proxy_step.h). Its control port (control.h) accepts the mockd
+ * commands that a sweep needs, so the rest of the sweep works with either backend. */
 
 #include "mockd/base/list.h"
 #include "scenarios/scn/proxy/client_process.h"
@@ -68,7 +68,7 @@ struct proxy {
     int64_t last_loop_at_us;     /* time of the last event loop iteration */
     int64_t oom_until_us;        /* time at which the memory limit is removed, or 0 if there is no limit */
     bool saves_before_requests;  /* true if SAVE is sent before each request */
-    bool has_released;           /* true if a released link may have buffered requests */
+    bool has_released;           /* true if a link stopped holding requests and may have some buffered */
     enum restart restart;        /* pending restart, performed once can_disconnect returns true */
     int64_t downtime_us;         /* downtime of a pending RESTART_WITH_DATA */
     int64_t restart_at_us;       /* time at which the stopped server restarts, or 0 if it is running */

@@ -92,7 +92,7 @@ static void reset_and_restart(struct proxy *proxy, struct link *link, struct exc
 }
 
 /* Forwards the reply, then restarts the server without the request's write, as in a failover to a lagging
- * replica. If another client's write unblocked a BLPOP, that write is also lost after being acknowledged. */
+ * replica. If the request is a BLPOP, the acknowledged write that unblocked it is rolled back too. */
 static void roll_back_write(struct proxy *proxy, struct link *link, struct exchange *exchange,
                             struct bytes reply)
 {

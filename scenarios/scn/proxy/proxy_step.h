@@ -37,7 +37,7 @@ struct action {
     void (*on_reply)(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply);
 
     const char *replacement; /* request to send instead; "" sends nothing and NULL sends the original */
-    bool drops_rest;   /* discard all later requests, even buffered ones, to keep the outcome deterministic */
+    bool drops_rest;   /* discard later requests, even buffered ones, to keep the outcome deterministic */
     bool workers_only; /* target only workers, i.e. processes started by another client */
     enum hit_condition hit_condition;
     const char *transcript_prefix; /* prefix for the reply in the transcript, e.g. "lost: ", or NULL */

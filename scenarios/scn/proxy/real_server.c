@@ -15,7 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define START_TIMEOUT_US 20000000 /* startup timeout; scn waits slightly longer than this for the proxy */
+#define START_TIMEOUT_US 20000000 /* startup timeout; must be shorter than scn's control port timeout */
 #define QUERY_TIMEOUT_US 5000000
 
 enum {

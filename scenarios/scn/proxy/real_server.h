@@ -30,7 +30,7 @@ void real_server_init(struct real_server *server, const char *spawn);
  * If it fails to start or already contains data, appends the reason to `error` and returns false. */
 bool real_server_reset(struct real_server *server, struct buffer *error);
 
-/* Starts the server with the data saved in its directory. Stop the previous process with subprocess_fini. */
+/* Starts the server with its saved data. The previous process must have been stopped by subprocess_fini. */
 bool real_server_start(struct real_server *server, struct buffer *error);
 
 /* Sends SAVE to the server. On failure, appends the reason to `error`. */

@@ -8,7 +8,7 @@
 
 #include <sys/types.h>
 
-/* A parsed request; must be zero-initialized. Arguments are valid until the next parse or input change. */
+/* A parsed request; must be zero-initialized. `argv` is valid until the next parse or input modification. */
 struct redis_request {
     struct bytes *argv;
     size_t argc; /* argument count; 0 for an empty request, which Redis ignores */

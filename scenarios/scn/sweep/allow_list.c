@@ -107,7 +107,7 @@ void allow_list_update(const struct plan *plan, struct buffer *entries, bool kee
     }
     for (size_t i = 0; i < plan->count; i++) {
         const struct trial *trial = &plan->trials[i];
-        bool is_race = trial->result == TRIAL_RACE; /* a race may fail differently next time */
+        bool is_race = trial->result == TRIAL_RACE; /* races can fail in different ways */
         const struct entry entry = {is_race ? TRIAL_SKIPPED : trial->result, trial->fault.kind,
                                     trial->command};
 

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-/* Matches lines that can follow the error message, such as stack traces, test runner summaries and logs. */
+/* Matches noise that can follow an error message, such as stack traces, test summaries and log lines. */
 #define TRAILER                                                                                              \
     "^(#|=|-|\\+ |\\.{3}|\xe2\x8e\xaf|\\{|\\}|\\[|\\]|\\)|at |from |thrown |Stack trace|"                    \
     "Node\\.js v|Emitted |exit status|goroutine |If this is a long-running test|"                            \
@@ -23,7 +23,7 @@
  * error message is on the next non-empty line. */
 #define HEADING "^[ \t]*(\xe2\x97\x8f .|error: \\|-?$)"
 
-/* Matches an exception name or a server error code, which client libraries report as an exception. */
+/* Matches an exception name, or a server error code that client libraries raise as an exception. */
 #define EXCEPTION                                                                                            \
     "(Error|Exception|panic: "                                                                               \
     "|(^|[^A-Z])(READONLY|OOM|MISCONF|LOADING|NOSCRIPT|UNBLOCKED|BUSY|NOREPL|LEAVING) )"
@@ -66,7 +66,7 @@ static struct bytes first_line(struct bytes text)
     return bytes_cut(&rest, '\n');
 }
 
-/* Returns the last error message that is not in the baseline. Numbers are compared only if `is_strict`. */
+/* Returns the last error message that is not in the baseline. Numbers are ignored unless `is_strict`. */
 static struct bytes find_message(struct bytes output, const struct baseline_output *baseline, bool is_strict)
 {
     struct bytes after = {output.data + output.size, 0};
@@ -104,8 +104,8 @@ static bool is_broken_connection(struct bytes error)
                           "[Bb]roken pipe");
 }
 
-/* An exception identifies a failure regardless of where the fault was injected. A failed assertion does not,
- * so its signature also includes the target command, unless the fault withheld the reply. */
+/* An exception identifies a failure wherever the fault was injected. A failed assertion is less specific, so
+ * its signature also includes the target command, unless the fault withheld the reply. */
 void cause_set_signature(struct trial *trial, struct bytes error)
 {
     bool is_assertion = !matches(error, EXCEPTION) || matches(error, "[Aa]ssert");
@@ -115,7 +115,7 @@ void cause_set_signature(struct trial *trial, struct bytes error)
         buffer_add_text(&trial->signature, withholds_reply ? "no reply" : "a reply");
         return;
     }
-    if (trial->result > TRIAL_FAILED) /* detected by the job counts, not by the test */
+    if (trial->result > TRIAL_FAILED) /* the job count check failed, not the test */
         verdict_add_pattern(&trial->signature, buffer_bytes(&trial->failure_summary));
     if (error.size > 0 && is_broken_connection(error))
         buffer_add_text(&trial->signature, "connection");

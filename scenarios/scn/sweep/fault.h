@@ -10,8 +10,8 @@
 enum fault_site {
     AT_REQUEST,
     AT_CONNECTION,     /* affects every request on one connection */
-    BEFORE_CONNECTION, /* affects a connection's node, starting at the last request before it opens */
-    BEFORE_ANY,        /* like BEFORE_CONNECTION, but on all nodes, as a client may pick any of them */
+    BEFORE_CONNECTION, /* affects one node, starting at the last request before the client connects */
+    BEFORE_ANY,        /* like BEFORE_CONNECTION, but affects all nodes, as clients may pick any */
 };
 
 /* Flags that define where a fault applies. CLUSTER, REAL_SERVER or both must be set. */
@@ -23,13 +23,13 @@ enum {
     WORKERS = 16,    /* targets only commands from workers (processes started by another client) */
 };
 
-/* Flags that describe which parts of the target command still happen despite the fault. */
+/* Flags that specify what still happens to the target command despite the fault. */
 enum {
     EFFECT = 1, /* the server executes the command, unless it replies with an error */
     REPLY = 2,  /* the client receives a complete reply */
 };
 
-/* Refers to the faulted command in a fault's description. The HTML report substitutes the command's name. */
+/* Placeholder for the target command in a fault description. The HTML report substitutes the real name. */
 #define TARGET "the command"
 
 struct fault_kind {

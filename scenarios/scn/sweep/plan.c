@@ -10,12 +10,12 @@
 
 #define CONNECT "connect"
 
-/* Maximum number of requests targeted per command with a real server, where runs take real time. */
+/* Maximum number of requests to target per command on a real server, where runs are slow. */
 enum { TARGETS_PER_COMMAND = 2 };
 
 static const struct {
     const char *name;
-    const char *meaning;
+    const char *description;
 } results[TRIAL_RESULT_COUNT] = {
     [TRIAL_SKIPPED] = {"skipped", "another run already hung waiting for a reply to this command"},
     [TRIAL_CANCELLED] = {"cancelled", "the sweep was stopped before this run finished"},
@@ -39,7 +39,7 @@ const char *trial_result_name(int result)
 
 const char *trial_result_description(int result)
 {
-    return results[result].meaning;
+    return results[result].description;
 }
 
 /* ---- Tallies ---- */
@@ -107,7 +107,7 @@ static bool list_has_text(const struct value *list, struct bytes text)
     return false;
 }
 
-/* Sets the fields that depend on earlier requests. Requests must be passed in order. */
+/* Sets the request's fields that depend on earlier requests. Must be called in request order. */
 static void compare_with_earlier(struct tallies *seen, struct request *request)
 {
     struct tally *connection = tallies_get(seen, "connection %" PRIu64, request->connection);
@@ -120,7 +120,7 @@ static void compare_with_earlier(struct tallies *seen, struct request *request)
     request->earlier = command->count++;
     request->earlier_of_workers = same != NULL ? same->earlier_of_workers + (same->depth > 0) : 0;
     request->is_new_point =
-        tallies_get(seen, "place %d %s %s", request->depth, request->command.data, request->previous.data)
+        tallies_get(seen, "point %d %s %s", request->depth, request->command.data, request->previous.data)
             ->count++ == 0;
     request->is_new_connection =
         request->is_first &&
@@ -359,7 +359,7 @@ struct coverage plan_measure_coverage(const struct plan *plan)
     return coverage;
 }
 
-/* A potential trial. This is much smaller than struct trial, which matters because --quick discards most. */
+/* A potential trial. Kept much smaller than struct trial because --quick discards most candidates. */
 struct candidate {
     const struct fault_kind *kind;
     const struct request *request;
@@ -456,7 +456,7 @@ static struct trial build_trial(struct plan *plan, const struct candidate *candi
     return trial;
 }
 
-/* Sets `first_open_ended` in every trial. */
+/* Links each trial to the first open-ended trial for its command by setting `first_open_ended`. */
 static void link_open_ended(struct plan *plan, struct tallies *seen)
 {
     for (size_t i = plan->count; i-- > 0;) { /* iterate backward so that the first trial wins */
@@ -485,7 +485,7 @@ void plan_build(struct plan *plan)
             const struct request *request = &plan->requests[i];
             const struct fault_kind *kind = fault_kind(k);
 
-            /* Also hang the whole connection, whose first command may be unknown to Disque. */
+            /* Also try hanging the whole connection, as Disque may not recognize its first command. */
             if (request->is_first && !plan->is_real && strcmp(kind->name, "hang") == 0)
                 add_candidate(&planner, kind, AT_CONNECTION, request);
             if (request->is_first || kind->site == AT_REQUEST)

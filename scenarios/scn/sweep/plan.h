@@ -16,17 +16,17 @@ struct request {
     uint64_t connection;   /* 1-based connection number */
     uint64_t opened_after; /* number of requests sent before the connection was opened */
     struct bytes node;
-    struct bytes command; /* see command_shorten; in a simulated cluster, uppercase or empty if unknown */
+    struct bytes command; /* command name (see command_shorten); empty if mockd does not recognize it */
     uint64_t earlier;     /* number of earlier requests with the same command */
-    uint64_t earlier_of_workers;
-    bool is_first; /* true for the first request on a connection */
+    uint64_t earlier_of_workers; /* like `earlier`, but counts only requests from workers */
+    bool is_first;               /* true for the first request on a connection */
 
     /* The remaining fields are used only with a real server. */
     int depth;              /* 0 for the test process, > 0 for a worker; see client_processes_depth */
     bool can_write;         /* true for a write command, unless it was only queued by MULTI */
     struct bytes previous;  /* preceding command on the same connection, or empty */
-    bool is_new_point;      /* true for the first occurrence of (previous, command) at this depth */
-    bool is_new_connection; /* no earlier connection at this depth started with this command */
+    bool is_new_point;      /* true if this (depth, previous, command) triple is new */
+    bool is_new_connection; /* true if no earlier connection at this depth began with this command */
     uint64_t rank;          /* priority among requests with the same command; 0 is the highest */
 };
 
@@ -35,7 +35,7 @@ enum trial_result {
     TRIAL_CANCELLED, /* the sweep was stopped before the trial finished */
     TRIAL_PASSED,
     TRIAL_FLAKY,        /* failed in parallel, then passed four times in isolation */
-    TRIAL_MISSED,       /* the fault was never triggered */
+    TRIAL_MISSED,       /* the fault was never triggered or had no effect */
     TRIAL_UNSUPERVISED, /* the killed worker was not replaced */
     TRIAL_HUNG,         /* the test timed out */
     TRIAL_RACE,         /* failed intermittently even in isolation */
@@ -71,13 +71,13 @@ struct trial {
     struct buffer output_tail;      /* end of the test's unfiltered output, for the HTML report */
     int64_t took_us;                /* wall-clock duration, including server startup */
     bool started;
-    bool reproduced;        /* the result comes from a rerun in isolation */
-    bool is_announced;      /* the failure was already shown in the progress output */
+    bool reproduced;        /* true if the result comes from a rerun in isolation */
+    bool is_announced;      /* true if the failure was already shown in the progress output */
     struct trial *rerun;    /* pending rerun of this trial, or NULL */
     struct trial *original; /* trial that this one reruns, or NULL */
     int passed_on_rerun;    /* number of reruns that passed */
-    bool was_resent;        /* the test resent the target request */
-    bool is_allowed;        /* the failure matches an entry in --allow or --allow-file */
+    bool was_resent;        /* true if the test resent the target request */
+    bool is_allowed;        /* true if the failure matches an entry in --allow or --allow-file */
 };
 
 static inline bool trial_has_failed(const struct trial *trial)
@@ -127,7 +127,7 @@ struct plan {
     const char *only;         /* comma-separated fault and command names from --only; empty selects all */
     const char *nodes;        /* space-separated node names, e.g. "A B C" */
     bool is_real;             /* true if the test runs against a real server */
-    bool uses_disque;         /* the test sends ADDJOB, GETJOB or ACKJOB */
+    bool uses_disque;         /* true if the test sends ADDJOB, GETJOB or ACKJOB */
     struct value unsupported; /* faults that the real server does not support, with the reasons */
     uint64_t sample;          /* if nonzero, keep only the Nth trial of each (fault, command) pair */
 };
@@ -158,7 +158,7 @@ struct coverage plan_measure_coverage(const struct plan *plan);
 /* Returns the trial with the given step, or NULL if there is none. */
 const struct trial *plan_find_step(const struct plan *plan, const char *step);
 
-/* Returns true if `trial` can be skipped because the first open-ended trial of its kind hung. */
+/* Returns true if `trial` is open-ended and an earlier trial with the same fault and command hung. */
 bool plan_skips(const struct plan *plan, const struct trial *trial);
 
 /* Returns a copy of the trial without its results. */

@@ -6,8 +6,8 @@
 
 /* Appends a regression test that runs `argv` with the fault in `step`. Generates a Jest test for Node.js
  * commands and a pytest test otherwise. `title` is the trial's title, e.g. "reply-lost at BLPOP 1". Appends
- * nothing unless `step` is a `fault` step, because a test that merely starts while connections are refused is
- * of little value. */
+ * nothing unless `step` is a `fault` step, because the other steps only refuse connections at startup, which
+ * is not worth a regression test. */
 void regression_test_write(struct buffer *out, const char *title, const char *step, char *const *argv);
 
 #endif

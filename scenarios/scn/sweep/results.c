@@ -69,7 +69,7 @@ static bool has_name(const struct trial *trial, struct bytes name)
  * empty, appends the other name as a header instead. */
 static void add_cell(struct buffer *out, const struct plan *plan, struct bytes row, struct bytes column)
 {
-    size_t counts[TRIAL_RESULT_COUNT] = {0}, accepted = 0, same_hang = 0, tried = 0, start = out->size;
+    size_t counts[TRIAL_RESULT_COUNT] = {0}, allowed = 0, same_hang = 0, tried = 0, start = out->size;
 
     if (row.size == 0 || column.size == 0)
         buffer_add_bytes(out, row.size == 0 ? column : row);
@@ -80,7 +80,7 @@ static void add_cell(struct buffer *out, const struct plan *plan, struct bytes r
             continue;
         tried++;
         if (trial->is_allowed)
-            accepted++;
+            allowed++;
         else if (is_same_hang(trial))
             same_hang++;
         else
@@ -90,8 +90,8 @@ static void add_cell(struct buffer *out, const struct plan *plan, struct bytes r
         if (counts[result] > 0 && result != TRIAL_PASSED && (result != TRIAL_SKIPPED || out->size == start))
             buffer_printf(out, "%s%zu %s", out->size > start ? ", " : "", counts[result],
                           trial_result_name(result));
-    if (accepted > 0)
-        buffer_printf(out, "%s%zu known", out->size > start ? ", " : "", accepted);
+    if (allowed > 0)
+        buffer_printf(out, "%s%zu known", out->size > start ? ", " : "", allowed);
     if (same_hang > 0)
         buffer_printf(out, "%s%zu same hang", out->size > start ? ", " : "", same_hang);
     if (tried > 0 && out->size == start)
@@ -249,7 +249,7 @@ void results_add_regression_test(struct buffer *out, const struct sweep *sweep, 
     const struct plan *plan = &sweep->plan;
     bool kills_worker = (trial->fault.kind->scope & WORKERS) != 0;
 
-    /* A fixture treats every child process as a worker, so it would kill the test command itself. */
+    /* A fixture treats every child process as a worker, so the fault would kill the test command. */
     for (size_t i = 0; i < plan->request_count && kills_worker; i++)
         if (plan->requests[i].depth == 0 && command_matches(plan->requests[i].command, trial->command))
             return;

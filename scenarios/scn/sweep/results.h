@@ -12,11 +12,11 @@ bool results_mark_allowed(struct sweep *sweep);
 /* Returns the number of new failures, excluding allowed failures and repeats of the same hang. */
 size_t results_count_new(const struct plan *plan);
 
-/* Points each trial's `group` at the first trial with an equivalent result, or at NULL if it is allowed. */
+/* Sets each trial's `group` to the first trial with an equivalent result, or NULL for an allowed failure. */
 void results_find_groups(const struct plan *plan);
 
-/* Returns the first trial of each failure group, most severe first, and stores the length in `count`. Lost
- * jobs sort first because the test did not detect them. The caller must free the array. */
+/* Returns the first trial of each failure group and stores the length in `count`. The list is sorted by
+ * severity (silently lost jobs first), with resent requests breaking ties. The caller must free it. */
 const struct trial **results_list_failures(const struct plan *plan, size_t *count);
 
 /* Appends a one-line description of the trial's failure. */

@@ -12,8 +12,8 @@
 /* Timeout for a baseline run, which may include a compile step. */
 #define BASELINE_TIMEOUT_US 60000000
 #define TIMEOUT_US          10000000 /* no-progress timeout, added to the baseline duration */
-#define REAL_TIMEOUT_US     20000000 /* total timeout with a real server, added to twice the baseline */
-#define MARGIN_US           3000000  /* added to twice the duration of a run whose reply was withheld */
+#define REAL_TIMEOUT_US     20000000 /* real-server timeout, added to twice the baseline duration */
+#define MARGIN_US           3000000  /* safety margin for a timeout learned from an earlier trial */
 
 enum {
     POLL_INTERVAL_MS = 10, /* interval between checks for finished tests */
@@ -83,7 +83,7 @@ static void show_progress(const struct sweep *sweep)
 }
 
 /* Prints a one-line result for the trial. */
-static void print_result(struct sweep *sweep, const struct trial *trial, const char *sign)
+static void print_result(struct sweep *sweep, const struct trial *trial, const char *marker)
 {
     FILE *out = sweep->options.is_junit ? stderr : stdout;
     struct buffer message = {0};
@@ -91,7 +91,7 @@ static void print_result(struct sweep *sweep, const struct trial *trial, const c
     results_add_failure_message(&message, trial);
     if (isatty(STDERR_FILENO))
         fputs("\r\033[K", stderr);
-    fprintf(out, "%s %s: %s%s%s\n", sign, trial->title, trial_result_name((int)trial->result),
+    fprintf(out, "%s %s: %s%s%s\n", marker, trial->title, trial_result_name((int)trial->result),
             message.size > 0 ? ": " : "", buffer_bytes(&message).data);
     fflush(out);
     sweep->has_announced = true;
@@ -116,9 +116,9 @@ static void print_new_failure(struct sweep *sweep, struct trial *trial)
 
 /* Returns a trial's priority. Higher priorities run first.
  *
- * With a real server, the --quick subset runs first, led by the faults most likely to lose a job: unconfirmed
- * and rolled-back writes. Unless --budget is set, slow trials are next, so that they do not delay the end.
- * With a simulated cluster, the first open-ended trials lead because they may make others unnecessary. */
+ * With a real server, the --quick subset runs first, starting with the faults most likely to lose a job
+ * (unacknowledged and rolled-back writes). Slow trials come next to shorten the sweep, unless --budget is
+ * set. With a simulated cluster, each first open-ended trial runs early, as a hang lets others be skipped. */
 static int priority(const struct sweep *sweep, const struct trial *trial)
 {
     const struct plan *plan = &sweep->plan;
@@ -147,7 +147,7 @@ static bool runs_before(const struct sweep *sweep, const struct trial *trial, co
            (difference == 0 && sweep->plan.is_real && trial->fault.kind < other->fault.kind);
 }
 
-/* Returns the next runnable trial, or NULL. An open-ended trial waits until the first of its kind ends. */
+/* Returns the next runnable trial, or NULL. Open-ended trials wait for `first_open_ended` to finish. */
 static struct trial *next_trial(const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
@@ -238,8 +238,8 @@ static bool start_next_trial(struct sweep *sweep)
 
 /* ---- Handling results ---- */
 
-/* Replaces a failed trial with its rerun. A passing rerun is repeated up to EXTRA_RERUNS_MAX times, because
- * an intermittent failure in isolation indicates a race in the program rather than machine load. */
+/* Replaces a failed trial with the result of its rerun. A passing rerun is repeated up to EXTRA_RERUNS_MAX
+ * times, because a failure in isolation would indicate a race in the program rather than machine load. */
 static void finish_rerun(struct sweep *sweep, struct trial *trial)
 {
     struct trial rerun = *trial->rerun;

@@ -18,7 +18,7 @@
 
 /* ---- Server process ---- */
 
-/* Stores the path of the mockd in scn's directory. If there is none, stores "mockd" for a PATH lookup. */
+/* Stores the path of the mockd executable next to scn, falling back to "mockd" for a PATH lookup. */
 static void find_mockd(char *path, size_t size)
 {
     ssize_t length = readlink("/proc/self/exe", path, size);

@@ -21,12 +21,12 @@
  * Idle runs continue but do not count toward --jobs. */
 #define CHECK_INTERVAL_US 100000    /* interval between checks of a running test */
 #define SLOW_MARGIN_US    100000    /* a run is slow after twice the baseline time plus this margin */
-#define IDLE_MARGIN_US    1000000   /* a run is idle after no progress for twice the baseline plus this */
+#define IDLE_MARGIN_US    1000000   /* margin added to twice the baseline time to detect an idle run */
 #define CPU_IDLE_US       250000    /* a real-server run is idle after this long without CPU use */
 #define LOAD_FACTOR       2         /* wall-clock limit of a real-server run, as a multiple of its timeout */
-#define CPU_MARGIN_US     5000000   /* a real-server run may use five times the baseline CPU time plus this */
+#define CPU_MARGIN_US     5000000   /* CPU time allowed on a real server beyond five times the baseline */
 #define CLOCK_JUMP_US     120000000 /* size of the clock jump, which lets RETRY timers expire */
-#define TOTAL_MARGIN_US   60000000  /* a simulated run is killed after ten times the baseline plus this */
+#define TOTAL_MARGIN_US   60000000  /* run time allowed in a simulation beyond ten times the baseline */
 
 /* Commands that do not count as progress, because a stuck client may send them repeatedly. */
 #define POLLING_COMMANDS "GETJOB,HELLO,PING,INFO"
@@ -154,7 +154,7 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
 
     if (!server_query(server, "jobs", arena, &jobs) || !server_query(server, "requests", arena, &requests))
         return;
-    if (sweep->has_stable_baseline) /* job count mismatches are the summary unless the test failed */
+    if (sweep->has_stable_baseline) /* a mismatch becomes the summary unless the test already failed */
         result = verdict_compare_jobs(&sweep->jobs, &jobs,
                                       trial->failure_summary.size == 0 ? &trial->failure_summary
                                                                        : &trial->job_diagnoses);
@@ -177,7 +177,7 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
             verdict_add_excerpt(&trial->html_transcript, &reply, trial->step,
                                 trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS);
     }
-    /* A replacement worker is expected to repeat the request, and every connection repeats setup commands. */
+    /* Ignore expected repeats: setup commands, and requests from a killed worker's replacement. */
     trial->was_resent = trial->step[0] != '\0' && !kills_worker &&
                         !bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', trial->request_command.data) &&
                         verdict_was_resent(&reply, &sweep->transcript, trial->step);
@@ -323,8 +323,8 @@ static bool is_slow(const struct slot *slot, int64_t baseline_us)
     return effective_us(slot) > 2 * baseline_us + SLOW_MARGIN_US;
 }
 
-/* Returns true if the cluster's clock should be advanced. Refused connections cannot be observed, so a
- * refusal only starts to expire once every client has had time to attempt a connection. */
+/* Returns true if the cluster's clock should be advanced. mockd cannot observe refused connections, so the
+ * countdown of a `refuse` fault starts only after every client has had time to try connecting. */
 static bool should_advance_clock(const struct sweep *sweep, const struct slot *slot)
 {
     if (trial_refuses_clients(slot->trial))
@@ -332,9 +332,9 @@ static bool should_advance_clock(const struct sweep *sweep, const struct slot *s
     return slot->server.spawn == NULL && is_slow(slot, sweep->baseline_us);
 }
 
-/* Returns true if the run has timed out. With a simulated cluster, the timeout restarts whenever the test
- * makes progress, except in a baseline run. With a real server, it covers the whole run, and machine load can
- * extend it only by a bounded factor because failures are later confirmed in isolation. */
+/* Returns true if the run has timed out. With a simulated cluster, progress restarts the timeout, except in a
+ * baseline run. With a real server, the timeout covers the whole run. Machine load extends it by at most
+ * LOAD_FACTOR, which is safe because failures are later confirmed in isolation. */
 static bool has_timed_out(const struct slot *slot, int64_t baseline_us)
 {
     int64_t elapsed_us = effective_us(slot), timeout_us = slot->trial->timeout_us;

@@ -23,11 +23,11 @@ struct slot {
     uint64_t progress;     /* last value returned by measure_progress */
     size_t request_count;  /* number of requests sent as of the last check */
     int64_t connect_us;    /* effective time of the test's first request, or 0 if none yet */
-    bool has_new_requests; /* the test sent requests between the last two checks */
-    bool has_jumped;       /* the cluster's clock has jumped since the test last made progress */
-    bool was_killed;       /* the test was killed for exceeding a limit */
-    bool is_runaway;       /* the test far exceeded the baseline's CPU time or request count */
-    bool has_overflowed;   /* the test sent more requests than the server can record */
+    bool has_new_requests; /* true if the test sent requests between the last two checks */
+    bool has_jumped;       /* true if the cluster's clock has jumped since the last progress */
+    bool was_killed;       /* true if the test was killed for exceeding a limit */
+    bool is_runaway;       /* true if the test far exceeded the baseline's CPU time or request count */
+    bool has_overflowed;   /* true if the test sent more requests than the server can record */
 };
 
 /* Starts running a trial. Returns false and sets sweep->error on failure. */

@@ -114,7 +114,7 @@ static const struct output_kind summary_kind = {"^### scn sweep: ", "file exists
 
 static int report_sweep(struct sweep *sweep)
 {
-    /* The allow file was validated at startup, so it is safe to overwrite. It is reread to keep new edits. */
+    /* The allow file was validated at startup, so it is safe to overwrite. Reread it to keep any edits. */
     static const struct output_kind allow_file_kind = {"", NULL};
     const struct sweep_options *options = &sweep->options;
     struct buffer text = {0}, summary = {0};
@@ -233,7 +233,7 @@ static bool list_untriggered(struct sweep *sweep, struct buffer *out)
     return true;
 }
 
-/* Runs the test once with the --fault steps, using the planned trial with the same step if there is one. */
+/* Runs the test once with the --fault steps. If they match a planned trial, uses that trial's settings. */
 static int run_custom_trial(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;

@@ -17,7 +17,7 @@ struct slot;
 
 #define DEFAULT_CLUSTER "3"
 
-enum { SLOTS_PER_JOB = 8 }; /* slots per --jobs unit; the extra slots hold idle runs */
+enum { SLOTS_PER_JOB = 8 }; /* maximum slots per parallel job; idle runs occupy the extra slots */
 
 struct sweep_options {
     const char *spawn;
@@ -47,10 +47,10 @@ struct sweep {
     struct plan plan;
     int64_t start_us;
     sigset_t blocked_signals;    /* termination signals, blocked until the report has been written */
-    bool is_unconfirmed;         /* the sweep stopped before all failure groups were rerun in isolation */
-    bool has_announced;          /* at least one failure was shown in the progress output */
+    bool is_unconfirmed;         /* true if the sweep stopped before confirming every failure */
+    bool has_announced;          /* true if any failure was shown in the progress output */
     bool verbose;                /* print the test's output and the full transcript */
-    struct buffer allow_entries; /* contents of the --allow-file file */
+    struct buffer allow_entries; /* contents of the file given by --allow-file */
     struct buffer error;         /* fatal error message, or empty */
 
     /* Measurements from the baseline runs. All fields are zero until those runs have finished. */
@@ -60,7 +60,7 @@ struct sweep {
     struct value jobs;       /* control port's reply to `jobs`, allocated in the plan's arena */
     struct value transcript; /* control port's reply to `transcript`, allocated in the plan's arena */
     struct baseline_output output;
-    bool has_stable_baseline; /* both baseline runs added and delivered the same number of jobs */
+    bool has_stable_baseline; /* true if both runs added and delivered the same number of jobs */
 };
 
 #endif

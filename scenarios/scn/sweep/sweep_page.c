@@ -104,10 +104,10 @@ static void write_commands(FILE *out, const struct plan *plan)
 
 static void write_trial(FILE *out, const struct sweep *sweep, const struct trial *trial)
 {
-    struct buffer anchor = {0}, repeat = {0}, test = {0};
+    struct buffer anchor = {0}, command = {0}, test = {0};
 
     results_add_anchor(&anchor, trial);
-    results_add_command(&repeat, sweep, trial);
+    results_add_command(&command, sweep, trial);
     fprintf(out, "{\"fault\": \"%s\", \"number\": %" PRIu64 ", \"result\": \"%s\", \"took_us\": %" PRId64,
             trial->fault.kind->name, trial->number, trial_result_name((int)trial->result), trial->took_us);
     write_flag(out, "isKnown", trial->is_allowed);
@@ -122,13 +122,13 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     html_report_member(out, "news", buffer_bytes(&trial->new_output));
     html_report_member(out, "printed", buffer_bytes(&trial->output_tail));
     html_report_member(out, "said", buffer_bytes(&trial->html_transcript));
-    html_report_member(out, "repeat", buffer_bytes(&repeat));
+    html_report_member(out, "repeat", buffer_bytes(&command));
     if (sweep->plan.is_real && trial_has_failed(trial))
         results_add_regression_test(&test, sweep, trial);
     html_report_member(out, "test", buffer_bytes(&test));
     fputs("}", out);
     buffer_fini(&anchor);
-    buffer_fini(&repeat);
+    buffer_fini(&command);
     buffer_fini(&test);
 }
 

@@ -7,14 +7,14 @@
 
 #define SHORT_WAIT_US 500000
 #define WAIT          "wait "
-#define BARE_CONNECT  "\"\"" /* placeholder request for a bare connect, as in `A.1>> ""` */
+#define BARE_CONNECT  "\"\"" /* placeholder for a connection with no request, as in `A.1>> ""` */
 
 enum {
     HEAD_LINES = 3,        /* length of the transcript header: title, cluster and fault step */
     CONTEXT_REQUESTS = 2,  /* requests or steps shown before the fault */
     TRANSCRIPT_LINES = 12, /* lines shown from the fault onward */
     LINE_MAX_BYTES = 160,
-    BODY_MAX = 40,          /* characters shown of a job body */
+    BODY_MAX = 40,          /* maximum number of characters of a job body to show */
     EXCERPT_BEFORE = 10,    /* requests shown before the fault in the HTML report */
     EXCERPT_LINE_MAX = 800, /* bytes shown per line in the HTML report */
 };
@@ -95,23 +95,23 @@ void verdict_add_pattern(struct buffer *patterns, struct bytes output)
 static bool has_line(const struct buffer *list, struct bytes line)
 {
     struct buffer wanted = {0};
-    bool has;
+    bool found;
 
     buffer_printf(&wanted, "\n%.*s\n", BYTES_ARG(line));
-    has = strstr(buffer_bytes(list).data, wanted.data) != NULL;
+    found = strstr(buffer_bytes(list).data, wanted.data) != NULL;
     buffer_fini(&wanted);
-    return has;
+    return found;
 }
 
 static bool has_pattern(const struct buffer *patterns, struct bytes line)
 {
     struct buffer pattern = {0};
-    bool has;
+    bool found;
 
     verdict_add_pattern(&pattern, line);
-    has = strstr(buffer_bytes(patterns).data, pattern.data) != NULL;
+    found = strstr(buffer_bytes(patterns).data, pattern.data) != NULL;
     buffer_fini(&pattern);
-    return has;
+    return found;
 }
 
 void baseline_output_add(struct baseline_output *baseline, struct bytes output)
@@ -281,8 +281,8 @@ static struct bytes line_request(const struct value *line)
     return bytes_after(line->text, (size_t)(sign + 2 - line->text.data));
 }
 
-/* Returns true if line `i` is not worth showing: a bare connect, a repeated fault marker, a wait before the
- * fault, or a short wait that was probably caused by machine load. */
+/* Returns true if line `i` is not worth showing: a connection with no request, a repeated fault marker, a
+ * wait before the fault, or a short wait that was probably caused by machine load. */
 static bool is_noise(const struct value *transcript, size_t i, size_t fault)
 {
     struct bytes line = transcript->items[i].text;
@@ -359,7 +359,7 @@ static struct bytes line_client(const struct value *line)
     return line_request(line).size > 0 ? bytes_cut(&rest, '>') : bytes_of("");
 }
 
-/* Returns true if line `i` belongs to an unaffected client that was already active before the fault. */
+/* Returns true if line `i` is a request (or its comment) from another client active before the fault. */
 static bool is_from_other_client(const struct value *transcript, size_t i, size_t fault)
 {
     struct bytes client;

@@ -49,8 +49,8 @@ void verdict_add_transcript(struct buffer *out, const struct value *transcript, 
 
 #define RESEND_MARKER "# Again" /* transcript line that precedes a resend of the target request */
 
-/* Appends the transcript from a few requests before the fault through `after` requests starting at the fault.
- * If more requests follow, appends their count, e.g. "# 12 more". */
+/* Appends a transcript excerpt with a few requests before the fault and `after` requests starting at the
+ * fault. If more requests follow, appends their count, e.g. "# 12 more". */
 void verdict_add_excerpt(struct buffer *out, const struct value *transcript, const char *step, size_t after);
 
 #endif
