@@ -6,6 +6,7 @@
 #include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/sweep/server.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -48,6 +49,7 @@ int __wrap_poll(struct pollfd *files, nfds_t count, int timeout_ms)
     int64_t stop_us = mock.fixture->stop_ms * 1000, before_us = mock.fixture->now_us;
 
     mock.fixture->now_us += timeout_ms * INT64_C(1000);
+    assert(mock.fixture->now_us < 24 * 3600 * INT64_C(1000000)); /* the sweep must terminate */
     if (before_us < stop_us && mock.fixture->now_us >= stop_us)
         raise(mock.fixture->signal);
     return 0;
