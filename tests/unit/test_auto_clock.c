@@ -156,7 +156,7 @@ TEST(client_traffic_resets_idle_timeout, struct fixture *f)
     assert_true(mockd_is_readable(f->other));
 }
 
-/* The job must be redelivered in real time, or steady traffic would starve the blocked client. */
+/* RETRY must still expire in real time, or steady traffic would starve the blocked client. */
 TEST(steady_traffic_does_not_prevent_redelivery, struct fixture *f)
 {
     struct mockd_conn *third = mockd_connect(f->cluster, "B");
@@ -213,7 +213,7 @@ TEST(clock_ignores_acknowledged_job, struct fixture *f)
     assert_true(elapsed_s(f) >= 3600);
 }
 
-/* Because of the skew, B requeues the job 10 s after A. The clock must stop before A's earlier deadline. */
+/* Clock skew puts B's requeue deadline 10 s after A's. The clock must stop before the earlier one. */
 TEST(clock_stops_before_earliest_requeue, struct fixture *f)
 {
     assert_int_equal(mockd_step(f->cluster, "skew B -10s"), 0);

@@ -196,7 +196,7 @@ TEST(event_sets_only_relevant_fields, struct client_fixture *f)
     }
 }
 
-/* Without recv_until, the client must fall back to polling even when it waits on a single connection. */
+/* Without the recv_until callback, the client must fall back to polling, even for a single connection. */
 TEST(resolve_and_recv_until_are_optional, struct client_fixture *f)
 {
     struct disq_env env = *scripted_env(f->net);
@@ -235,7 +235,7 @@ TEST(error_text_tracks_latest_call, struct client_fixture *f)
     assert_int_equal(disq_qlen_start(client, NULL, 0), DISQ_INVALID);
     assert_non_null(strstr(disq_error_text(client), "argument 1 of QLEN"));
     assert_int_equal(disq_ping_start(client), 0);
-    /* A successful start restores the error text of the last finished call. */
+    /* Successfully starting a call restores the error text of the last finished call. */
     assert_string_equal(disq_error_text(client), disq_strerror(DISQ_TIMEOUT));
     assert_int_equal(disq_qlen_start(client, NULL, 0), DISQ_INVALID);
     assert_non_null(strstr(disq_error_text(client), "argument 1 of QLEN"));

@@ -83,7 +83,7 @@ TEST_NO_FIXTURE(list_diff_reports_differing_line)
                  "AssertionError: expected 1 to be 2 // Object.is equality");
 }
 
-TEST_NO_FIXTURE(changed_number_in_baseline_line_is_error)
+TEST_NO_FIXTURE(deviation_from_stable_baseline_line_is_error)
 {
     struct baseline_output baseline = {0};
     struct bytes error;
@@ -177,7 +177,7 @@ TEST_NO_FIXTURE(hang_fault_failures_are_grouped_across_commands)
                             failed_trial_with_fault("closed", "HSET", "not handled: tea")));
 }
 
-/* Hung trials are grouped regardless of output. Trials that lose jobs are grouped by failure summary. */
+/* Hung trials are grouped regardless of output. Trials that lose jobs need matching failure summaries. */
 TEST_NO_FIXTURE(grouping_depends_on_trial_result)
 {
     struct trial hung = {.result = TRIAL_HUNG, .request_command = bytes_of("GETJOB")}, other = hung;
@@ -302,8 +302,8 @@ TEST_NO_FIXTURE(recognizes_connection_errors_in_each_language)
                             failed_trial("ADDJOB", "connection lost", false)));
 }
 
-/* An exception has the same cause regardless of which command the fault hit. Assertion failures are grouped
- * per command, even if they are reported as exceptions. */
+/* Trials that raise the same exception are grouped regardless of which command the fault hit. Assertion
+ * failures are grouped per command, even if they are reported as exceptions. */
 TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
 {
     static const struct {

@@ -88,7 +88,7 @@ TEST_NO_FIXTURE(kill_terminates_client_and_descendants)
     client_processes_fini(&processes);
 }
 
-/* Depth counts only ancestors that have connected, regardless of the order in which they connected. */
+/* Depth is the number of ancestors that have connected, in any order. An intermediate shell is skipped. */
 TEST_NO_FIXTURE(depth_counts_connected_ancestors)
 {
     struct client_process list[] = {

@@ -472,8 +472,8 @@ TEST_NO_FIXTURE(client_behavior_matches_scripts)
     assert_int_equal(mismatches, 0);
 }
 
-/* Runs the test in a child process, so that the parent can report the script and line however the child ends:
- * a failed assertion, a signal or a sanitizer report. In gdb, use `set follow-fork-mode child`. */
+/* Runs the test in a child process so that the parent can report the current script and line after a failed
+ * assertion, a signal or a sanitizer error. In gdb, use `set follow-fork-mode child`. */
 int main(void)
 {
     int status;

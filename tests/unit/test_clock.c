@@ -180,7 +180,7 @@ TEST(first_read_rounds_down_to_millisecond, struct fixture *f)
     assert_int_equal(clock_read(f->clock, 5000), START_US + 5000);
 }
 
-/* An exact clock does no rounding, because its time source pauses while events are processed. */
+/* With is_exact set, times are not rounded, because the time source pauses while events are processed. */
 TEST(exact_clock_has_microsecond_precision, struct fixture *f)
 {
     f->clock->is_exact = true;

@@ -214,7 +214,7 @@ TEST_NO_FIXTURE(script_title_skips_license_header)
     arena_fini(&arena);
 }
 
-/* The first argument counts as a subcommand only if the script compares against that literal word. */
+/* The first argument is a subcommand only if the script uses it as a string literal in a comparison. */
 TEST_NO_FIXTURE(first_argument_can_select_subcommand)
 {
     static const struct {
@@ -304,7 +304,7 @@ TEST_NO_FIXTURE(command_names_can_be_abbreviated)
     arena_fini(&arena);
 }
 
-/* Names must be stable even if a client shuffles its keys or includes a random ID in them. */
+/* The command name must stay the same even if a client shuffles its keys or includes a random ID in them. */
 TEST_NO_FIXTURE(blocking_pop_name_includes_key)
 {
     static const struct {

@@ -49,7 +49,7 @@ static void assert_max(struct disq_counter *counter, int64_t now_us, const char 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-/* A job is counted for at least 31 of the 32 slots, regardless of when it arrives within its slot. */
+/* A job is counted for at least 31 of the window's 32 time slots, no matter when it arrives. */
 TEST(job_expires_during_last_slot_of_window)
 {
     int64_t at_us = 10 * WINDOW_US;

@@ -203,7 +203,7 @@ TEST(append_after_truncate_starts_at_new_end, struct fixture *f)
     }
 }
 
-TEST(file_claim_is_exclusive, struct fixture *f)
+TEST(file_lock_is_exclusive, struct fixture *f)
 {
     struct disk *disk = &f->disk, other = {0};
 
@@ -213,7 +213,7 @@ TEST(file_claim_is_exclusive, struct fixture *f)
     for (int i = 0; i < 2; i++) {
         assert_true(disk_lock(disk, DISK_JOBS));
         assert_false(disk_lock(&other, DISK_JOBS));
-        /* The claim also covers a replacement file at the same path. */
+        /* The lock also covers a replacement file at the same path. */
         assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
         assert_false(disk_lock(&other, DISK_JOBS));
         unlink(f->path);

@@ -323,7 +323,7 @@ TEST(options_are_set_by_name)
     for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
         assert_int_equal(disq_options_set(&options, valid[i][0], valid[i][1]), 0);
     assert_int_equal(disq_options_set(&options, "colour", "red"), DISQ_UNKNOWN);
-    assert_int_equal(disq_options_set(&options, "nodes", NULL), DISQ_INVALID); /* NULL, as from getenv */
+    assert_int_equal(disq_options_set(&options, "nodes", NULL), DISQ_INVALID); /* getenv may return NULL */
     assert_string_equal(options.nodes, "A:1");
     assert_string_equal(options.password, "x");
     assert_int_equal(options.call_timeout_ms, 2000);
@@ -517,7 +517,7 @@ TEST(numeric_options_are_parsed_strictly)
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
         assert_int_equal(disq_options_set(&options, "call_timeout", invalid[i]), DISQ_INVALID);
     assert_int_equal(disq_options_set(&options, "connect_attempts", "1s"),
-                     DISQ_INVALID); /* a count has no time unit */
+                     DISQ_INVALID); /* a count does not accept a time unit */
     assert_int_equal(disq_options_set(&options, "move_dwell", "-1"), 0);
     assert_int_equal(options.move_dwell_ms, -1);
     assert_int_equal(disq_options_set(&options, "count_origins", "0"), 0);

@@ -115,7 +115,7 @@ TEST(transcript_shows_outcome_of_each_fault, struct fixture *f)
     }
 }
 
-/* In fixture mode, a fault must skip empty replies, or it would be wasted on an idle worker's poll. */
+/* With a test fixture, a fault must skip empty replies, or it would be wasted on an idle worker's poll. */
 TEST(fault_skips_empty_replies, struct fixture *f)
 {
     static const char *const empty[] = {"$-1\r\n", "*-1\r\n", "*0\r\n",
@@ -144,7 +144,7 @@ TEST(two_faults_trigger_in_one_run, struct fixture *f)
                   "# Hit by fault any on GET after 1 : execute-then reset\nA.1> GET a\n  lost: +1\n");
 }
 
-/* The fault counts as a hit only in the first trial, in which the server rejects a write with -OOM. */
+/* An `oom` fault counts as a hit only if the server actually rejects a write with -OOM. */
 TEST(oom_hit_requires_rejected_write, struct fixture *f)
 {
     start_trial(f, "fault any on GET : oom");
@@ -158,8 +158,8 @@ TEST(oom_hit_requires_rejected_write, struct fixture *f)
     assert_log(f, "A.1> GET a\n  nil\n");
 }
 
-/* A `refuse` fault counts as a hit only if a connection is opened after the triggering request. Here,
- * `before` is opened before the second PING and `after` is opened after it. */
+/* A `refuse` fault counts as a hit only if a connection is opened after the triggering request. The `before`
+ * connection predates the second PING, and the `after` connection follows it. */
 TEST(refuse_hit_requires_later_connection, struct fixture *f)
 {
     static const struct sender before = {.connection = 2, .opened_after = 1},

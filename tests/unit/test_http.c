@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { PART_BYTES = 1 << 20, BROWSERS = 16, LARGEST = 1 /* index of the browser sent twice as much data */ };
+enum { PART_BYTES = 1 << 20, BROWSERS = 16, LARGEST = 1 /* index of the browser that gets twice the data */ };
 
 struct fixture {
     struct clock *clock;

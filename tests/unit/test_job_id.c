@@ -51,7 +51,7 @@ static int base64_value(char c)
     return (int)(strchr(alphabet, c) - alphabet);
 }
 
-/* Bits 2 to 5 of each group's fourth character repeat the low bits of the next group's first byte (S-03). */
+/* Bits 2-5 of a base64 group's fourth character repeat the low bits of the next group's first byte (S-03). */
 TEST_NO_FIXTURE(fourth_character_repeats_bits_of_next_group)
 {
     struct rng rng = rng_stream(9, "test", 0);

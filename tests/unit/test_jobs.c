@@ -81,7 +81,7 @@ TEST_NO_FIXTURE(jobs_command_reports_job_state)
         {{ADD, "A> GETJOB FROM q", "crash A", "6"}, "queued", "B", 1, 0},
         {{ADD, "crash A", "6", "B> GETJOB FROM q"}, "delivered", "B", 1, 0},
 
-        /* If both nodes have queued the job, the most recent one is reported. */
+        /* If both nodes have queued the job, the node that queued it last is reported. */
         {{"A> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "queued", "B", 0, 0},
         {{"B> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "queued", "A", 0, 0},
 
