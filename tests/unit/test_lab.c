@@ -27,7 +27,7 @@ static int teardown_libevent(void **state)
     return 0;
 }
 
-/* Closes all handles first, because a lab is not released while it has open connections. */
+/* Closes all handles first, because the lab stays allocated until its last connection is closed. */
 static int teardown(void **state)
 {
     struct lab *lab = *state;

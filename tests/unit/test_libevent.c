@@ -243,7 +243,7 @@ static int cancel(struct disq *client)
     return 0;
 }
 
-/* Finishes the current call. If `f->next` is set, starts a second call and completes it with `f->next`. */
+/* Finishes the current call. If `f->next` is set, starts a PING and then calls `f->next` to complete it. */
 static void finish_and_start_next(void *ctx, int rc)
 {
     struct fixture *f = ctx;
@@ -337,7 +337,7 @@ static void complete_pending_job(evutil_socket_t fd, short what, void *ctx)
     disq_libevent_update(f->adapters[0]);
 }
 
-/* The worker is at capacity, so only the timer callback can wake it. */
+/* The worker cannot accept another job, so only the timer callback can wake it. */
 TEST(timer_callback_can_complete_pending_job, struct fixture *f)
 {
     struct event *tick = event_new(f->base, -1, EV_PERSIST, complete_pending_job, f);

@@ -49,7 +49,7 @@ static void on_message(void *receiver, struct bus_message *message)
     message->free(message);
 }
 
-/* ---- Stub transport for remote nodes that delivers messages immediately ---- */
+/* ---- Stub transport that delivers messages to remote nodes immediately ---- */
 
 static void open_link(void *ctx, struct connection *connection)
 {

@@ -233,7 +233,7 @@ TEST(listener_matches_only_bound_addresses, struct fixture *f)
     }
 }
 
-/* The source address matters because peers use it as the address of the connecting node. */
+/* Peers identify a connecting node by its source address, so the node must be listening there. */
 TEST(connect_uses_first_address_of_same_family, struct fixture *f)
 {
     static const struct {

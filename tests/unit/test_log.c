@@ -172,7 +172,7 @@ TEST(lines_are_truncated_and_sanitized, struct fixture *f)
     assert_logged(f, line);
 }
 
-/* Ephemeral ports vary between runs, so the log replaces them with names. Substrings are left alone. */
+/* Ephemeral ports vary between runs, so the log replaces them with names. Partial matches are kept. */
 TEST(ephemeral_ports_are_replaced_with_names, struct fixture *f)
 {
     f->log.ports = (int[]){32801, 41002};

@@ -278,7 +278,7 @@ TEST(virtual_clock_advances_only_when_idle, struct fixture *f)
     list_remove(&wait.task.in_loop);
 }
 
-/* The clock must stop short of the timer, because a replay fires timers first at each instant. */
+/* Syncing must stop just before a pending timer, because a replay fires timers before anything else. */
 TEST(real_clock_stops_just_before_timer, struct fixture *f)
 {
     loop_sync_clock(f->loop, 9000);
@@ -402,7 +402,7 @@ TEST_NO_FIXTURE(task_request_runs_before_clock_advances)
     loop_free(loop);
 }
 
-/* In real time, tasks run between passes rather than waiting for all clients to become idle. */
+/* In real time, tasks must get a chance to run even while clients still have pending requests. */
 TEST_NO_FIXTURE(busy_clients_do_not_starve_tasks)
 {
     enum { CLIENTS = 100 };
@@ -443,7 +443,7 @@ TEST_NO_FIXTURE(peers_reply_before_next_request)
         other = mockd_connect(cluster, "B");
         mockd_send(other, "ADDJOB q body 0 REPLICATE 1\r\n", 29);
         loop_serve_at(loop, 0);
-        mockd_send(conn, "GETJOB NOHANG FROM q\r\nQLEN q\r\n", 30); /* GETJOB imports the job from B */
+        mockd_send(conn, "GETJOB NOHANG FROM q\r\nQLEN q\r\n", 30); /* GETJOB makes node A import the job */
         loop_serve_at(loop, 0);
         assert_true(mockd_recv(conn, reply, sizeof(reply) - 1) > 0);
         assert_string_equal(reply, "*-1\r\n:1\r\n");

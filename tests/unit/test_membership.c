@@ -202,7 +202,7 @@ TEST_WITH(gossip_updates_address_of_failing_node, set_up_unjoined, tear_down, st
     assert_int_equal(nodes->at[A]->known_count, 3);
 }
 
-/* `reached` is the address that the sender connected to. Heartbeats from unknown peers are also used. */
+/* A node learns its own address from `reached`, the address that the sender (even an unknown one) used. */
 TEST_WITH(first_ping_or_meet_sets_own_address, set_up_unjoined, tear_down, struct nodes *nodes)
 {
     static const struct {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the table in §6.2, which gives the new job state and the reply for each message and job state. */
+/* Tests how a node handles each message type in each job state, as specified by the table in §6.2. */
 #include "mockd/node/job.h"
 #include "mockd/node/membership.h"
 #include "mockd/node/message.h"
@@ -42,7 +42,7 @@ static void record_reply(void *receiver, struct bus_message *base)
     base->free(base);
 }
 
-/* Returns a job ID for which the sender wins or loses the tie-break, as specified by `sender`. */
+/* Returns a job ID that makes the sending node win (WINS) or lose (LOSES) the tie-break. */
 static struct job_id id_for_tiebreak(const struct fixture *f, int sender)
 {
     const char *wins = f->nodes->at[sender == WINS ? B : A]->self->id.text;
@@ -152,7 +152,7 @@ static const struct row {
     {MSG_GOTJOB,    JOB_WAIT_REPL, JOB_WAIT_REPL, "",          0, 0},
     {MSG_GOTJOB,    JOB_ACTIVE,    JOB_ACTIVE,    "",          0, 0},
     {MSG_GOTJOB,    GONE,          GONE,          "",          0, 0},
-    /* There is no wait-repl row for ENQUEUE, because the node in that state is the one that sends it. */
+    /* ENQUEUE has no wait-repl row, because only its sender can hold the job in that state. */
     {MSG_ENQUEUE,   JOB_ACTIVE,    JOB_QUEUED,    "",          0, 0},
     {MSG_ENQUEUE,   JOB_ACTIVE,    JOB_ACTIVE,    "",          5, 0},
     {MSG_ENQUEUE,   JOB_QUEUED,    JOB_QUEUED,    "",          0, 0},

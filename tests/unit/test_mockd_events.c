@@ -160,7 +160,7 @@ TEST(client_fault_is_logged_with_action, struct fixture *f)
 TEST(interrupted_addjob_is_logged_with_cause, struct fixture *f)
 {
     static const struct {
-        const char *add, *request; /* a second client sends `request`; NULL closes the producer instead */
+        const char *add, *request; /* a second client sends `request`; if NULL, the producer disconnects */
         const char *step;          /* step to run after the request, or NULL */
         const char *event;
     } rows[] = {

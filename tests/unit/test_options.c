@@ -115,7 +115,7 @@ TEST_NO_FIXTURE(value_parsers_enforce_limits)
         {option_parse_format, "plain", true, 0},
         {option_parse_format, "tap", false, 0},
         {option_parse_dir, "/tmp", true, -1},
-        {option_parse_dir, "/no/such/folder", false, 0},
+        {option_parse_dir, "/no/such/dir", false, 0},
         {option_parse_dir, "/dev/null", false, 0},
         {cli_parse_string, "", false, 0},
     };

@@ -15,7 +15,7 @@
 #define NEWER "# My report\none thing failed\n"
 #define LOG   "1700000000.000000 cluster 1\n"
 
-static const struct output_kind report = {"^# My report\n", "the file exists, and is no report"};
+static const struct output_kind report = {"^# My report\n", "file exists and is not a report"};
 
 struct fixture {
     char dir[32];

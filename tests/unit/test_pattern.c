@@ -139,7 +139,8 @@ TEST(braces_match_in_any_order)
                         "*8\r\n:0\r\n:1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n:7\r\n"));
 }
 
-/* Matches `count` unordered items and `extra_item` against `count` strings and `extra_reply`. */
+/* Matches an unordered pattern of `count` items plus `extra_item` against a reply that contains `count`
+ * strings in reverse order plus `extra_reply`. `item` is a printf format that takes the item's index. */
 __attribute__((format(printf, 3, 0))) static bool
 matches_many(struct fixture *f, int count, const char *item, const char *extra_item, const char *extra_reply)
 {

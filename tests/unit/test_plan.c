@@ -109,7 +109,7 @@ TEST(fault_is_planned_for_each_request, struct fixture *f)
 
 TEST(connect_fault_triggers_on_preceding_request, struct fixture *f)
 {
-    /* The two unnamed requests are unknown to Disque, so they cannot trigger a fault. */
+    /* The two empty names stand for commands that Disque does not know, which cannot trigger a fault. */
     load_requests(f, "1:HELLO 1:ADDJOB 1:ADDJOB 1: 1: 2:GETJOB 3:GETJOB");
     assert_plan(f, "refused", "refused at connect 1, refused at connect 2, refused at connect 3");
     assert_step(f, 0, "refuse A for 1300ms");
@@ -186,7 +186,7 @@ TEST(sample_selects_nth_occurrence, struct fixture *f)
 /* ---- Real servers ---- */
 
 /* Each command gets at most two trials: its first use by the test and its first use by a worker. If no worker
- * sends the command, the second trial targets a use that follows a different command. */
+ * sends the command, the second trial targets its first use with a new preceding command. */
 TEST(real_server_limits_trials_per_command, struct fixture *f)
 {
     f->plan.is_real = true;
@@ -276,7 +276,7 @@ TEST(coverage_distinguishes_preceding_command, struct fixture *f)
     assert_int_equal(coverage.points, 5);
     assert_int_equal(coverage.hit, 2);
 
-    /* The suggested occurrence selects the injection point that was missed. */
+    /* Sampling the suggested occurrence must target the injection point that was missed. */
     assert_ptr_equal(coverage.missed, &f->plan.requests[5]);
     f->plan.sample = coverage.occurrence;
     assert_plan(f, "SET,closed", "closed at SET 5");
@@ -359,7 +359,7 @@ TEST(each_fault_generates_expected_step, struct fixture *f)
 #undef AT
 }
 
-/* A single job command such as GETJOB or ACKJOB is enough to identify the server as Disque. */
+/* A single ADDJOB, GETJOB or ACKJOB is enough to identify the server as Disque. */
 TEST(real_disque_is_detected_by_commands, struct fixture *f)
 {
     f->plan.is_real = true;

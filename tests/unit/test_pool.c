@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the handling of HELLO replies. tests/client_scripts/connecting.txt covers other connection setup. */
+/* Tests HELLO reply handling. For the rest of connection setup, see tests/client_scripts/connecting.txt. */
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 

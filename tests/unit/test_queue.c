@@ -76,15 +76,15 @@ TEST(jobs_can_be_removed_at_any_position, struct fixture *f)
 TEST(requeuing_oldest_job_rarely_moves_others, struct fixture *f)
 {
     const struct job_array *jobs = &f->queue->jobs;
-    struct job *fetched[JOBS * 3 / 4], *youngest;
+    struct job *fetched[JOBS * 3 / 4], *newest;
     int moves = 0;
 
     push_jobs(f, 1000000);
     for (size_t i = 0; i < ARRAY_LEN(fetched); i++)
         fetched[i] = queue_fetch(f->queue);
-    youngest = queue_job(f->queue, jobs->count - 1);
-    queue_remove(youngest);
-    queue_push(f->queue, youngest);
+    newest = queue_job(f->queue, jobs->count - 1);
+    queue_remove(newest);
+    queue_push(f->queue, newest);
 
     for (size_t i = ARRAY_LEN(fetched); i-- > 0;) {
         struct job *const *before = &jobs->slots[jobs->start + jobs->count - 1];

@@ -161,7 +161,7 @@ static void startup_waits_for_server_to_load(void **state)
     assert_true(bytes_is(real_server_query(&f->server, "PING", NULL).text, "now"));
 }
 
-/* A surviving server would be reused by the next run. */
+/* A server that outlives its command must be rejected, because the next run would reuse it. */
 static void rejects_server_that_outlives_spawn_command(void **state)
 {
     struct fixture *f = *state;
@@ -298,7 +298,7 @@ static void blocked_client_is_found_by_address(void **state)
         bool blocks;
     } rows[] = {{"N", false}, {"b", true}, {"xb", true}, {"", false}};
     struct fixture *f = *state;
-    int port = atoi(strchr(f->server.address, ':') + 1); /* port_holder serves as the client socket */
+    int port = atoi(strchr(f->server.address, ':') + 1); /* port_holder stands in for a client socket */
     struct buffer rules = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -410,7 +410,7 @@ static void stopping_proxy_cleans_up_server(void **state)
     snprintf(spawn, sizeof(spawn), "echo $$ $PWD >%s; exec %s {port}", file, self);
     assert_true(server_start(&server, spawn, &f->error));
     assert_true(server_new_cluster(&server, "1", ""));
-    assert_int_equal(getpgid(server.process), server.process); /* isolated from terminal signals */
+    assert_int_equal(getpgid(server.process), server.process); /* own group, so Ctrl-C reaches only scn */
     info = fopen(file, "r");
     assert_int_equal(fscanf(info, "%d %63s", &process, dir), 2);
     fclose(info);

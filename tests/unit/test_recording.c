@@ -111,7 +111,7 @@ TEST_NO_FIXTURE(records_requests_replies_steps_and_waits)
 
 /* Values that vary between runs are replaced by variables or left unchecked. A malformed request may contain
  * a password, so it is replaced by other bytes that cause the same error. */
-TEST_NO_FIXTURE(transcript_omits_variable_values_and_passwords)
+TEST_NO_FIXTURE(transcript_omits_nondeterministic_values_and_passwords)
 {
     static const struct test_input inputs[] = {
         {0, "A.w", "CLIENT SETINFO lib-name x"},
@@ -183,7 +183,7 @@ TEST_NO_FIXTURE(records_refused_requests)
     mockd_free(cluster);
 }
 
-/* Each row lists a sequence of input and the complete transcript that they must produce. */
+/* Each row lists a sequence of inputs and the complete transcript that they must produce. */
 TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
 {
     static const struct {
@@ -202,7 +202,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
          "# hits f 1 within 2s\n"
          "hits f 0\n"},
 
-        /* A blocking step is recorded after the time that it spent waiting. */
+        /* A blocking step is preceded by a `wait` step for the time that it spent blocked. */
         {{{0, "A.w", "ADDJOB q b 0 REPLICATE 1"},
           {0, NULL, "consume A queue=q count=1 work=2s"},
           {0, NULL, "drain within 9s"},
@@ -306,7 +306,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
          "A.w> QPEEK q 1\n"
          "  [[\"q\", $job1, \"say \\\"${job2}\"]]\n"},
 
-        /* Values and quoted strings keep their meaning in the transcript. */
+        /* Reply values, regexes and quoted strings are recorded without changing their meaning. */
         {{{0, NULL, "fault A on PING optional : reply [1, \"a b\"]"},
           {0, NULL, "expect A QLEN '/a b/' /ab/ '\"a b\"' x0"},
           {0, NULL, "wait 1500us"},
@@ -476,7 +476,7 @@ static void assert_tail(const struct mockd_options *options, const char *request
 }
 
 /* If a request has no reply line, the scenario accepts any reply except an error. */
-TEST_NO_FIXTURE(variable_replies_are_left_unchecked)
+TEST_NO_FIXTURE(nondeterministic_replies_are_left_unchecked)
 {
     static const char *const requests[] = {"TIME",          "INFO",  "HELLO", "CLIENT LIST", "CLUSTER INFO",
                                            "CLUSTER NODES", "JSCAN", "QSCAN", "COMMAND"};
@@ -610,7 +610,7 @@ TEST_NO_FIXTURE(transcript_starts_with_cluster_options)
                 "A.w> AUTH password1\n  +OK\n");
 }
 
-/* The fault annotates the request that it hit, even though another client has sent a request since then. */
+/* The "Hit by" comment must precede the affected request, even if another client sent a later one. */
 TEST_NO_FIXTURE(fault_annotates_request_that_it_hit)
 {
     static const struct test_input inputs[] = {

@@ -324,7 +324,7 @@ TEST(crash_closes_only_crashed_node_connections, struct fixture *f)
 
 /* ---- Peers that join the cluster ---- */
 
-/* Listens on the bus port for client port `port` (any free port if 0). Returns the client port. */
+/* Listens on the bus port for client port `port`, or on any free port if it is 0. Returns the client port. */
 static int listen_on_bus_port(int *fd, int port)
 {
     struct sockaddr_in address = loopback_address(port != 0 ? port + BUS_PORT_OFFSET : 0);
@@ -445,7 +445,7 @@ static void assert_node_address(struct fixture *f, const char *host)
     close(client);
 }
 
-/* A node takes its own address from the connection that delivered the latest MEET, in either direction. */
+/* A node adopts the local address of the inbound or outbound connection that carried the latest MEET. */
 TEST_WITH(node_learns_own_address_from_latest_meet, set_up_one_node, tear_down, struct fixture *f)
 {
     int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);

@@ -114,7 +114,7 @@ TEST(shows_location_of_mismatch, struct fixture *f)
                    "at [\"k\"][1]: expected 3, got 2");
     assert_differs(f, HELLO "[\"k\", 1]\nA> HELLO", "{\"m\": 1}", "missing \"m\"");
     assert_differs(f, HELLO "[1, 2, 3]\nA> HELLO", "{3, 4, 1}", "missing 4");
-    assert_differs(f, HELLO "[\"k\", \"n\"]\nA> HELLO", "{\"n\": _}", "missing \"n\""); /* "n" is a value */
+    assert_differs(f, HELLO "[\"k\", \"n\"]\nA> HELLO", "{\"n\": _}", "missing \"n\""); /* not a key */
     assert_differs(f, HELLO "[1, 2]\nA> HELLO", "[1, 2, 3, ...]", "expected 3 elements or more, got 2");
 }
 
@@ -181,7 +181,7 @@ TEST(last_events_omit_routine_bus_messages, struct fixture *f)
     assert_printed(f, "  A node C fail\n");
     assert_null(strstr(f->text, " FAIL "));
 
-    /* These messages are listed if a fault affects them. */
+    /* NEEDJOBS messages are listed if a fault affects them. */
     text.size = 0;
     buffer_printf(&text, "# T\ncluster 2\nhold A->B\n%s", blocking_steps);
     run_and_report(f, "x.scn", text.data);

@@ -264,7 +264,7 @@ TEST(unsent_request_fails_with_closed_error)
     }
 }
 
-/* Delivers the initial handshake and the first request, then fails every send except a handshake. */
+/* Lets the initial handshake and the first request through. After that, only handshakes succeed. */
 static ssize_t send_one_request(void *ctx, int handle, const void *bytes, size_t size)
 {
     return scripted_send_count(ctx) < 2 ? scripted_env(ctx)->send(ctx, handle, bytes, size)
@@ -342,7 +342,7 @@ TEST(wait_error_aborts_call)
     assert_string_equal(scripted_requests(f->a), "PING|HELLO|PING|");
 }
 
-TEST(wait_error_does_not_invite_unsafe_retry)
+TEST(wait_error_does_not_suggest_unsafe_retry)
 {
     for (int i = 0; i < CALL_COUNT; i++) {
         struct client_fixture *f = reset_fixture(state);

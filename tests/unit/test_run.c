@@ -10,7 +10,7 @@ struct fixture {
     struct target *target;
     struct run run;
     bool passed;
-    bool use_sockets; /* transport for subsequent runs */
+    bool use_sockets; /* if true, runs use the socket transport */
 };
 
 static int setup(void **state)
@@ -128,11 +128,11 @@ TEST(invalid_argument_fails_call)
 #undef PREAMBLE
 }
 
-/* A scenario that must fail (without its `cluster` line), with the expected failure and elapsed time. */
+/* A scenario that is expected to fail, and how and when it fails. `steps` omits the `cluster` line. */
 struct failure_case {
     const char *steps;
     int line;
-    const char *expected; /* "error|expected|got" */
+    const char *expected; /* expected failure, formatted as "error|expected|got" */
     int64_t after_ms;
 };
 
@@ -320,7 +320,7 @@ static int failing_wait(void *ctx, struct disq_ready *ready, size_t count, int64
     return count > 0 ? DISQ_TIMEOUT : original_wait(ctx, ready, count, deadline_us);
 }
 
-/* Only the livelock is reported, not the missing reply that results from it. */
+/* The run must report only the livelock, not the missing reply that it causes. */
 TEST(livelock_fails_run, struct fixture *f)
 {
     static const char *const texts[] = {
