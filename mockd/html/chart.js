@@ -149,7 +149,7 @@ class Chart {
             this.select(pane, pane.keyEvents.reduce((best, event) => distance(event) < distance(best) ? event : best));
     }
 
-    /* Selects the next or previous lost message, crash or delivery, starting from the selection or the viewport. */
+    /* Selects the next or previous lost message, crash or delivery. The search starts at the selected event, or else at the edge of the viewport. */
     stepToKeyEvent(direction) {
         const pane = this.activePane(), from = this.selected?.index ?? this.edgeOfView(pane, direction);
         const target = direction > 0 ? pane.keyEvents.find((event) => event.index > from) : pane.keyEvents.findLast((event) => event.index < from);
@@ -234,7 +234,7 @@ class Chart {
         return this.panes.find((pane) => pane.log === this.selectedLog) ?? this.panes[0];
     }
 
-    /* Returns the top or bottom edge of the viewport, where keyboard navigation starts if nothing is selected. */
+    /* Returns a fractional event index at the top or bottom of the viewport. Keyboard navigation starts there if nothing is selected. */
     edgeOfView({placement, heads}, direction) {
         const {scrollTop, clientHeight} = this.root;
         const row = placement.rows[rowAt(placement, scrollTop + (direction > 0 ? ROW - 1 : clientHeight - heads.offsetHeight))];
@@ -325,7 +325,7 @@ class Chart {
         const write = (className, x, y, text, anchor = 'start') => svg('text', {class: className, x, y, 'text-anchor': anchor}, text);
         const descriptions = rows.map((event) =>
             write('what', diagram.width, diagram.middle(event.index) + 4, truncate(describeRow({log, placement}, event), 84)));
-        const repeatPrefix = rows.filter((event, i) => rows[i - 1]?.us !== event.us).map((event) =>
+        const times = rows.filter((event, i) => rows[i - 1]?.us !== event.us).map((event) =>
             write('time', TIME_WIDTH - 12, diagram.middle(event.index) + 4, formatClock(event.us - log.startUs), 'end'));
         const heads = diagram.allColumns().map(({isNode, name, x}) => isNode ?
             write('node-name', x, -12, name, 'middle') : write('client-name', x - 4, -12, name));
@@ -333,7 +333,7 @@ class Chart {
         const marks = log.marks.map((mark) => ({...mark, y: markTop({log, placement}, mark)})).filter(({y}) => y <= height).flatMap(({y, text, className}) =>
             [svg('path', {class: className, d: `M0,${y}H${diagram.width + DESCRIPTION_WIDTH}`}), write(`label ${className}`, diagram.width, y + 14, text)]);
 
-        return svg('g', {}, ...heads, ...diagram.draw(0, height, this.layout.idlePeriods), ...repeatPrefix, ...descriptions, ...marks);
+        return svg('g', {}, ...heads, ...diagram.draw(0, height, this.layout.idlePeriods), ...times, ...descriptions, ...marks);
     }
 }
 
@@ -350,7 +350,7 @@ function describeRow({log, placement}, event) {
 function keyEventType(event) {
     if (event.kind === 'message' && event.outcome === 'lost')
         return 'lost';
-    if (event.kind === 'node' && event.text.endsWith(' down'))
+    if (event.kind === 'node' && /^\S+ down\b/.test(event.text))
         return 'down';
     const hasJobs = event.word === '<' && event.jobs.length > 0 && / < \*\d/.test(event.text);
 

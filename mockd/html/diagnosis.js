@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Selects the events to show for a diagnosis: the events that it cites and their causes. The diagram folds the rest. */
+/* Selects the events to show for a diagnosis: the events that it cites and their causes. The diagram collapses all other events. */
 
 /* Looks up an event reference from a `why events` line. "1700000005.001000+2" is the third event with that timestamp. */
 function findEvent(log, ref) {
@@ -10,13 +10,13 @@ function findEvent(log, ref) {
 
 /* Returns true if the event indicates a fault or an error. */
 const isAnomaly = (event) => ['lost', 'held', 'late'].includes(event.outcome) || ['fault', 'waits', 'refused', 'failed:'].includes(event.word) ||
-    isError(event) || event.kind === 'node' && / (down|frozen|skew -?\d+)$/.test(event.text);
+    isError(event) || event.kind === 'node' && /^\S+ (down|frozen|skew)\b/.test(event.text);
 
 /* Returns true if a job state change is redundant because the reply to the triggering command contains the job's ID. */
 const isCoveredByReply = ({kind, jobs, request}) => kind === 'job' && request?.reply?.text.includes(jobs[0].id) === true;
 
-/* Returns the direct causes of an event. The causes include the creation of a node's replica if the node sent a message
- * about the job or queued the job on a timer, and the import of the job if a client then fetched it. */
+/* Returns the direct causes of an event. A message or a timer-driven state change is traced back to the creation of the
+ * node's replica. A client command on a newly imported job is also traced back to the import. */
 function causesOf(log, {index, kind, jobs, node, message, request, reply, fault, cause}) {
     const replicaEventOn = (holder) => log.events[log.replicas.findLast((replica) => replica.node === holder && jobs.includes(replica.job) && replica.begin < index)?.begin];
 

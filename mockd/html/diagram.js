@@ -7,12 +7,12 @@
 const ROW = 20; // row height in pixels (all lengths in this file are in pixels)
 const IDLE_ROW = 26;
 const TIME_WIDTH = 94;
-const CHUNK = 2000; // height of one bucket in the index used to find visible shapes
+const CHUNK = 2000; // shapes are indexed in horizontal bands of this height, for fast lookup of the visible ones
 const IDLE_US = 100000;
 const NUMBER_SPACING = 120; // vertical distance between repeated job numbers on a bar
 const FOLDED_MIN = 5;
 const REPEATED_MAX = 50; // maximum number of distinct events in a repeating sequence
-const LANES = [7, 4, 2]; // limits on side-by-side replica bars per node, tried in order until the diagram fits
+const LANES = [7, 4, 2]; // maximum number of replica bars per node; each value is tried in turn until the diagram fits
 const STUB = 62; // length of the shortened arrow for a held message
 const SIDE_COLORS = 4; // number of .side-N classes in page.css
 const CHAR_WIDTH = 7; // maximum width of a character in a label
@@ -23,7 +23,7 @@ class Rows {
     constructor(events, isFolded = () => false) {
         this.events = [];
         this.folds = new Map(); // maps the first event of a folded row to all events in that row
-        this.counts = new Map(); // repeat count for each row whose event occurred more than once
+        this.counts = new Map(); // maps a row's event to its number of occurrences, if greater than one
         this.candidates = []; // recent messages and polls that the next event might repeat
         this.isRepeating = false;
         for (const event of events)
@@ -306,7 +306,7 @@ class Diagram {
                     this.addToChunks(message.sent, end.index, () => this.drawMessage(message, end), 50);
     }
 
-    /* Returns a placeholder end for a delayed message that never arrived, located at the next gap or the end of the log. */
+    /* Returns a placeholder end event for a held or delayed message that never arrived. Its line extends to the next gap or the end of the log. */
     findOpenEnd({sent, delays}) {
         const gap = this.log.marks.find((mark) => mark.isGap && mark.index > sent);
 
@@ -375,7 +375,7 @@ class Diagram {
                 svg('line', {class: 'partition', x1: left, x2: left, y1: top, y2: top + height})];
     }
 
-    /* Draws the followed job's replicas that did not get a lane, centered in their columns. */
+    /* Draws any replicas of the followed job that were not assigned a lane, centering each in its node's column. */
     drawFollowed() {
         const replicas = this.followed === undefined ? [] :
             this.log.replicas.filter((replica) => replica.job === this.followed && !this.laneOf.has(replica) && this.columns.has(replica.node));
@@ -407,7 +407,7 @@ class Diagram {
         return numbers;
     }
 
-    /* Draws a single bar that represents all replicas that did not get a lane. */
+    /* Draws a single bar that represents all replicas that do not fit in the node's column. */
     drawOverflow({node, begin, end, count: size}) {
         const {x, half} = this.columns.get(node), y = this.middle(begin);
 
@@ -470,7 +470,7 @@ class Diagram {
             return null;
         return this.fadeUnrelated(event.jobs, svg('text', {class: `label message ${event.outcome}`, y: y + (event.outcome === 'sent' ? -1 : 4),
             x: x + (isToRight ? half + 5 : -half - 5), 'text-anchor': isToRight ? 'start' : 'end'},
-            this.placement.repeatPrefix(event) + (event.outcome === 'sent' ? type : event.outcome === 'late' ? 'delayed' : event.outcome)));
+            this.placement.repeatPrefix(event) + (event.outcome === 'sent' ? type : {late: 'delayed', held: 'blocked'}[event.outcome] ?? event.outcome)));
     }
 
     drawClient(event, y) {

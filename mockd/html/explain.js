@@ -19,8 +19,8 @@ function formatDuration(us) {
 
 /* ---- Replies ---- */
 
-/* Parses the RESP reply that starts at text[at], in which spaces replace the line breaks. Returns [formatted value, end
- * offset], or null if the reply is truncated or has an unsupported type. */
+/* Parses the RESP reply that starts at text[at]. The event log writes each CRLF in a reply as a space. Returns
+ * [formatted value, end offset], or null if the reply is truncated or has an unsupported type. */
 function parseReply(text, at) {
     const end = (text.indexOf(' ', at) + text.length + 1) % (text.length + 1);
     const line = text.slice(at + 1, end);
@@ -109,7 +109,7 @@ const LOSS_REASONS = {
     unknown: (message) => `${message.from.name} is unknown to ${message.to.name}`,
 };
 
-/* Returns the reason that a message was lost, held or delayed. A fault is identified by the text of its step. */
+/* Returns the reason that a message was lost, blocked or delayed. A fault is identified by the text of its step. */
 function describeFault(log, event) {
     const number = /^fault (\d+)$/.exec(event.cause)?.[1];
 
@@ -125,7 +125,7 @@ const MESSAGE_EVENTS = {
     sent: (log, {message}) => `${message.from.name} sent ${message.type} to ${message.to.name}: ${MESSAGES[message.type]?.(message) ?? message.text}.`,
     arrived: (log, {message}) => `${message.to.name} received ${messageName(message)} from ${message.from.name}.`,
     lost: (log, event) => `${messageRoute(event.message)} was lost (${describeFault(log, event)}).`,
-    held: (log, event) => `${messageRoute(event.message)} was held (${describeFault(log, event)}).`,
+    held: (log, event) => `${messageRoute(event.message)} was blocked (${describeFault(log, event)}).`,
     late: (log, event) => `${messageRoute(event.message)} was delayed (${describeFault(log, event)}).`,
     released: (log, {message}) => `${messageRoute(message)} was released.`,
 };
@@ -190,7 +190,6 @@ const CLIENT_EVENTS = {
     fault: (log, event) => `${event.request ? formatRequest(log, event.request).split(' ', 1)[0] : 'A command'} from ${
         event.client.name} triggered a fault (${
         log.faults.get(/(\d+)$/.exec(event.text)?.[1])?.text ?? event.text}).`,
-    hooked: (log, event) => `A hook intercepted the command from ${event.client.name}.`,
     is: (log, event) => `${event.text.replace(/ is .*/, '')} was renamed to ${event.client.name}.`,
 };
 

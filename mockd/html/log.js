@@ -2,8 +2,8 @@
 /* Parses a cluster's event log (see mockd/mockd.h for the grammar) into the model that the page displays: nodes,
  * clients, messages, job replicas and their states, and incidents such as faults and outages.
  *
- * Objects with a lifetime have `begin` and `end` fields that hold event indices. `end` is Infinity until the object
- * ends. */
+ * Replicas, queues and incidents have `begin` and `end` fields that hold event indices. `end` is Infinity while the
+ * object still exists. */
 
 const GOSSIP = ['PING', 'PONG', 'MEET', 'FAIL'];
 const JOB_ID = /D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4}/g;
@@ -25,13 +25,13 @@ class Log {
         this.startUs = null; // timestamp of the first event, retained even after that event is dropped
         this.events = []; // {index, us, text, kind, node, client, message, jobs, …}
         this.nodes = [];  // {name, clients}
-        this.clients = []; // {name, node, request, isWaiting, begin, end}; isWaiting is true while a reply is pending
+        this.clients = []; // {name, node, request, isWaiting (for a reply), begin, end}; begin and end index the client's first and last events
         this.jobs = [];   // {id, number, name, queue, retry, eventIndices}, numbered from 1 in order of appearance
         this.replicas = []; // {job, node, begin, end, states: [{state, begin}]}
         this.queues = []; // {name, node, begin, end}
         this.incidents = []; // faults and node outages: {what, text, participants, sides (of a partition), begin, end}
         this.messages = new Map(); // maps a message number to {from, to, type, text, sent, ends, delays}
-        this.diagnoses = []; // {kind, job, text, eventRefs, topic}; kind is "duplicate", "lost", "leftover" or "note" (no job)
+        this.diagnoses = []; // {kind, job, text, eventRefs, topic}; kind is "duplicate", "lost", "leftover" or "note"; a note has no job
         this.jobCount = 0; // total number of jobs seen, including pruned jobs
         this.skipped = 0; // number of lines that could not be parsed
         this.marks = []; // {index, text, className} for each marker line drawn above an event

@@ -216,7 +216,7 @@ class RunView {
         this.onFlush = () => {}; // called after pending text is rendered
         this.onSelect = () => {}; // called whenever an event is selected
         this.layoutMs = 0;
-        this.eventsMax = Infinity; // event limit; a longer log is trimmed to half this size
+        this.eventsMax = Infinity; // maximum number of events; a longer log is trimmed to half this size
         this.hidden = hidden;
         this.chart = new Chart(this.find('.chart'), (log, event) => this.showEvent(log, event));
         this.chart.onFollow = () => {
@@ -301,7 +301,7 @@ class RunView {
             className: `line ${i + 1 === run.line ? 'failed' : ''} ${line.startsWith('#') ? 'comment' : ''}`}, ...this.linkJobs(`${line}\n`)));
     }
 
-    /* Splits text into DOM nodes, replacing each job ID with a link and adding a link after each job variable. */
+    /* Splits text into DOM nodes, replacing each job ID with a link and adding a link after each variable that holds a job ID. */
     linkJobs(text) {
         return text.split(/(\$\w+|D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4})/).flatMap((part) => {
             const job = this.log.jobsById.get(this.run[part] ?? part);
@@ -330,7 +330,7 @@ class RunView {
         this.highlightDiagnosis();
     }
 
-    /* Opens the most relevant diagnosis. Leftover jobs are not opened in a passing run, where they are normal. */
+    /* Opens the most relevant diagnosis, preferring the job in the unexpected reply. Leftover jobs are normal in a passing run and are skipped. */
     showInitialDiagnosis() {
         const {diagnoses} = this.log, {result, got} = this.run;
         const diagnosis = diagnoses.find(({job}) => job && got?.includes(job.id)) ?? diagnoses.find(({kind}) => ['duplicate', 'lost'].includes(kind)) ??
@@ -360,7 +360,7 @@ class RunView {
             ...advice.length > 0 ? [element('details', {}, element('summary', {textContent: 'What to do'}), ...advice)] : []);
     }
 
-    /* Shows only the events behind a diagnosis. Falls back to following the job if they are unknown or runs are being compared. */
+    /* Shows only the events behind a diagnosis. If the log does not identify them or two runs are being compared, follows the job instead. */
     showDiagnosis(diagnosis) {
         const traced = traceDiagnosis(this.log, diagnosis);
 

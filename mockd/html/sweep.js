@@ -26,7 +26,7 @@
  * Data from a test or a server is always inserted as text and is never parsed as HTML. */
 
 const SIGNS = { // each result's symbol and optional short label, so that the report does not rely on color alone
-    __proto__: null, passed: ['✓', 'ok'], 'skipped': ['·'], 'cancelled': ['·'], flaky: ['~'], missed: ['○'], 'not restarted': ['○'], known: ['≈'],
+    __proto__: null, passed: ['✓', 'ok'], skipped: ['·'], cancelled: ['·'], flaky: ['~'], missed: ['○'], 'not restarted': ['○'], known: ['≈'],
     hung: ['∞'], race: ['≠'], failed: ['✗'], 'added twice': ['+', 'twice'], lost: ['−'],
 };
 
@@ -232,7 +232,7 @@ class SweepPage {
     drawCommand(text) {
         const code = element('code', {textContent: text});
         const copy = element('button', {type: 'button', textContent: 'Copy', onclick: async () => {
-            getSelection().selectAllChildren(code); // a fallback, because some browsers deny clipboard access to local files
+            getSelection().selectAllChildren(code); // select the text too, because some browsers do not let local files write to the clipboard
             await navigator.clipboard?.writeText(text);
             copy.textContent = navigator.clipboard ? 'Copied' : 'Selected';
         }});

@@ -70,7 +70,7 @@ function selectExchanges({said = '', isSentAgain}, fault, {commands, greetings, 
     const hit = exchanges.findIndex((each) => each.isHit), target = exchanges[hit];
     const earlierClients = new Set(exchanges.slice(0, Math.max(hit, 0)).map((each) => each.client).filter((client) => client !== target?.client));
     const job = isSentAgain && hit >= 0 ? findJobMarker(exchanges, hit) : undefined;
-    const seen = new Set(); // used to hide repeats from a client that retries indefinitely
+    const seen = new Set(); // signatures of earlier exchanges, used to hide the repeats when a client retries indefinitely
     let remaining = isSentAgain ? 0 : SHOWN_AFTER_FAULT, executions = 0;
 
     exchanges.forEach((each, i) => {

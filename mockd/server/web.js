@@ -54,7 +54,7 @@ class NodePanel {
         const {log} = view, node = log.node(this.name);
         const has = (kind) => node.incidents.get(kind)?.end === Infinity;
 
-        if (this.initialState !== 'up' && !node.incidents.has(this.initialState)) // the state change predates mockd's oldest retained event
+        if (this.initialState !== 'up' && !node.incidents.has(this.initialState)) // the node went down or froze before the oldest event that mockd retains
             startIncident(log, log.events[0], node, this.initialState);
 
         const parts = describeNode(log, node, log.events.length - 1, (job) => view.follow(log, job));
@@ -66,7 +66,7 @@ class NodePanel {
         for (const each of this.upOnlyButtons)
             each.disabled = this.isDown;
         if (this.state.textContent !== parts.map((part) => part.textContent).join(''))
-            this.state.replaceChildren(...parts); // only on a change, to avoid replacing a button in mid-click
+            this.state.replaceChildren(...parts); // update only when the text changes, so that a button is not replaced mid-click
     }
 }
 
@@ -158,7 +158,7 @@ class Cluster {
         const {view} = page, reply = await sendStep('why events').catch(() => '');
 
         this.diagnosisTimer = undefined;
-        if (reply === view.why) // skip the redraw to avoid replacing a link in mid-click
+        if (reply === view.why) // skip the redraw to avoid replacing a link mid-click
             return;
         view.why = reply;
         view.log.diagnoses = [];

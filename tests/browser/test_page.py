@@ -196,7 +196,7 @@ class PageTest(BrowserTest):
     def test_clicking_diagnosis_selects_decisive_event(self):
         self.open_scenario("cluster 9 allow_unfinished=yes check_delivery=no\nA> ADDJOB mail hello 5000 REPLICATE 5 RETRY 5\n  $job\nI.w> GETJOB FROM mail\n  _\n"
                            "partition A B C D | E F G H I\nI.w> FASTACK $job\n  1\nwait 8s\nA.v> GETJOB FROM mail\n  _\n")
-        decisive = "DELJOB for job 1 from I to C was held (partition A B C D | E F G H I)."
+        decisive = "DELJOB for job 1 from I to C was blocked (partition A B C D | E F G H I)."
         self.assertEqual(self.text(".row.decisive .what"), decisive)  # the report initially highlights the decisive event
         self.assertEqual(self.browser.run("[...document.querySelectorAll('.heads .node-name')].map((head) => head.textContent)"), ["A", "C", "I"])
         self.assertRegex(self.text(".rows"), "C queued job 1 .*RETRY 5 s")
@@ -357,6 +357,12 @@ class PageTest(BrowserTest):
         self.browser.press("End", "p")
         self.assertIn("B.worker received: ", self.text(".details h3"))
         self.assertEqual(self.browser.run("document.querySelectorAll('.strip path.down').length"), 1)
+
+    def test_crash_with_append_only_file_is_notable(self):
+        self.show_log("cluster 2", f"A job {JOB} queued by A.1 ADDJOB", "A down with a file", f"B job {JOB} queued by RETRY",
+                      f"why duplicate {JOB}: A crashed, so B requeued the job", "why events 1700000002.000000 1700000003.000000")
+        self.assertNotEqual(self.browser.run("document.querySelector('.strip path.down').getAttribute('d')"), "")
+        self.assertIn("A went down", self.text(".row.decisive .what"))
 
     def test_url_restores_selected_event(self):
         self.open_report(PARTITION, REQUEUE)

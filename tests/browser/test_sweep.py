@@ -78,6 +78,7 @@ class SweepTest(BrowserTest):
         self.assertEqual(self.text(".detail h2"), "jobs added to queue orders: 4 instead of 3")
         self.assertEqual(self.text(".cause"), "ADDJOB is executed, but the connection is reset before the reply. "
                                               "The client resends the command, so it is executed twice.")
+        self.assertIn("inset", self.browser.run("getComputedStyle(document.querySelector('.cell.related')).boxShadow"))
         self.assertEqual(self.texts(".executions"), ["1", "2"])
         self.assertEqual(self.texts(".transcript mark"), ["tea", "tea"])
         self.assertIn("--fault 'fault any on ADDJOB : execute-then reset'", self.text(".repeat code"))
