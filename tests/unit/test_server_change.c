@@ -2,7 +2,8 @@
 #include "scenarios/scn/runner/server_change.h"
 #include "tests/support/test.h"
 
-/* Returns the line of the first step that modifies the server, or 0. `steps` starts on line 3. */
+/* Returns the line number of the first step that changes the server's state, or 0 if there is none. The steps
+ * are appended to a two-line preamble, so the first step is on line 3. */
 static int first_change_line(const char *steps)
 {
     struct buffer text = {0};

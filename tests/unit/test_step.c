@@ -264,8 +264,9 @@ TEST(reply_value_uses_scenario_syntax)
     mockd_close(conn);
 }
 
-/* Each row contains a step and its expected and actual counts, which are NULL if the step passes. A passing
- * step consumes the requests that it matches. Only steps that match arguments require recording. */
+/* Each row contains a step, followed by the expected and actual request counts that it reports on failure
+ * (NULL if it passes). A passing step consumes the requests that it matches, so later steps do not count them
+ * again. Only steps that match on arguments require recording. */
 TEST_NO_FIXTURE(expect_compares_request_count)
 {
     static const char *const rows[][3] = {
@@ -312,8 +313,9 @@ TEST_NO_FIXTURE(expect_compares_request_count)
     }
 }
 
-/* Each row runs a step or sends a request to A, and lists why the cluster has not converged. The `recovery`
- * step restores convergence. It is NULL if no step is needed, or "" if the cluster stays unconverged. */
+/* Each row runs a step or sends a request to node A, and gives the expected reason why the cluster has not
+ * converged. `recovery` is the step that restores convergence, NULL if none is needed, or "" if the cluster
+ * is not expected to converge. */
 TEST_NO_FIXTURE(check_converged_reports_reason)
 {
     static const struct {
@@ -405,7 +407,8 @@ TEST_NO_FIXTURE(check_delivery_reports_first_violation)
     mockd_free(cluster);
 }
 
-/* A step is unfinished if its fault was never triggered or its background activity is still running. */
+/* A step is unfinished if its fault was never triggered, its background client is still running, or it still
+ * needs a `settle`. */
 TEST_NO_FIXTURE(unfinished_returns_first_incomplete_step)
 {
     static const struct {

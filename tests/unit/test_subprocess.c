@@ -156,9 +156,10 @@ TEST(killed_supervisor_reports_error, struct subprocess *program)
     close(fds[1]);
 }
 
-/* Starts a shell command and polls until it has used `ran_us` of CPU time and its runnable state matches
- * `is_ready`, then kills it. */
-static void wait_for_cpu_usage(struct subprocess *program, const char *line, int64_t ran_us, bool is_ready)
+/* Starts a shell command and polls until it has used `cpu_time_us` of CPU time and its runnable state matches
+ * `is_runnable`, then kills it. */
+static void wait_for_cpu_usage(struct subprocess *program, const char *line, int64_t cpu_time_us,
+                               bool is_runnable)
 {
     struct cpu_usage usage;
 
@@ -167,7 +168,7 @@ static void wait_for_cpu_usage(struct subprocess *program, const char *line, int
         poll(NULL, 0, 1);
         usage = (struct cpu_usage){0};
         subprocess_add_cpu_usage(program->supervisor, &usage);
-    } while (usage.cpu_time_us < ran_us || usage.is_runnable != is_ready);
+    } while (usage.cpu_time_us < cpu_time_us || usage.is_runnable != is_runnable);
     subprocess_kill(program);
     while (!subprocess_has_exited(program))
         poll(NULL, 0, 1);

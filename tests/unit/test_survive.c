@@ -212,7 +212,7 @@ TEST(clients_and_workers_continue_after_fault)
          {{.step = 2, .line = "heal"}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* A command with no expected reply is retried until it returns something other than an error. */
+        /* With `within` and no expected reply, a command is retried until it returns a non-error reply. */
         {ADD("a", "RETRY 1") "within 2s\nA> PING\n",
          {{.step = 3, .line = "fault A on PING x2 : error -NO"}},
          JOB_OUTCOME_ONCE,
@@ -269,8 +269,8 @@ TEST(clients_and_workers_continue_after_fault)
          {{.step = 2, .line = "fault A on ACKJOB : crash A"}},
          JOB_OUTCOME_ONCE,
          NULL},
-        /* FASTACK, DELJOB and ACKJOB from any client mark the job as processed, so killing the worker
-         * afterward does not lose the job. NACK does not mark the job as processed. */
+        /* FASTACK, DELJOB or ACKJOB from any client marks the job as processed, so killing the worker
+         * afterward does not lose the job. NACK does not have this effect. */
         {ADD("a", "RETRY 0") "A.w> " GET("a") "A.w> FASTACK $a\n  1\nA.w> PING\n",
          {{.step = 4, .client = 1}},
          JOB_OUTCOME_ONCE,
@@ -431,7 +431,7 @@ TEST(started_clients_are_killed_between_steps)
 
     load_scenario(f, "A> ADDJOB q b 0\n  $job\nA.w> GETJOB FROM q\nwait 1s\nA.w> PING\n");
     attempt_run(&f->subject, NULL, 0, &points, NULL);
-    for (size_t i = 0, step = 0; i < points.count; i++) { /* `step` indexes the start of the current step */
+    for (size_t i = 0, step = 0; i < points.count; i++) { /* `step` is the step's first point */
         step = points.list[i].target == TARGET_CLIENT ? i : step;
         assert_int_equal(points.list[i].at_us, points.list[step].at_us + points.list[i].after_us);
     }

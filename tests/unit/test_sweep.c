@@ -14,7 +14,7 @@
 #define DISQUE .sends = "1:ADDJOB 1:GETJOB", .jobs = "a"
 #define REDIS  .sends = "1:SET 1:GET"
 
-enum { FAILS = 1 << 8 }; /* exit status 1 */
+enum { FAILS = 1 << 8 }; /* wait status of a process that exits with code 1 */
 
 /* Runs a sweep in which the test command follows `script`, and checks the sweep's exit status. */
 static void run_sweep(struct sweep_fixture *f, const struct behavior *script, const char *arguments,
@@ -141,7 +141,8 @@ TEST_NO_FIXTURE(free_slot_starts_next_trial)
     sweep_fixture_fini(&f);
 }
 
-/* With a simulated cluster, an idle run is probably hung, so it does not count toward --jobs. */
+/* An idle run is probably hung, so it does not count toward --jobs. The exception is --jobs 1 with a real
+ * server, which always means one run at a time. */
 TEST_NO_FIXTURE(idle_run_does_not_count_toward_jobs)
 {
     static const struct behavior script[] = {{.fault = "closed at ADDJOB", DISQUE, .duration_ms = 4000},
@@ -158,7 +159,7 @@ TEST_NO_FIXTURE(idle_run_does_not_count_toward_jobs)
     sweep_fixture_fini(&f);
 }
 
-/* The first `hang` trial for a command runs early. If it hangs, the remaining ones can be skipped. */
+/* The first `hang` trial for a command runs early. If the test hangs, later `hang` trials are skipped. */
 TEST_NO_FIXTURE(first_hang_trial_runs_first)
 {
     static const struct behavior hangs[] = {
@@ -233,14 +234,14 @@ TEST_NO_FIXTURE(planning_is_linear_in_request_count)
 
 /* ---- Timeouts ---- */
 
-/* scn checks for progress every 100 ms. The no-progress timer starts once a run has taken more than twice as
- * long as the baseline. */
+/* A run is killed if it makes no progress for too long. scn checks every 100 ms, and starts the timer once
+ * the run has taken more than twice as long as the baseline. */
 TEST_NO_FIXTURE(run_without_progress_times_out)
 {
     static const struct {
         const char *arguments;
         struct behavior behavior;
-        const char *ended, *asked;
+        const char *finished, *commands;
         int64_t advanced_ms;
         struct behavior baseline; /* defaults to a 50 ms run */
     } cases[] = {
@@ -305,7 +306,7 @@ TEST_NO_FIXTURE(run_without_progress_times_out)
          "5800: advance 120000ms\n",
          11000,
          {DISQUE, .duration_ms = 3000, .is_starved = true}},
-        /* A slow test that keeps polling for jobs is not considered starved of CPU, so it times out. */
+        /* A test that keeps polling for jobs is getting CPU time, so its timeout is not extended. */
         {"",
          {DISQUE, .duration_ms = -1, .poll_request = "1:GETJOB", .is_starved = true},
          "100 to 30410, killed\n",
@@ -327,16 +328,17 @@ TEST_NO_FIXTURE(run_without_progress_times_out)
 
         script[0].fault = "closed";
         snprintf(arguments, sizeof(arguments), "--only closed,GETJOB %s", cases[i].arguments);
-        run_sweep(&f, script, arguments, strstr(cases[i].ended, "killed") != NULL);
+        run_sweep(&f, script, arguments, strstr(cases[i].finished, "killed") != NULL);
         assert_string_equal(strstr(f.finished.data, "closed") + strlen("closed at GETJOB 1: "),
-                            cases[i].ended);
-        assert_string_equal(f.commands.data, cases[i].asked);
+                            cases[i].finished);
+        assert_string_equal(f.commands.data, cases[i].commands);
         assert_int_equal(f.advanced_ms, cases[i].advanced_ms);
         sweep_fixture_fini(&f);
     }
 }
 
-/* Later trials time out after twice the duration of the first `hang` trial, plus three seconds. */
+/* The first `hang` trial for a command shows how long the client waits for a reply. Later trials for that
+ * command time out after twice that trial's duration plus three seconds. */
 TEST_NO_FIXTURE(first_hang_trial_shortens_later_timeouts)
 {
     static const struct behavior script[] = {{.fault = "hang", DISQUE, .duration_ms = 1000},
@@ -363,7 +365,7 @@ TEST_NO_FIXTURE(first_hang_trial_shortens_later_timeouts)
     sweep_fixture_fini(&f);
 }
 
-/* The clock must advance, or a client that sleeps until the node recovers would wait forever. */
+/* The cluster clock must advance, or a client that sleeps until a node recovers would wait forever. */
 TEST_NO_FIXTURE(clock_advances_while_connections_are_refused)
 {
     static const struct behavior script[] = {{.fault = "refused", DISQUE, .duration_ms = 3000},
@@ -384,7 +386,7 @@ TEST_NO_FIXTURE(real_server_run_has_total_timeout)
     static const struct {
         const char *arguments;
         struct behavior behavior;
-        const char *ended;
+        const char *finished;
     } cases[] = {
         {"", {REDIS, .duration_ms = -1, .print_duration_ms = 90000}, "100 to 20310, killed\n"},
         {"--timeout 2s", {REDIS, .duration_ms = -1}, "100 to 2210, killed\n"},
@@ -399,8 +401,8 @@ TEST_NO_FIXTURE(real_server_run_has_total_timeout)
 
         script[0].fault = "closed";
         snprintf(arguments, sizeof(arguments), "--spawn x{port} --only closed,GET %s", cases[i].arguments);
-        run_sweep(&f, script, arguments, strstr(cases[i].ended, "killed") != NULL);
-        assert_true(bytes_has_prefix(bytes_of(strstr(f.finished.data, "100 to ")), cases[i].ended));
+        run_sweep(&f, script, arguments, strstr(cases[i].finished, "killed") != NULL);
+        assert_true(bytes_has_prefix(bytes_of(strstr(f.finished.data, "100 to ")), cases[i].finished));
         assert_string_equal(f.commands.data, "");
         sweep_fixture_fini(&f);
     }
@@ -416,7 +418,7 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
     static const struct {
         const char *only;
         struct behavior script[4];
-        const char *begun, *expected;
+        const char *started, *expected;
     } cases[] = {
         {"closed,SET", {{FAILING}, {REDIS}}, SET1 ", " SET1, "✗ failed in 1 run: Error: no\n"},
         {"closed,SET",
@@ -456,14 +458,14 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
 
         snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
         run_sweep(&f, cases[i].script, arguments, strstr(cases[i].expected, "flaky") == NULL);
-        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].begun);
+        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
         assert_contains(&f.output, cases[i].expected);
         sweep_fixture_fini(&f);
     }
 #undef SET1
 }
 
-/* The trials for the second SET are skipped after the first hangs, but must run if that hang was flaky. */
+/* A hang at the first SET skips the trials for the second SET. They must still run if the hang is flaky. */
 TEST_NO_FIXTURE(skipped_trials_run_after_flaky_hang)
 {
     static const struct behavior script[] = {
@@ -511,7 +513,8 @@ TEST_NO_FIXTURE(unreplaced_worker_is_not_counted_as_failure)
 #undef REPLACED
 }
 
-/* A fixture cannot distinguish the test command from its workers. */
+/* A test fixture cannot distinguish the test process from its workers, so a regression test is generated
+ * only for commands that the test process does not send. */
 TEST_NO_FIXTURE(kill_regression_test_requires_worker_only_command)
 {
     static const struct behavior script[] = {
@@ -597,7 +600,7 @@ TEST_NO_FIXTURE(budget_prioritizes_likely_job_losses)
 {
     static const struct behavior script[] = {{.fault = "reply-lost", REDIS, .status = FAILS}, {REDIS}};
     static const struct {
-        const char *budget, *begun, *totals;
+        const char *budget, *started, *totals;
     } cases[] = {
         {"1s",
          "reply-lost at SET 1, closed at SET 1, closed at GET 1, reply-lost at GET 1, reply-lost at SET 1, "
@@ -614,7 +617,7 @@ TEST_NO_FIXTURE(budget_prioritizes_likely_job_losses)
         snprintf(arguments, sizeof(arguments),
                  "--jobs 1 --spawn x{port} --only closed,reply-lost --budget %s", cases[i].budget);
         run_sweep(&f, script, arguments, 1);
-        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].begun);
+        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
         assert_contains(&f.output, cases[i].totals);
         sweep_fixture_fini(&f);
     }
@@ -704,7 +707,7 @@ TEST_NO_FIXTURE(report_describes_failure)
          {DISQUE, .status = FAILS},
          1,
          "    scn sweep --fault 'refuse A B for 1300ms' -- ./test\n"},
-        /* With a real server, the transcript shows only the client that triggered the fault. */
+        /* With a real server, the transcript omits clients that are unrelated to the fault. */
         {"--only closed,SET",
          {.sends = "2:PING 1:SET 2:PING"},
          {.sends = "2:PING 1:SET 2:PING", .status = FAILS},
@@ -715,7 +718,7 @@ TEST_NO_FIXTURE(report_describes_failure)
          {.sends = "2:PING 1:SET 2:PING", .status = FAILS},
          1,
          "of closed at SET 1:\n        # Hit by fault any on SET : close\n        A.1> SET\n          _\n\n"},
-        /* Refused connections are not logged, so any request counts as triggering the fault. */
+        /* Refused connections are not logged, so the fault counts as triggered if any request was sent. */
         {"--only refused", {DISQUE}, {DISQUE}, 0, "\nrefused   ok\n"},
         {"--only refused", {DISQUE}, {.sends = "", .jobs = "a"}, 0, "\nrefused   1 missed\n"},
         {"--spawn x{port} --only refused", {REDIS}, {REDIS, .status = FAILS}, 1, "\nrefused   1 failed\n"},
@@ -924,7 +927,7 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
         const char *arguments;
         struct behavior behavior;
         int status;
-        const char *begun, *output, *asked;
+        const char *started, *output, *commands;
     } cases[] = {
         {"--fault fault~any~on~ADDJOB~:~close",
          {DISQUE},
@@ -984,9 +987,9 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
         struct sweep_fixture f = {0};
 
         run_sweep(&f, script, cases[i].arguments, cases[i].status);
-        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].begun);
+        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
         assert_string_equal(f.output.data, cases[i].output);
-        assert_string_equal(f.commands.data, cases[i].asked);
+        assert_string_equal(f.commands.data, cases[i].commands);
         sweep_fixture_fini(&f);
     }
 #undef TRANSCRIPT

@@ -128,7 +128,8 @@ TEST(repeated_hangs_count_as_one_failure, struct fixture *f)
     assert_int_equal(results_count_new(&f->sweep.plan), 3);
 }
 
-/* An unsupervised worker can fail differently on every command, so the report limits detailed examples. */
+/* A worker that is never restarted can fail differently on every command, so the report shows details only
+ * for the first ten failures. */
 TEST(only_first_ten_failures_show_details, struct fixture *f)
 {
     static const char *const commands[] = {"A", "B", "C", "D", "E", "F", "G", "H", "I", "J", "K"};
@@ -143,7 +144,7 @@ TEST(only_first_ten_failures_show_details, struct fixture *f)
     assert_output(f, "Only the first 10 failures are shown in detail");
 }
 
-/* The table is transposed at seven or more commands, because their names would make it too wide. */
+/* With seven or more commands, the table is transposed so that it does not become too wide. */
 TEST(wide_table_is_transposed, struct fixture *f)
 {
     const char *const commands[] = {"A", "B", "C", "D", "E", "F", "G"};

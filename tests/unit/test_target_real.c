@@ -286,7 +286,7 @@ static void send_n(const char *address, const char *request, size_t count)
 }
 
 /* Calls target_real_prepare and checks the result. `pattern` is a glob for the expected error message, in
- * which % stands for the address of node B. */
+ * which % is replaced with the address of node B. */
 static void assert_prepare(struct fixture *f, bool delete_jobs, int64_t deleted, const char *pattern)
 {
     struct buffer expected = {0};
@@ -346,7 +346,7 @@ TEST(prepare_rejects_paused_queue, struct fixture *f)
 }
 
 #define D10  "0123456789"
-#define D190 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 /* 190 */
+#define D190 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10
 
 TEST(prepare_rejects_unexpected_replies, struct fixture *f)
 {

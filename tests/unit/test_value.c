@@ -120,7 +120,8 @@ TEST(print_uses_scenario_syntax)
     assert_printed(&array, "[nil, -9223372036854775808]");
 }
 
-/* If scenario syntax cannot express the text, a status prints as a wildcard and an error as its code. */
+/* A status reply that scenario syntax cannot express is printed as a wildcard. For an error reply, only the
+ * error code is printed. */
 TEST(unrepresentable_status_prints_as_wildcard)
 {
     static const char *const replies[][2] = {{"+a,b\r\n", "+a,b"},

@@ -226,7 +226,8 @@ static bool contains_sender_id(const struct message *message)
     return memmem(message->data.data, message->data.size, message->sender.text, NODE_ID_SIZE) != NULL;
 }
 
-/* The expected sizes come from the same requests in the addjob-ackjob and leaving-enqueue recordings. */
+/* The expected sizes match the messages that real nodes sent for the same requests in the addjob-ackjob and
+ * leaving-enqueue recordings. */
 TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
 {
     static const struct {

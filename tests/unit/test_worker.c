@@ -12,14 +12,14 @@
 
 /* Configures the test's job handler and records its calls. */
 struct handler {
-    enum disq_outcome outcomes[8]; /* results of successive calls; outcomes[last] repeats */
+    enum disq_outcome outcomes[8]; /* result of each call; outcomes[last] is reused for later calls */
     int count;
     int last;
     int64_t duration_us;   /* processing time per job, in cluster time */
     int64_t retry_delay_s; /* if nonzero, retry delay for the first job and for jobs with the body "bad" */
     struct lab *lab;
-    struct scripted *world; /* if set, each job takes one second and sends no heartbeats */
-    int stop_after;         /* number of jobs to handle before stopping, or 0 for no limit */
+    struct scripted *net; /* if set, each job takes one second and sends no heartbeats */
+    int stop_after;       /* number of jobs to handle before stopping, or 0 for no limit */
     char bodies[512];
     const struct disq_job *job;
 };
@@ -37,8 +37,8 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
         mockd_advance(handler->lab->cluster, 100 * MILLISECONDS);
         disq_worker_heartbeat(worker);
     }
-    if (handler->world != NULL)
-        scripted_advance(handler->world, 1 * SECONDS);
+    if (handler->net != NULL)
+        scripted_advance(handler->net, 1 * SECONDS);
     if (handler->count == handler->stop_after)
         disq_worker_stop(worker);
     if (handler->retry_delay_s > 0 && (handler->count == 1 || strcmp(job->body, "bad") == 0))
@@ -350,7 +350,7 @@ TEST_WITH(pending_job_can_be_requeued_immediately, setup, teardown, struct fixtu
     assert_in_range(mockd_now_us(f->lab->cluster), MOCKD_EPOCH_US, MOCKD_EPOCH_US + 1 * SECONDS);
 }
 
-/* The deadline must be due immediately, because an event loop does not call the worker before then. */
+/* An event loop calls the worker only at its deadline, so releasing the job must make the deadline due. */
 TEST_WITH(releasing_only_job_triggers_immediate_fetch, setup, teardown, struct fixture *f)
 {
     add_job(f, "one", (struct disq_addjob_options){0});
@@ -723,7 +723,7 @@ static int64_t measure_stop_ms(struct client_fixture *f, struct disq_worker *wor
     return (scripted_now_us(f->net) - stop_at_us) / 1000;
 }
 
-/* The worker is stopped between discovery rounds, during a backoff, and while a node is unresponsive. */
+/* Stops the worker between discovery rounds, in a backoff within a round, and while a node is frozen. */
 TEST(disconnected_worker_stops_within_poll_ms, struct client_fixture *f)
 {
     static const struct disq_options options[] = {
@@ -858,7 +858,7 @@ static int64_t run_until_idle(struct client_fixture *f)
 
 TEST(heartbeat_interval_is_half_of_retry, struct client_fixture *f)
 {
-    static const char *const last[] = {":0\r\n", ":9223372036854775807\r\n"}; /* zero or huge RETRY */
+    static const char *const last[] = {":0\r\n", ":9223372036854775807\r\n"}; /* RETRY of 0 or INT64_MAX */
 
     for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++) {
         struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
@@ -882,7 +882,7 @@ TEST(heartbeat_interval_is_half_of_retry, struct client_fixture *f)
 /* Jobs waiting in a batch also need heartbeats, because their retry timers are already running. */
 TEST(jobs_waiting_in_batch_get_heartbeats, struct client_fixture *f)
 {
-    struct handler handler = {.world = f->net, .stop_after = 3};
+    struct handler handler = {.net = f->net, .stop_after = 3};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
                                               &handler, (struct disq_worker_options){0});
     char jobs[512], *end = jobs + sprintf(jobs, "*3\r\n");
