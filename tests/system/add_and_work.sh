@@ -1,5 +1,5 @@
 #!/bin/bash
-# Test command for `scn sweep` that checks that a program like the examples in docs/workers adds and processes three jobs.
+# Checks that a program like the examples in docs/workers adds and processes three jobs. Intended to be run by `scn sweep`.
 # usage: add_and_work.sh COMMAND...
 set -eu
 program=("$@")

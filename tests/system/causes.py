@@ -150,7 +150,7 @@ def is_named(fault, diagnosis):
     return verb in words and re.search(rf"\b{node} ?({words[verb]})", diagnosis) is not None
 
 
-WORKER = "a timely worker"  # connected to the node where the job was added
+WORKER = "a timely worker"  # acknowledges before RETRY expires, on the node where the job was added
 TTL = "a longer TTL"
 
 
@@ -168,7 +168,7 @@ def variants(case):
 
 
 def is_better(result, other, good):
-    """Returns True if `other` is a better outcome than `result`. Returns False if a different client won the race for the job."""
+    """Returns True if `other` is a better outcome than `result`. Runs in which a different client got the job first do not count."""
     if result.client not in (None, other.client):
         return False
     if result.kind == "duplicate":  # result.client is None if a fault dropped the reply to `w`
@@ -205,7 +205,7 @@ def check_diagnosis(case, result, runs):
     irrelevant = [case.faults[i][1] for i in named - {WORKER, TTL} if all(is_irrelevant(result, others[i]) for others in runs)]
     if irrelevant:
         return "not " + irrelevant[0]
-    # A job that is requeued but never fetched again is also delivered only once, although its worker may have been too slow.
+    # A job that is requeued but never fetched again is delivered only once, even if its worker was too slow.
     strict, needed = ([find_needed(case, result, others, good) for others in runs] for good in (["once"], ["once", "requeued"]))
     if not needed[0][0] or (not strict[0][0] and named == {WORKER}):
         return None

@@ -88,7 +88,7 @@ expect 1 "^    reply-lost at ACKJOB 1, 2, 3$" --only ACKJOB,reply-lost -- $shop 
 expect 1 "^✗ lost in 3 runs: jobs added to queue orders: 2 instead of 3$" --only ADDJOB,closed -- $shop no-retry
 expect 1 '^        job "tea" was left over: .*queued on A.* A.4 .*(fault any on GETJOB : close). Also affected: "cups", "spoons"$' --quick --only GETJOB,closed -- $shop exit-on-error
 
-# Redis clients may send commands that Disque does not support. The sweep skips them because a fault step cannot target them.
+# Redis clients may send commands that Disque does not support. The sweep skips such commands because no fault can target them.
 expect 0 " passed, 0 failed" --only refused,closed,hang --timeout 2s -- "$2" -c "if True:
     import socket
     for _ in range(2):
@@ -100,7 +100,7 @@ expect 0 " passed, 0 failed" --only refused,closed,hang --timeout 2s -- "$2" -c 
         except OSError:
             pass"
 
-# The report suggests a lower REPLICATE value.
+# If too few nodes are available for ADDJOB, the report suggests a lower REPLICATE value.
 expect 1 "^        A.1: ADDJOB needs 2 replicas, .*: lower REPLICATE to 1$" --quick --only ADDJOB,partition -- "$2" -c "if True:
     import socket, sys
     host, port = '{nodes}'.split(',')[0].split(':')
@@ -168,7 +168,7 @@ echo "failed at all places" >>"$dir/known"
 expect 2 "known:5: expected .*RESULT.* got 'failed at all places'" --allow-file "$dir/known" -- $shop
 expect 2 "--allow:2: expected .*RESULT.* got 'thrice'" --allow added-twice,thrice -- $shop
 
-# The all-refused fault also affects a client that picks a random node. This client does not handle a refused connection.
+# The all-refused fault reaches even a client that picks a random node. The test client fails on a refused connection.
 expect 1 "^all-refused  *1 failed" --only all-refused -- \
     "$2" -c "if True:
         import random, socket

@@ -33,7 +33,7 @@ check_cleanup_and_exit() {
     exit 0
 }
 
-# A buggy client fails and a correct client passes. A Lua script is named after its first line, whether EVAL or EVALSHA runs it.
+# A buggy client fails and a correct one passes. Reports identify a Lua script by its first line, for both EVAL and EVALSHA.
 expect 1 "^✗ failed in 1 run: expected 3 orders, found 4; the same RPUSH was resent$" --quick --only RPUSH,reply-lost -- $shop resend
 
 # The failure report ends with a regression test that reproduces the failure.
@@ -66,7 +66,7 @@ worker="$2 tests/system/redis_worker.py {port}"
 expect 1 "^✗ failed in 1 run: job was lost$" --quick --only BLPOP,worker-killed -- $worker
 expect 0 "^worker-killed  *ok$" --quick --only BLMOVE,worker-killed -- $worker safe
 expect 0 "^worker-killed  *1 not restarted$" --quick --only BLPOP,worker-killed -- $worker unsupervised
-! grep "Not covered" "$dir/output" || exit 1 # the test process itself cannot be killed, so its commands do not count
+! grep "Not covered" "$dir/output" || exit 1 # the test process cannot be killed, so its commands are not injection points
 expect 1 "^✗ failed in 1 run: job was lost$" --quick --only BLPOP,worker-killed -- $worker standby
 # A run in which no replacement worker appears is retried, because the worker may start late on a busy machine.
 expect 1 "^worker-killed  *1 failed$" --quick --only BLPOP,worker-killed -- \
@@ -141,7 +141,7 @@ wait $! || status=$?
 ! grep "^The sweep was stopped before all failures" "$dir/output" || exit 1 # this sweep found no failures
 [ "${3-}" != --quick ] || check_cleanup_and_exit
 
-# --quick targets one occurrence of a command, which --occurrence selects. The report lists the injection points not covered.
+# --quick injects the fault at only one occurrence of a command, selected by --occurrence. The report lists what was not covered.
 expect 1 "^Covered 1 of 2 injection points. Not covered: RPUSH 2 after RPUSH; try --quick --occurrence 2$" --quick --only RPUSH,reply-lost -- \
     $shop resend
 expect 1 "^    reply-lost at RPUSH 3$" --quick --occurrence 3 --only RPUSH,reply-lost -- $shop resend
@@ -248,7 +248,7 @@ reply = call(b'EXEC', 1)[0]
 if os.environ['SCN_FAULT']:
     sys.exit(not (b'EXECABORT' in reply and b'READONLY' in reply and b'UNBLOCKED' in replies.read()))"
 
-# Some commands, such as XGROUP, write only with certain subcommands. The read-only fault is missed if the test never writes.
+# Some commands, such as XGROUP, write only with certain subcommands. If nothing is written, the read-only fault never triggers.
 expect_result ok XGROUP,read-only "reply = call(b'XGROUP CREATE a b 0 MKSTREAM', 1)[0]
 sys.exit((b'READONLY' in reply) != bool(os.environ['SCN_FAULT']))"
 expect_result "1 missed" GET,read-only "call(b'GET a', 1)"
@@ -357,7 +357,7 @@ stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 lines = stream.makefile('rb')
 sys.exit(call(b'EXISTS a', 1) != [b':1\r\n'])"
 
-# A command that MULTI only queues changes no data, so no write is lost and the following EXEC succeeds.
+# A command queued by MULTI has not changed any data yet, so there is no write to lose and the following EXEC succeeds.
 expect 0 "^b':1" --fault "fault any on SADD optional : lose-write" -- "$python" -c "import socket
 stream = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'MULTI\r\nSADD a b\r\nEXEC\r\n')
@@ -365,7 +365,7 @@ stream.shutdown(socket.SHUT_WR)
 lines = stream.makefile('rb')
 print([lines.readline() for _ in range(4)][3])"
 
-# The write is lost even if another client immediately sends a command, which normally makes the proxy save the server's data.
+# The write is lost even if another client sends a command right away, which would normally make the proxy take a snapshot.
 expect_result ok SET,write-lost "other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
 stream.sendall(b'*3\r\n\$3\r\nSET\r\n\$1\r\na\r\n\$8000000\r\n' + b'.' * 8000000 + b'\r\n')
 other.sendall(b'INCR b\r\n')

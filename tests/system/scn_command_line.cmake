@@ -164,8 +164,8 @@ expect_text(1 "${none}9 scenarios: 0.000 s of cluster time in 0 s of real time\n
 expect(1 "^✗ bad_step\\.scn  No such step\\.\n    bad_step\\.scn:5:1: [^\n]*\n1 scenario: " run --target 127.0.0.1:1 bad_step.scn)
 expect(1 "^✗ 127\\.0\\.0\\.1:1\n    127\\.0\\.0\\.1:1 [a-z ]+ Disque node: [^\n]*\n1 scenario: "
        run --target 127.0.0.1:1 good.scn bad_step.scn)
-# With --spawn, each scenario gets a dedicated cluster. Remove the single-node scenario, which could connect to another test's daemon.
-file(REMOVE ${dir}/skipped/1.scn)
+# With --spawn, each scenario gets a dedicated cluster and may wait for as long as --timeout allows.
+file(REMOVE ${dir}/skipped/1.scn) # a single-node scenario could connect to another test's daemon
 set(spawn --spawn "echo {n} >>nodes")
 expect(1 "^✗ skipped/2[^✗]*✗ skipped/8[^✗]*✗ skipped/9[^✗]*\n0 passed, 3 failed, 5 skipped\n$"
        run --quiet ${spawn} --timeout 12s skipped)

@@ -111,7 +111,7 @@ grep -q -e '--output-dir DIR' "$dir/output" || fail "scn survive does not sugges
 "$scn" run --quiet "$dir/cases" || fail "a generated scenario failed"
 [ "${2-}" != --quick ] || exit $failed
 
-# The tests above cover the default fault durations. Use only two from here, because the full set takes minutes under sanitizers.
+# The default fault durations are covered above. The remaining tests use only two, because the full set takes minutes under sanitizers.
 durations=(--durations 1s,18s)
 
 pairs="--max-faults 2 --only crash-stop,message-lost,client-killed scenarios/guarantees/replicate-2.scn"

@@ -85,7 +85,7 @@ static void replays_session_with_three_workers(void **state)
     record_and_replay(*state, 3, 10000, "wall");
 }
 
-/* A node with more than five clients checks only some of them for timeouts on each tick. */
+/* With more than five clients, a node checks only a subset of its clients for timeouts on each tick. */
 static void replays_session_with_many_workers(void **state)
 {
     record_and_replay(*state, WORKERS, 10000, "wall");

@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* A node advertises only its first bind address. If a peer connects to another one, the link must still be
- * simulated, so that a partition affects it. */
+/* A node advertises only its first bind address. A peer that connects to any other address must still use a
+ * simulated link, so that partitions apply. */
 static void nodes_meet_on_any_bound_address(void **state)
 {
     static const char *const binds[] = {"127.0.0.1,127.0.0.2", "0.0.0.0"};
@@ -378,7 +378,7 @@ static void daemon_exits_with_parent(void **state)
     close(pipe_fds[0]);
 }
 
-/* Ctrl-C also signals the test runner that started the daemon, and its teardown may still need the daemon. */
+/* Ctrl-C also reaches the daemon, which must stay up until the test runner has finished its teardown. */
 static void exit_with_parent_ignores_sigint(void **state)
 {
     struct daemon_fixture *f = *state;

@@ -125,7 +125,7 @@ static void clients_can_disconnect_at_any_byte(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-/* The test polls CLIENT LIST because the daemon may see the reset after the next request. */
+/* Polls CLIENT LIST, because the daemon may process the request before it notices the connection reset. */
 static void reset_connection_is_removed_from_client_list(void **state)
 {
     struct daemon_fixture *f = *state;

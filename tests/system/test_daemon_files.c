@@ -104,7 +104,7 @@ static void each_node_has_its_own_directory(void **state)
     }
 }
 
-/* The first daemon is never stopped explicitly, so it is started with --exit-with-parent. */
+/* The test never stops the first daemon, so it relies on --exit-with-parent for cleanup. */
 static void second_server_rejects_locked_directory(void **state)
 {
     struct daemon_fixture *f = *state;

@@ -169,8 +169,8 @@ static void outputs_never_overwrite_unrelated_files(void **state)
     }
 }
 
-/* An unrelated file appears at the --record path after startup. The error must still be reported when
- * --ready-fd points to stderr. */
+/* Saving fails because an unrelated file is created at the --record path after startup. The error must reach
+ * stderr even if --ready-fd also uses that descriptor. */
 static void reports_failure_to_save_recording(void **state)
 {
     struct daemon_fixture *f = *state;

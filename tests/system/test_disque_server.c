@@ -525,7 +525,7 @@ static void dir_option_disables_new(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-/* With a cluster bus, node IDs are random instead, because nodes on other hosts may use the same port. */
+/* Node IDs must be random if the bus is enabled, because nodes on other hosts may use the same port. */
 static void port_determines_node_id_without_bus(void **state)
 {
     struct daemon_fixture *f = *state;

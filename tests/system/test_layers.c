@@ -141,8 +141,8 @@ static void source_tree_has_no_violations(void **state)
 
 /* ---- Link dependencies: no object file may use a symbol defined in a higher layer ---- */
 
-/* Returns the rank of an object file's layer, where lower layers rank lower. Each file in client/ is a
- * separate layer, ranked by its position in the list in client.h. */
+/* Returns the rank of an object file's layer, counting from the bottom. Each file in client/ is a separate
+ * layer, in the order listed in client/state/client.h. */
 static int layer_rank(const char *object, const char *client_h)
 {
     const char *file = strstr(object, ".dir/") + 5;

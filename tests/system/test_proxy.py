@@ -239,7 +239,7 @@ class Proxy(unittest.TestCase):
         self.assertLess(statistics.median(round_trips), 0.05)
 
     def test_later_request_releases_late_reply(self):
-        """A request sent at least 0.13 s after the reply was due releases it. Earlier requests are assumed to be pipelined."""
+        """A new request releases the delayed reply if it is sent at least 0.13 s after the reply was due. Earlier ones count as pipelined."""
         for pause, elapsed_s in (0.01, 5), (0.5, 0.5):
             client, start = start_run("fault any on INCR : late"), time.monotonic()
             client.send("INCR a")
@@ -251,7 +251,7 @@ class Proxy(unittest.TestCase):
             self.assert_elapsed(start, elapsed_s)
 
     def test_disconnect_waits_for_other_active_connections(self):
-        """The proxy waits for up to one second. A client that is active during a restart gets a reply to every executed command."""
+        """The proxy delays the disconnect by up to one second. On a restart, an active client gets a reply to every executed command."""
         for fault in "close", "restart":
             client, other = start_run("fault any on GET : " + fault), Client()
             time.sleep(1.1)

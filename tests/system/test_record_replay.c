@@ -50,8 +50,8 @@ static bool run_and_record(const char *name, const struct buffer *content, const
     return passed;
 }
 
-/* Records a scenario, replays the recording and returns true on success. `expect_same` specifies whether a
- * recording of the replay must equal the original recording or differ from it. */
+/* Records a scenario and replays the recording. Returns true if the replay passes and its own recording
+ * equals the original (or differs from it, if `expect_same` is false). */
 static bool check_replay(const char *name, const struct buffer *scenario, bool expect_same)
 {
     char path[] = "/tmp/recording-XXXXXX";

@@ -142,7 +142,7 @@ static void rewrite_addresses(const struct replay_fixture *f, struct buffer *mes
             }
 }
 
-/* Sends a message to the node. Discards a cluster member's PONG reply because the recordings omit it. */
+/* Sends a message to the node. If it is a cluster member, discards its PONG, which the recordings omit. */
 static void send_to_node(const struct replay_fixture *f, int link, const struct buffer *message)
 {
     char pong[MESSAGE_MAX];

@@ -19,7 +19,7 @@ static int start_recording(struct daemon_fixture *f)
     return connect_port(f, f->control);
 }
 
-/* Saves the session, writes the file's path to `path` and checks that the reply has the absolute path. */
+/* Saves the session, stores the file's path in `path` and asserts that the reply has the absolute path. */
 static void save_session(struct daemon_fixture *f, int control, char *path, size_t size)
 {
     char reply[PATH_MAX + 16], *full;
@@ -306,8 +306,8 @@ static void write_unrelated_file(const char *path)
     fclose(file);
 }
 
-/* Without this restriction, anyone with access to the control port could write a job body to a shell startup
- * file and have it executed. */
+/* If `save` could write to any path, anyone with access to the control port could run arbitrary code by
+ * saving a job body to a shell startup file. */
 static void save_is_confined_to_working_directory(void **state)
 {
     static const char *const rejected[] = {"save .profile", "save x.txt",           "save ../x.scn",

@@ -388,8 +388,8 @@ static void disconnect_frees_pending_requests(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Runs `step`, then asserts that the event stream starts with `first` and has `lines` lines up to and
- * including that step. */
+/* Runs `step`, then asserts that the event stream starts with `first` and contains `lines` lines, up to and
+ * including the step's own event. */
 static void assert_events(struct daemon_fixture *f, const char *step, const char *first, int lines)
 {
     static char events[1 << 20];

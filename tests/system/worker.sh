@@ -1,5 +1,5 @@
 #!/bin/bash
-# Test command for `scn sweep` that checks that a worker processes three jobs. usage: worker.sh WORKER
+# Checks that a worker processes three jobs. Intended to be run by `scn sweep`. usage: worker.sh WORKER
 # The worker is run as `WORKER NODES orders`, must print `ID BODY` for each job it receives, and is stopped with SIGTERM.
 set -eu
 exec {control}<>"/dev/tcp/${DISQUE_CONTROL/:/\/}"

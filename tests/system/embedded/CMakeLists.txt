@@ -6,7 +6,7 @@ add_subdirectory(../../.. testtube EXCLUDE_FROM_ALL)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core)
 
-# Use the installed version of the example because it includes the public header paths.
+# Use the installed copy of the example, because its #include lines use the public header paths.
 set(shop ${CMAKE_BINARY_DIR}/testtube/installed/share/doc/disq/examples/test_shop.c)
 
 enable_testing()
