@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Workloads that build up a large backlog of calls or jobs and wake the client about once per item. If each
- * wakeup scans the whole backlog, the cost per item grows by orders of magnitude. */
+/* Workloads that build up a large backlog of calls or jobs and wake the client about once per item. They
+ * detect code that scans the whole backlog on each wakeup. */
 #include "client/lab/lab.h"
 #include "tests/bench/workloads.h"
 
@@ -66,8 +66,8 @@ static void cancel_getjobs(void *ctx, int64_t count)
     finish_all(client, DISQ_CANCELLED);
 }
 
-/* Acknowledges jobs that originated on a frozen node. Each ACKJOB is also sent to that node, so it remains
- * pending until the connection attempt times out. */
+/* Acknowledges jobs that originated on a frozen node. The client also sends each ACKJOB to the job's origin,
+ * so the calls remain pending until the attempt to connect to that node times out. */
 static void ack_to_frozen_origin(void *ctx, int64_t count)
 {
     struct disq *client = ((struct backlog *)ctx)->client;
@@ -123,7 +123,7 @@ static void add_jobs_unmeasured(void *ctx)
     add_jobs(backlog, backlog->unhandled);
 }
 
-/* Fills a worker with jobs awaiting a retry, so that it must send heartbeats and evict some of them. */
+/* Fills a worker with jobs awaiting a retry, forcing it to send heartbeats and to evict jobs to make room. */
 static void hold_jobs(void *ctx, int64_t count)
 {
     struct backlog *backlog = ctx;

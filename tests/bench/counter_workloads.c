@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Workloads that measure the counter in isolation. One reproduces the original Python case study. The others
- * keep the window full, adding one job per microsecond and querying the maximum each time. */
+/* Workloads for the origin counter alone. count_incoming reproduces the Python case study (docs/overhead.md).
+ * The others keep the window full, adding one job per microsecond and querying the maximum each time. */
 #include "client/base/counter.h"
 #include "tests/bench/workloads.h"
 

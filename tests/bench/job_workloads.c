@@ -17,7 +17,7 @@ struct pace {
     int64_t job_duration_us;
 };
 
-/* back_to_back uses the same window as scenarios/bench/read-jobs.scn, so the results are comparable. */
+/* back_to_back uses the same window as scenarios/bench/read-jobs.scn to keep the results comparable. */
 static const struct pace back_to_back = {0}, spaced = {.window_ms = 200, .job_duration_us = 1000};
 
 struct bench {
@@ -121,8 +121,8 @@ static void read_jobs(void *ctx, int64_t jobs)
     require(jobs == 0, "timed out waiting for jobs");
 }
 
-/* Opens connections to all nodes before the measurement starts. Otherwise their allocations would skew the
- * result, because one calloc can take 60,000 instructions on a fragmented heap. */
+/* Opens connections to all nodes before the measurement starts. Allocating them later would skew the result,
+ * because a single calloc can take 60,000 instructions on a fragmented heap. */
 static void warm_up(struct bench *bench)
 {
     enqueue_jobs(bench, WARM_UP_JOBS);

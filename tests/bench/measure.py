@@ -50,7 +50,7 @@ class Build:
     def toolchain(self):
         """Describes the toolchain and CPU. Only a few CPU features matter, because valgrind emulates a small set of CPU models."""
         return dict(self.build_info, libc=os.confstr("CS_GNU_LIBC_VERSION"), valgrind=callgrind.version(),
-                    processor=processor() + ", libc told " + callgrind.MASKED)
+                    processor=processor() + ", glibc.cpu.hwcaps=" + callgrind.MASKED)
 
 
 def processor():

@@ -4,8 +4,7 @@
 
 def format_toolchain(toolchain):
     """Returns a two-line description of the toolchain and CPU."""
-    return ("%(compiler)s %(flags)s; %(hiredis)s; %(libc)s; %(valgrind)s\n%(processor)s" % toolchain).replace(
-        ", libc told ", "; glibc.cpu.hwcaps=")
+    return "%(compiler)s %(flags)s; %(hiredis)s; %(libc)s; %(valgrind)s\n%(processor)s" % toolchain
 
 
 def text(columns, rows):

@@ -37,8 +37,8 @@ unsigned choose(struct choices *choices, unsigned bound);
 /* Returns true with a probability of `percent` percent. */
 bool choose_percent(struct choices *choices, unsigned percent);
 
-/* Decides whether to generate another step, returning false with probability 1/bound. On true, all choices
- * made before the next call are recorded as that step's span. */
+/* Returns true if another step should be generated, or false with probability 1/bound. The choices made
+ * between this call and the next are recorded as the new step's span. */
 bool choose_step(struct choices *choices, unsigned bound);
 
 /* Minimizes `choices` by removing and reducing values for as long as the predicate accepts the result. */

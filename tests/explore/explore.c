@@ -125,7 +125,7 @@ static void save_finding(const char *path, const struct finding *finding)
         fprintf(stderr, "explore: cannot write %s: %s\n", path, error);
 }
 
-/* Stores the candidate's scenario in `ctx` and returns true if it fails the same way without being longer. */
+/* Accepts a candidate that fails in the same way and is not longer, and stores its scenario in `ctx`. */
 static bool reproduces_failure(void *ctx, struct choices *candidate)
 {
     struct finding *shortest = ctx, finding = {.result = shortest->result};

@@ -91,7 +91,8 @@ static int choose_healthy_node(struct fault_phase *phase)
     return -1;
 }
 
-/* Returns true if the step is an ACKJOB and any node is leaving, because the ACK may be dropped (§5.3). */
+/* Returns true if the step is an ACKJOB and any node is leaving. A leaving node drops acknowledgments of jobs
+ * that it does not hold (§5.3). */
 static bool may_lose_acks(const struct fault_phase *phase, const char *format)
 {
     bool is_any_leaving = false;
@@ -174,7 +175,7 @@ static void emit_consumers(struct generator *gen, const char *queue)
         generator_emit(gen, "consume %c queue=%s", GENERATOR_NODE(i), queue);
 }
 
-/* Clears the faults that `settle` does not clear, consumes all remaining jobs and checks delivery. */
+/* Restores all nodes, consumes the remaining jobs and checks delivery. `settle` clears any other faults. */
 static void emit_recovery(struct fault_phase *phase)
 {
     struct generator *gen = phase->gen;

@@ -30,7 +30,7 @@ struct generator_job {
     int64_t delay_ms;
     int64_t created_ms;
     int64_t ttl_ms;      /* TTL, or 0 for the default, which outlasts any scenario */
-    int64_t due_from_ms; /* start of the window in which the job will next be queued */
+    int64_t due_from_ms; /* if the job is not queued, earliest time at which it will be */
     int64_t due_to_ms;
     int64_t synced_at_ms; /* time by which the latest change has reached all nodes */
     int changed_by;       /* node that made the latest change, or -1 */

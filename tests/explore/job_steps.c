@@ -7,7 +7,7 @@
 #include <inttypes.h>
 
 enum {
-    BLOCKED_HOPS = 2,        /* time that a `blocked` expectation waits, in link delays */
+    BLOCKED_HOPS = 2,        /* duration of a `blocked` check, in link delays */
     PROPAGATION_HOPS = 5,    /* time for a change to reach all nodes, in link delays */
     WILLQUEUE_LEAD_MS = 500, /* interval between WILLQUEUE and the requeue that it announces */
     EXPIRY_EARLY_MS = 1000,  /* maximum time by which a job may expire before its TTL */
@@ -96,8 +96,8 @@ static bool is_predictable(const struct generator *gen, const struct generator_j
 
 /* ---- Commands ---- */
 
-/* Emits a command whose argument is `prefix` followed by the job number. The command is occasionally sent
- * through a disq client, but only on the job's home node, because disq may route it there anyway. */
+/* Emits a command whose argument is `prefix` followed by the job number. It occasionally uses a disq client,
+ * but only on the node that created the job, because disq may route the command there anyway. */
 static void emit_command(struct generator *gen, const struct generator_job *job, int node, const char *name,
                          const char *prefix)
 {
@@ -262,7 +262,7 @@ static void emit_pause(struct generator *gen, struct generator_job *job, int nod
 }
 
 /* Fetches a job of unknown location with a blocking GETJOB, which takes an unpredictable amount of time.
- * Waits before deleting the job, because a second node may also have queued it and be sending it here. */
+ * Waits before deleting the job, because a duplicate from another node may still be in flight. */
 static void emit_blocking_fetch(struct generator *gen, struct generator_job *job, int node)
 {
     generator_emit(gen, "%c> GETJOB TIMEOUT %d FROM q%d\n  [[\"q%d\", $job%d, \"body\"]]",

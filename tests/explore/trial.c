@@ -50,7 +50,7 @@ static const struct {
     {"", "of real time", "too-slow", "The scenario exceeded its real-time limit."},
 };
 
-/* Returns the step's command name. For a deferred reply such as "A<", returns the client's last command. */
+/* Returns the step's command name, or the client's previous command if the step only reads a reply (A<). */
 static struct bytes step_command(const struct run *run, const struct step *step)
 {
     const struct step *at = step;
@@ -67,7 +67,7 @@ static struct bytes step_command(const struct run *run, const struct step *step)
     return command;
 }
 
-/* Describes a reply mismatch by returning the differing key, the error code or the actual reply type. */
+/* Returns a short description of a reply mismatch: the differing key, the error code or the reply type. */
 static struct bytes describe_mismatch(const struct failure *failure)
 {
     static const struct {

@@ -45,7 +45,7 @@ static void check_match(struct arena *arena, struct bytes expected, const struct
     vars_fini(&vars);
 }
 
-/* Detects regexes that may stack many quantifiers (as in a++), for which regcomp takes exponential time. */
+/* Returns true if a regex may have stacked quantifiers (a+++), which make regcomp take exponential time. */
 static bool may_compile_slowly(struct bytes expected)
 {
     int repetitions = 0;

@@ -235,7 +235,7 @@ static bool reserve_port(int port)
     return false;
 }
 
-/* The range lies below Linux's ephemeral ports, which start at 32768, so the kernel never assigns from it. */
+/* Picks ports below Linux's ephemeral range (32768 and up), so that the kernel never assigns them. */
 int reserve_ports(int count)
 {
     enum { FIRST = 10000, LAST = 19999, BUS_PORT_OFFSET = 10000 };

@@ -57,7 +57,7 @@ void read_until(int fd, const char *text, char *buf, size_t buf_size);
 
 void read_bytes(int fd, char *bytes, size_t size);
 
-/* These functions connect to a node, address or port and return the socket, which teardown closes. */
+/* Each of these functions opens a connection and returns its socket. The fixture closes it on teardown. */
 int new_client(struct daemon_fixture *f, int node);
 int connect_to(struct daemon_fixture *f, const struct sockaddr *address, socklen_t size);
 int connect_port(struct daemon_fixture *f, int port);

@@ -78,7 +78,7 @@ static size_t limit_to_chunk(const struct scripted *net, size_t size)
     return net->chunk > 0 && net->chunk < size ? net->chunk : size;
 }
 
-/* Returns the number of bytes to deliver, and resets the connection if they reach the `break_after` limit. */
+/* Returns how many bytes the server receives. Resets the connection when `break_after` is reached. */
 static size_t apply_break_limit(struct wire *wire, size_t size)
 {
     size_t *break_after = &wire->server->break_after;

@@ -42,7 +42,7 @@ void scripted_set_host(struct scripted *net, const char *name, const char *addre
 /* Limits each send and recv call to `size` bytes. Pass 0 for no limit. */
 void scripted_set_chunk(struct scripted *net, size_t size);
 
-/* Sets the size of the send buffer, which drains when the client waits for DISQ_WRITABLE (0 = no limit). */
+/* Limits how many bytes the client can send before it must wait for DISQ_WRITABLE. Pass 0 for no limit. */
 void scripted_set_send_buffer(struct scripted *net, size_t size);
 
 int scripted_open_count(const struct scripted *net);
@@ -93,7 +93,7 @@ void scripted_flood(struct scripted_server *server, const char *bytes);
 /* Appends a GETJOB reply containing one job, whose ID is built from the `origin` node and `number`. */
 void scripted_reply_job(struct scripted_server *server, char origin, int number);
 
-/* Returns the job ID that scripted_reply_job would send. The string stays valid for 15 more calls. */
+/* Returns the job ID that scripted_reply_job would send. The string remains valid for the next 15 calls. */
 const char *scripted_job_id(struct scripted *net, char origin, int number);
 
 /* Makes the server reset the connection after receiving `size` more bytes. */

@@ -275,7 +275,7 @@ static void add_jobs(const struct test_run *run, struct buffer *out)
     }
 }
 
-/* Logs a state-changing control command. Clock advances shorter than LONG_MS are summed instead. */
+/* Logs a state-changing control command. Advances shorter than LONG_MS are only added to `advanced_ms`. */
 static void log_command(const struct test_run *run, const char *line)
 {
     int64_t advanced_ms = bytes_has_prefix(bytes_of(line), "advance ") ? atoll(line + 8) : LONG_MS;

@@ -7,7 +7,7 @@
 
 #include "mockd/base/bytes.h"
 
-/* Behavior of the mock test command in matching runs. Times are relative to the start of the run. */
+/* How the mock test command behaves in a set of runs. Times are relative to the start of the run. */
 struct behavior {
     const char *fault;   /* fault name prefix to match; "" matches baseline runs and NULL matches all runs */
     int from, to;        /* 1-based range of runs to match among those with the same fault, or 0 for all */

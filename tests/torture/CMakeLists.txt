@@ -26,7 +26,7 @@ target_link_libraries(torture PRIVATE project_options $<TARGET_FILE:scn_runner> 
                                       ${hiredis_renamed} $<TARGET_FILE:mockd> PkgConfig::EVENT)
 target_link_options(torture PRIVATE LINKER:--wrap=disq_new)
 
-# Benchmarks are excluded because they repeat the same calls thousands of times, and every call is an injection point.
+# Skip the benchmark scenarios. They repeat the same calls thousands of times, and each call would need its own runs.
 file(GLOB torture_scenarios CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/scenarios/*)
 list(FILTER torture_scenarios EXCLUDE REGEX "/(bench|scn|README.md)$")
 

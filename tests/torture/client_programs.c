@@ -94,7 +94,7 @@ static bool run_scans(struct disq *client, const struct disq_env *env)
     return true;
 }
 
-/* Exercises the client's migration to the node from which most of its jobs originate. */
+/* Makes the client move its reads to the node that created most of its jobs. */
 static bool run_migration(struct disq *client, const struct disq_env *env)
 {
     static const struct disq_bytes leave[] = {{"CLUSTER", 7}, {"LEAVING", 7}, {"yes", 3}};

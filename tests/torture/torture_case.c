@@ -55,7 +55,7 @@ static void on_event(void *ctx, const char *line)
         result->jobs += !isdigit((unsigned char)client[0]) && strcmp(client, "producer") != 0;
 }
 
-/* Returns the number of open connections, relying on new connections getting the lowest free handles. */
+/* Counts the open connections, using the fact that a new connection gets the lowest free handle. */
 static int count_open_connections(const struct disq_env *env)
 {
     enum { PROBE_COUNT = 64 };
@@ -123,7 +123,7 @@ static void check_client(struct torture_result *result, size_t index, struct dis
 
 /* ---- Execution ---- */
 
-/* Runs every step, rolling back the variables of any that fail. Returns false if the cluster livelocks. */
+/* Runs all steps, rolling back the variables of any step that fails. Returns false on a livelock. */
 static bool run_all_steps(struct run *run)
 {
     const struct scenario *scenario = run->scenario;

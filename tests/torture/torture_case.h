@@ -16,7 +16,7 @@ struct torture_case {
 /* The failure to inject into a run. A zero-initialized struct injects nothing. */
 struct injection {
     const char *fault;  /* action for the `fault` step, such as "truncate 10", or NULL */
-    int64_t request;    /* number of requests, across all clients, to allow before the fault */
+    int64_t request;    /* the fault triggers after this many requests, counted across all clients */
     int64_t allocation; /* 1-based number of the allocation to fail, or 0 for none */
     bool persistent;    /* true if all later allocations also fail */
 };

@@ -27,7 +27,7 @@ struct disq_counter {
     struct dict_key *best; /* key with the highest count (no_expiry counter only) */
 };
 
-/* Advances the window to `now_us` and drops expired events. Each counter has its own implementation. */
+/* Advances the window to `now_us` and drops expired events. Implemented separately by each counter. */
 void dict_counter_expire(struct disq_counter *counter, int64_t now_us);
 
 /* Returns the key with this prefix, or NULL if there is none. */
@@ -44,7 +44,7 @@ struct dict_key *dict_next(const struct disq_counter *counter, const struct dict
 /* Copies the key's prefix and count to *origin. Returns false if `key` is NULL. */
 bool dict_key_to_origin(const struct dict_key *key, struct disq_origin *origin);
 
-/* Returns the index at which to insert `now_us`. Each list counter has its own implementation. */
+/* Returns the index at which to insert `now_us`. Implemented by append_list.c and sorted_list.c. */
 size_t list_counter_insert_index(const int64_t *times, size_t count, int64_t now_us);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Benchmarks an in-process cluster, without sockets. The reference values for real Disque were measured on a
- * machine with two virtual CPUs, using TCP for timings and process growth for memory usage. */
+/* Benchmarks an in-process cluster, without sockets. The reference values for real Disque come from a machine
+ * with two virtual CPUs, where time was measured over TCP and memory as process growth. */
 #include "client/lab/lab.h"
 #include "tests/bench/mockd/measurements.h"
 
@@ -184,7 +184,7 @@ static void measure_idle_hour(void)
     mockd_free(cluster);
 }
 
-/* Simulates one day on 7 nodes. Every 10 seconds, the next node in turn handles one complete job. */
+/* Simulates one day on 7 nodes, which take turns to add, fetch and acknowledge a job every 10 seconds. */
 static void measure_day(void)
 {
     struct mockd *cluster = new_cluster(7, false);

@@ -13,7 +13,7 @@ void measurements_group(const char *heading);
 /* Prints one result. `disque` is the corresponding value for real Disque 1.0-rc1, or 0 if unknown. */
 void measurements_row(const char *label, double measured, const char *unit, double disque);
 
-/* Return this process's CPU time and the monotonic wall-clock time, respectively, in microseconds. */
+/* Return the process's CPU time and the monotonic clock's time, in microseconds. */
 double cpu_us(void);
 double wall_us(void);
 
@@ -23,7 +23,7 @@ double heap_bytes(void);
 /* Prints `message` and exits if `condition` is false. */
 void require(bool condition, const char *message);
 
-/* Run the in-process and TCP benchmarks, respectively. `mockd` is the path to the daemon's executable. */
+/* Entry points of the two benchmark groups. `mockd` is the path to the daemon's executable. */
 void measure_in_process(void);
 void measure_tcp(const char *mockd);
 

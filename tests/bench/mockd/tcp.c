@@ -310,8 +310,8 @@ static void measure_startup(const char *path)
     measurements_row("  process creation", system_us, "us", 0);
 }
 
-/* Adds the remaining jobs that measure_consumers() needs. The first third were added by an earlier
- * benchmark. */
+/* Tops up the server with the jobs that measure_consumers() needs. The producer benchmark has already added
+ * one third of them. */
 static void add_remaining_jobs(const struct server *server, void (*workload)(int fd, int pipelined))
 {
     for (int i = 0; i < 2 * REPEATS; i++)
