@@ -188,8 +188,11 @@ void disq_scheduler_wait(struct disq *client, const struct disq_call *call)
 
 void disq_wait(struct disq *client)
 {
-    if (client != NULL && client->calls != NULL)
-        disq_scheduler_wait(client, client->calls);
+    if (client == NULL || client->calls == NULL)
+        return;
+    if (client->runnable != NULL) /* unsent calls may have been started long ago */
+        disq_read_clock(client);
+    disq_scheduler_wait(client, client->calls);
 }
 
 int disq_flush(struct disq *client, int64_t timeout_ms)

@@ -377,6 +377,18 @@ static void free_client(void *ctx, struct disq *client)
     disq_free(client);
 }
 
+TEST(timeout_starts_when_wait_sends_call, struct client_fixture *f)
+{
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 1000});
+
+    scripted_reply_after(f->a, 10 * MILLISECONDS, "+PONG\r\n");
+    assert_int_equal(disq_ping_start(client), 0);
+    scripted_advance(f->net, 2 * SECONDS);
+
+    disq_wait(client);
+    assert_int_equal(disq_finish(client), 0);
+}
+
 TEST(flush_waits_for_calls_started_by_callbacks, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
