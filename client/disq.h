@@ -267,8 +267,8 @@ struct disq_options {
     /* Maximum number of pending calls. At this limit, any new call fails immediately with DISQ_BACKLOG_FULL
      * until you finish an earlier one. Each pending call uses about 1 KiB plus up to four times the size of
      * its command. To bound latency, set the limit to the cluster's throughput in calls per second times the
-     * acceptable delay in seconds. disq_worker_new removes the limit, because in_flight already bounds a
-     * worker's calls. Default: 100000 */
+     * acceptable delay in seconds. A worker's own calls do not count toward the limit, because in_flight
+     * bounds them. Default: 100000 */
     int64_t max_pending;
 
     int64_t reserved[6]; /* must be zero */

@@ -21,10 +21,10 @@ int disq_call_create(struct disq *client, const struct disq_command *command, st
         return disq_call_reject_invalid(client);
     if (client->is_closing)
         return disq_format_error(client->start_error, DISQ_CANCELLED, "the client is being freed");
-    if (client->call_count >= (uint64_t)client->settings.options.max_pending)
+    if (client->call_count - client->worker_call_count >= (uint64_t)client->settings.options.max_pending)
         return disq_format_error(client->start_error, DISQ_BACKLOG_FULL,
                                  "max_pending limit of %zu calls reached; finish some calls and retry",
-                                 client->call_count);
+                                 client->call_count - client->worker_call_count);
     new_call = client->spare_calls;
     if (new_call != NULL)
         client->spare_calls = new_call->next;

@@ -103,6 +103,7 @@ struct disq {
     struct disq_call *calls_last;
     struct disq_call *oldest_active; /* oldest call that is still in progress, or NULL */
     size_t call_count;               /* number of pending calls */
+    size_t worker_call_count;        /* pending calls started by a worker, which max_pending ignores */
     struct disq_call *finished;      /* most recently finished call, which owns its results, or NULL */
     struct disq_call *spare_calls;
     struct disq_request *spare_requests;

@@ -109,8 +109,6 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
         if (worker->held != NULL && worker->buckets != NULL && worker->finished != NULL &&
             worker->ids != NULL && copy_queue_names(worker) && !reads_dead_queue(worker)) {
             client->start_error[0] = '\0';
-            /* Remove the limit, because a rejected WORKING would cause a redelivery. */
-            client->settings.options.max_pending = INT64_MAX;
             return worker;
         }
     }
@@ -124,7 +122,7 @@ void disq_worker_free(struct disq_worker *worker)
         return;
     if (worker->call_count > 0)
         disq_cancel(worker->client);
-    for (; worker->call_count > 0; worker->call_count--)
+    for (; worker->call_count > 0; worker->call_count--, worker->client->worker_call_count--)
         disq_finish(worker->client);
     for (size_t i = 0; worker->held_count > 0; i++)
         if (worker->held[i].state != HELD_FREE)

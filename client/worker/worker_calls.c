@@ -196,6 +196,7 @@ void disq_worker_finish_calls(struct disq_worker *worker)
         struct held *held = call->done_ctx;           /* WORKING only; the slot may have been reused */
         int rc;
 
+        client->worker_call_count--;
         if (call->serial == worker->fetch) {
             finish_fetch(worker);
             continue;
@@ -221,6 +222,17 @@ bool disq_worker_has_unsent(const struct disq_worker *worker)
 {
     return worker->in_state[HELD_TO_ADD] != NULL || worker->in_state[HELD_TO_ACK] != NULL ||
            worker->in_state[HELD_TO_NACK] != NULL;
+}
+
+/* Records the result of starting a call, and returns true on success. A call that failed to start is retried
+ * later, because a job with RETRY 0 would otherwise be lost. */
+static bool record_call_start(struct disq_worker *worker, int rc)
+{
+    worker->call_count += rc == 0;
+    worker->client->worker_call_count += rc == 0;
+    if (rc != 0)
+        update_backoff(worker, rc);
+    return rc == 0;
 }
 
 static void end_retry_delay(struct disq_worker *worker, struct held *held)
@@ -250,20 +262,9 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
         held->heartbeat_call = client->call_serial;
         client->calls_last->done_ctx = held;
         disq_held_set_state(worker, held, held->state);
-        worker->call_count++;
+        record_call_start(worker, 0);
         worker->counts.heartbeats++;
     }
-}
-
-/* Records the result of starting a call other than WORKING, and returns true on success. A call that failed
- * to start is retried later, because a job with RETRY 0 would otherwise be lost. */
-static bool record_call_start(struct disq_worker *worker, int rc)
-{
-    if (rc == 0)
-        worker->call_count++;
-    else
-        update_backoff(worker, rc);
-    return rc == 0;
 }
 
 typedef int start_ids_fn(struct disq *client, const char *const *ids, size_t count);

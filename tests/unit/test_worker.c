@@ -1056,4 +1056,24 @@ TEST_WITH(max_pending_does_not_delay_heartbeats, setup, teardown, struct fixture
     assert_int_equal(registered_jobs(f), 0);
 }
 
+TEST_WITH(max_pending_still_limits_application_calls, setup, teardown, struct fixture *f)
+{
+    disq_free(f->client);
+    f->client = disq_new(&(struct disq_options){.nodes = "A", .env = &f->lab->env, .max_pending = 1});
+    new_worker(f, (struct disq_worker_options){0});
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_ping_start(f->client), DISQ_BACKLOG_FULL);
+    disq_wait(f->client);
+    assert_int_equal(disq_finish(f->client), 0);
+
+    assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
+    assert_int_equal(disq_pending(f->client), 1); /* the worker's GETJOB */
+    assert_int_equal(disq_ping(f->client), 0);
+    disq_worker_free(f->worker);
+    f->worker = NULL;
+
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_ping_start(f->client), DISQ_BACKLOG_FULL);
+}
+
 RUN_TESTS
