@@ -318,5 +318,10 @@ int64_t loop_serve_at(struct loop *loop, int64_t real_us)
         loop->on_instant(loop->instant_ctx);
     if (!has_more || clock_is_real(loop->clock))
         next_at_us = advance_time(loop);
+    for (; loop->has_yielded; has_more = true) {
+        loop->has_yielded = false;
+        run_pass(loop);
+        run_tasks(loop);
+    }
     return has_more ? real_us : next_at_us;
 }

@@ -30,6 +30,7 @@ struct loop {
     bool single_request_mode;            /* run one request per session at a time (see run_pass) */
     int64_t real_us;                     /* real time most recently supplied by the caller */
     bool is_idle;                        /* set by the host when every client is waiting for a reply */
+    bool has_yielded;                    /* set by a task to resume after one pass, before any new input */
 
     /* Number of active timed faults and delayed replies. Clients measure these in real time, so while the
      * count is nonzero, a virtual clock follows real time until it reaches follow_until_us (0 to disable). */

@@ -67,10 +67,13 @@ static int64_t run_request(struct task *task)
     struct pending_request *request = container_of(task, struct pending_request, task);
     struct mockd *cluster = request->control->cluster;
     struct mockd_outcome outcome;
-    int rc;
+    int rc = step_run_with_clients(cluster, request->step, &outcome);
 
-    while ((rc = step_run_with_clients(cluster, request->step, &outcome)) == 0 && request->step->next != NULL)
+    if (rc == 0 && request->step->next != NULL) { /* process pending work between steps, as scn does */
         request->step = request->step->next;
+        cluster->loop->has_yielded = true;
+        return mockd_now_us(cluster);
+    }
     if (rc == MOCKD_AGAIN)
         return outcome.again_at_us;
     reply_outcome(&request->client->out, rc, &outcome);

@@ -33,6 +33,9 @@ static const struct {
     {1, "produce p = A queue=q\nhits p 1", PASSES},
     {1, "produce A queue=q\nexpect A ADDJOB", PASSES},
     {1, "after 0s crash A", PASSES},
+    {1, "after 0s crash A\nrestart A", PASSES},
+    {1, "produce A queue=q\nfault A on ADDJOB : close", UNFINISHED},
+    {1, "wait 1s\nproduce p = A queue=q\nhits p 1", PASSES},
     /* The end-of-run check for unfinished faults, clients and scheduled steps */
     {1, "fault A on ADDJOB : close", UNFINISHED},
     {1, "fault A on ADDJOB optional : close", PASSES},
@@ -157,6 +160,24 @@ static int run_control_port(const struct mockd_options *options, const char *scr
     return verdict;
 }
 
+/* Sends all steps in one request, joined by `then`. The reply does not say which step failed, so this
+ * function sends ever longer prefixes of the script to find it. */
+static int run_control_chain(const struct mockd_options *options, const char *script)
+{
+    struct bytes rest = bytes_of(script);
+    struct buffer chain = {0};
+    int verdict = PASSES;
+
+    for (int line = 1; rest.size > 0 && verdict <= PASSES; line++) {
+        buffer_add_text(&chain, line > 1 ? " then " : "");
+        buffer_add_bytes(&chain, bytes_cut(&rest, '\n'));
+        verdict = run_control_port(options, chain.data);
+        verdict = verdict > PASSES ? line : verdict;
+    }
+    buffer_fini(&chain);
+    return verdict;
+}
+
 TEST_NO_FIXTURE(all_interfaces_give_same_verdict)
 {
     static const struct {
@@ -168,6 +189,7 @@ TEST_NO_FIXTURE(all_interfaces_give_same_verdict)
         {"mockd_server_step in a loop", run_server_in_loop},
         {"mockd_server_step on a thread", run_server_on_thread},
         {"control port", run_control_port},
+        {"control port with `then`", run_control_chain},
     };
     int mismatches = 0;
 
