@@ -280,8 +280,9 @@ struct disq_options {
  *     nodes, password, name                                 string
  *     call_timeout, connect_timeout, backoff_initial,
  *     backoff_max, hello_interval, origin_window,
- *     move_dwell                                            duration: 500ms, 10s, 5m, 1h, 1d (default unit:
- * ms) connect_attempts, reply_max, elements_max, max_pending, move_margin, move_min_jobs integer
+ *     move_dwell                                            duration: 500 (ms), 500ms, 10s, 5m, 1h, 1d
+ *     connect_attempts, reply_max, elements_max,
+ *     max_pending, move_margin, move_min_jobs               integer
  *     count_origins, ack_origin                             boolean: yes, no, 1 or 0 */
 int disq_options_set(struct disq_options *options, const char *name, const char *value);
 
