@@ -446,4 +446,14 @@ TEST(blocking_step_first_waits_in_real_time, struct fixture *f)
     }
 }
 
+/* The host reads sockets only between calls to loop_serve_at, so no client can act in the middle. */
+TEST_WITH(chained_steps_finish_in_one_loop_iteration, set_up, tear_down, struct fixture *f)
+{
+    const char *line = "new then produce A queue=q then refuse A then crash B\r\n";
+
+    mockd_send(f->conn, line, strlen(line));
+    loop_serve_at(f->loop, f->real_us);
+    assert_false(mockd_node_is_up(f->cluster, 1));
+}
+
 RUN_TESTS
