@@ -226,13 +226,9 @@ static bool skip_pause(struct loop *loop, int64_t real_us)
     return was_paused;
 }
 
-/* Serves sessions and fires timers without advancing the clock. Returns true if another pass must follow
- * immediately, either because work remains or because clients need a chance to react before a virtual clock
- * advances.
- *
- * In virtual time, bus messages can arrive instantly, so sessions execute one request at a time. This makes
+/* In virtual time, bus messages can arrive instantly, so sessions execute one request at a time. This makes
  * the replies to a pipeline reproducible and independent of TCP segmentation. */
-static bool run_pass(struct loop *loop)
+bool loop_run_pass(struct loop *loop)
 {
     size_t moved = 1, served = 0;
     int round;
@@ -247,11 +243,6 @@ static bool run_pass(struct loop *loop)
         moved += fire_timers(loop);
     }
     return moved > 0 || (round > 1 && !clock_is_real(loop->clock));
-}
-
-void loop_serve_instant(struct loop *loop)
-{
-    run_pass(loop);
 }
 
 void loop_start_task(struct loop *loop, struct task *task)
@@ -313,14 +304,14 @@ int64_t loop_serve_at(struct loop *loop, int64_t real_us)
     if (skip_pause(loop, real_us))
         return real_us;
     catch_up(loop, read_clock(loop));
-    has_more = run_pass(loop);
+    has_more = loop_run_pass(loop);
     if (!has_more && loop->on_instant != NULL)
         loop->on_instant(loop->instant_ctx);
     if (!has_more || clock_is_real(loop->clock))
         next_at_us = advance_time(loop);
     for (; loop->has_yielded; has_more = true) {
         loop->has_yielded = false;
-        run_pass(loop);
+        loop_run_pass(loop);
         run_tasks(loop);
     }
     return has_more ? real_us : next_at_us;

@@ -27,7 +27,7 @@ struct loop {
     const struct bus *bus;               /* the cluster bus, or NULL */
     const struct observer *observer;     /* observer assigned to new sessions, or NULL */
     uint64_t wakes;                      /* total number of times a node session was woken or closed */
-    bool single_request_mode;            /* run one request per session at a time (see run_pass) */
+    bool single_request_mode;            /* run one request per session at a time (see loop.c) */
     int64_t real_us;                     /* real time most recently supplied by the caller */
     bool is_idle;                        /* set by the host when every client is waiting for a reply */
     bool has_yielded;                    /* set by a task to resume after one pass, before any new input */
@@ -83,9 +83,10 @@ int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), vo
  * scheduled. Call again sooner if client input arrives. */
 int64_t loop_serve_at(struct loop *loop, int64_t real_us);
 
-/* Serves the sessions and fires the timers that are due now, without advancing the clock or running tasks.
- * Must not be called while a session is being served. */
-void loop_serve_instant(struct loop *loop);
+/* Serves sessions and fires timers without advancing the clock or running tasks. Returns true if another pass
+ * must follow immediately, either because work remains or because clients need a chance to react before a
+ * virtual clock advances. Must not be called while a session is being served. */
+bool loop_run_pass(struct loop *loop);
 
 /* Advances a real-time clock to `real_us`, but stops just before the next timer, because a replay fires
  * timers before anything else at the same instant. Call this before any work done outside loop_serve_at. */

@@ -62,7 +62,7 @@ static int64_t execute_request(struct mockd *cluster, struct request *request)
         request->outcome->line = request->step->line;
         if (request->rc != 0)
             break;
-        loop_serve_instant(cluster->loop); /* process pending work between steps, as scn does */
+        loop_run_pass(cluster->loop); /* process pending work between steps, as scn does */
     }
     return request->rc == MOCKD_AGAIN ? request->outcome->again_at_us : TASK_DONE;
 }
