@@ -166,8 +166,8 @@ struct disq_env {
      * default implementation is ignored if you override either `wait` or `recv`. */
     ssize_t (*recv_until)(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us);
 
-    /* NULL if the environment supports event loops, which requires that handles are file descriptors and that
-     * the clock advances on its own. Otherwise, the error message for disq_use_event_loop. */
+    /* Set to NULL if the environment supports event loops, meaning that its handles are file descriptors and
+     * its clock advances on its own. Otherwise, set to the error message that disq_use_event_loop reports. */
     const char *no_loop;
 
     void *reserved[4]; /* must be NULL */
@@ -204,8 +204,8 @@ enum disq_event_kind {
     DISQ_EVENT_CONNECTED,    /* connected to the node at `to` */
     DISQ_EVENT_DISCONNECTED, /* disconnected from the node at `from` because of `error` */
     DISQ_EVENT_UNREACHABLE,  /* failed to connect to `to` because of `error` */
-    DISQ_EVENT_MOVED,        /* switched from node `from` to node `to` because of `error`, which is
-                              * DISQ_CANCELLED after disq_move, or DISQ_OK if `to` is the top origin */
+    DISQ_EVENT_MOVED,        /* switched from node `from` to node `to`; `error` is the cause, DISQ_CANCELLED
+                              * after disq_move, or DISQ_OK if `to` creates the most jobs (see "Origins") */
     DISQ_EVENT_RESENT,       /* resent a request to `to` after it failed with `error` */
     DISQ_EVENT_DONE,         /* `command` completed after `took_us`, with the result in `error` */
 };
@@ -217,7 +217,7 @@ struct disq_event {
     int error;
     const char *command; /* command name, such as "GETJOB"; empty for disq_command */
     int64_t took_us;     /* time from the start of the call to its last reply */
-    int64_t now_us;
+    int64_t now_us;      /* time of the event; see disq_now_us */
 };
 
 struct disq_options {
@@ -242,7 +242,7 @@ struct disq_options {
 
     bool count_origins;          /* fetch from the node that creates the most jobs; see "Origins" */
     int64_t origin_window_ms;    /* length of the sliding window for counting jobs. Default: 5000 */
-    int64_t move_margin_percent; /* lead required to switch nodes, or -1 for none. Default: 20 */
+    int64_t move_margin_percent; /* margin required to switch nodes, or -1 for none. Default: 20 */
     int64_t move_min_jobs;       /* minimum job count required to switch nodes. Default: 5 */
     int64_t move_dwell_ms;       /* minimum time between switches, or -1 for none. Default: 1000 */
 
@@ -277,13 +277,11 @@ struct disq_options {
 /* Sets the option `name` from a string. String values are not copied, so they must outlive `options`. Returns
  * 0, DISQ_UNKNOWN if `name` is not recognized, or DISQ_INVALID if `value` is invalid. The options are:
  *
- *     nodes, password, name                                 string
- *     call_timeout, connect_timeout, backoff_initial,
- *     backoff_max, hello_interval, origin_window,
- *     move_dwell                                            duration: 500 (ms), 500ms, 10s, 5m, 1h, 1d
- *     connect_attempts, reply_max, elements_max,
- *     max_pending, move_margin, move_min_jobs               integer
- *     count_origins, ack_origin                             boolean: yes, no, 1 or 0 */
+ * - Strings: nodes, password and name.
+ * - Durations: call_timeout, connect_timeout, backoff_initial, backoff_max, hello_interval, origin_window and
+ *   move_dwell. Examples are 500ms, 10s, 5m, 1h and 1d. A number without a unit is in milliseconds.
+ * - Integers: connect_attempts, reply_max, elements_max, max_pending, move_margin and move_min_jobs.
+ * - Booleans (yes, no, 1 or 0): count_origins and ack_origin, which is the inverse of .no_ack_origin. */
 int disq_options_set(struct disq_options *options, const char *name, const char *value);
 
 /* Validates `options` without creating a client. Returns 0, DISQ_INVALID or DISQ_NO_MEMORY. Unless `size` is
@@ -300,9 +298,9 @@ struct disq *disq_new(const struct disq_options *options);
 /* Sets the reply timeout for subsequent calls. Returns 0, or DISQ_INVALID if the value is out of range. */
 int disq_set_timeout(struct disq *client, int64_t call_timeout_ms);
 
-/* Closes all connections and frees the client. Free its jobs, scans and workers first. Pending calls are
- * canceled and their disq_on_done callbacks are invoked; use disq_flush beforehand to let them complete. Does
- * nothing if `client` is NULL. */
+/* Closes all connections and frees the client. Free its jobs, scans and workers first. Calls in progress are
+ * canceled, and all remaining disq_on_done callbacks are invoked. To let the calls complete, call disq_flush
+ * first. Does nothing if `client` is NULL. */
 void disq_free(struct disq *client);
 
 /* Returns the error message for the last call, or "" if it succeeded. The message is either the server's
@@ -322,9 +320,9 @@ const char *disq_home(const struct disq *client);
  *
  * The client also switches automatically if its node is partitioned from the cluster. After a -NOREPL reply,
  * or when GETJOB has returned no jobs for options.hello_interval_ms, the next call first queries another
- * node, which takes at most 1.5 s. If that node reports the current one as failed, the client switches. The
- * rejected job is not added again, because a replica may have survived. A blocked GETJOB never switches
- * nodes, so give GETJOB a timeout. */
+ * node, which takes at most 1.5 s. If that node reports the current one as failed, the client switches. An
+ * ADDJOB that failed with -NOREPL is not retried, because a replica may have survived. A blocked GETJOB never
+ * switches nodes, so give GETJOB a timeout. */
 void disq_move(struct disq *client);
 
 /* Stores up to `size` per-origin job counts in `origins`, in the order in which the origins were first seen.
@@ -342,8 +340,8 @@ struct disq_job {
     const char *id; /* job ID, DISQ_ID_SIZE characters long */
     const char *body;
     size_t body_size;
-    int64_t nacks;                 /* NACK count; requires .withcounters, or deliveries_max for a worker */
-    int64_t additional_deliveries; /* redeliveries not caused by NACK; set only if `nacks` is requested */
+    int64_t nacks;                 /* NACK count; 0 unless .withcounters or .deliveries_max is set */
+    int64_t additional_deliveries; /* redeliveries not caused by NACK; requires the same options */
 };
 
 /* Frees a single job, ignoring job->next. The client may reuse the memory. Does nothing if `job` is NULL. */
@@ -379,13 +377,13 @@ struct disq_addjob_options {
     /* Number of replicas, from 1 to 65535. The default is the cluster size, capped at 3, which means that a
      * three-node cluster rejects new jobs while any node is down. */
     int64_t replicate;
-    int64_t ttl_s;     /* time until the job is deleted, even if undelivered. Default: one day */
-    int64_t retry_s;   /* time until an unacknowledged job is requeued. Default: ttl_s / 10, from 1 to 300 */
-    bool at_most_once; /* never redeliver the job (RETRY 0); requires .replicate = 1 */
-    int64_t delay_s;   /* time until the job is first queued */
-    int64_t maxlen;    /* fail with DISQ_MAXLEN if the queue already holds this many jobs */
-    bool async;        /* reply without waiting for replication */
-    bool allow_resend; /* resend if the reply is lost, at the risk of adding the job twice */
+    int64_t ttl_s;       /* time until the job is deleted, even if undelivered. Default: one day */
+    int64_t retry_s;     /* redelivery delay if unacknowledged. Default: ttl_s / 10, clamped to [1, 300] */
+    bool at_most_once;   /* never redeliver the job (RETRY 0); requires .replicate = 1 */
+    int64_t delay_s;     /* time until the job is first queued */
+    int64_t maxlen;      /* fail with DISQ_MAXLEN if the queue already holds this many jobs */
+    bool async;          /* reply without waiting for replication */
+    bool allow_resend;   /* resend if the reply is lost, at the risk of adding the job twice */
     int64_t reserved[4]; /* must be zero */
 };
 
@@ -419,8 +417,8 @@ int disq_getjob(struct disq *client, const char *queue, const struct disq_getjob
 int disq_ackjob(struct disq *client, const char *const *ids, size_t count, int64_t *acked);
 int disq_fastack(struct disq *client, const char *const *ids, size_t count, int64_t *acked);
 
-/* The next five commands are sent to the node that delivered the job. If that node is unknown or unreachable,
- * they fall back to the node that created the job, then to any node. IDs are batched per node. */
+/* NACK, WORKING, ENQUEUE, DEQUEUE and DELJOB are sent to the node that delivered the job. If that node is
+ * unknown or unreachable, they go to the job's origin, then to any node. IDs are batched per node. */
 
 /* Requeues `count` jobs immediately (NACK) and sets *queued to the number requeued. Never resent. */
 int disq_nack(struct disq *client, const char *const *ids, size_t count, int64_t *queued);
@@ -446,14 +444,14 @@ int disq_qpeek(struct disq *client, const char *queue, size_t queue_size, int64_
 
 enum disq_pause_state {
     DISQ_PAUSE_NONE = 0,
-    DISQ_PAUSE_IN = 1,
-    DISQ_PAUSE_OUT = 2,
-    DISQ_PAUSE_ALL = 3,
+    DISQ_PAUSE_IN = 1,  /* the queue accepts no new jobs */
+    DISQ_PAUSE_OUT = 2, /* the queue delivers no jobs */
+    DISQ_PAUSE_ALL = 3, /* the queue is paused in both directions */
     DISQ_PAUSE_ASK = 4, /* query the state without changing it */
 };
 
 /* Sets a queue's pause state (PAUSE) on the home node, or on all nodes if `broadcast` is true. `state` is an
- * enum disq_pause_state. Stores the resulting state in *new_state. Only broadcasts and queries are resent. */
+ * enum disq_pause_state. Stores the resulting state in *new_state. A change to one node is never resent. */
 int disq_pause(struct disq *client, const char *queue, size_t queue_size, unsigned state, bool broadcast,
                int64_t *new_state);
 
@@ -524,12 +522,12 @@ struct disq_show {
     int64_t retry_s;
     int64_t nacks;
     int64_t additional_deliveries;
-    const struct disq_reply *nodes_delivered; /* array of node IDs, as is nodes_confirmed */
-    const struct disq_reply *nodes_confirmed;
-    int64_t next_requeue_ms; /* time until the job is requeued, or -1 for never */
-    int64_t next_awake_ms;   /* time until the job's timer next fires */
-    struct disq_bytes body;  /* .data is NULL whenever queue.data is NULL */
-    int64_t reserved[4];     /* set to zero */
+    const struct disq_reply *nodes_delivered; /* IDs of the nodes that may hold a replica */
+    const struct disq_reply *nodes_confirmed; /* IDs of the nodes that confirmed replication or the ACK */
+    int64_t next_requeue_ms;                  /* time until the job is requeued, or -1 for never */
+    int64_t next_awake_ms;                    /* time until the job's timer next fires */
+    struct disq_bytes body;                   /* .data is NULL whenever queue.data is NULL */
+    int64_t reserved[4];                      /* reserved for future use; always zero */
 };
 
 /* Retrieves the details of a job (SHOW). The request is routed in the same way as for disq_nack. Returns
@@ -547,7 +545,7 @@ struct disq_qstat {
     int64_t jobs_in;
     int64_t jobs_out;
     const char *pause;   /* "none", "in", "out" or "all" */
-    int64_t reserved[4]; /* set to zero */
+    int64_t reserved[4]; /* reserved for future use; always zero */
 };
 
 /* Retrieves statistics for `queue` on the home node (QSTAT). A nonexistent queue is not an error. */
@@ -601,7 +599,7 @@ int disq_scan_next(struct disq_scan *scan, const struct disq_reply **item);
 void disq_scan_free(struct disq_scan *scan);
 
 /* Retrieves one INFO section from the home node, or the default sections if `section` is NULL. Sets *text to
- * a string reply of "name:value" lines, which the client owns and which is valid until the next call
+ * a string reply of "name:value" lines. The client owns *text, which is valid until the next call
  * finishes. */
 int disq_info(struct disq *client, const char *section, const struct disq_reply **text);
 
@@ -703,7 +701,8 @@ typedef void disq_done(void *ctx, struct disq *client);
  * function as `rc`. Returns `rc`.
  *
  * If `rc` is an error, `done` is never invoked. Otherwise it is invoked exactly once. If the client is freed
- * first, disq_free invokes `done`, and both this call and any that `done` starts fail with DISQ_CANCELLED. */
+ * while the call is in progress, disq_free invokes `done` with the result DISQ_CANCELLED, and any call that
+ * `done` starts fails with the same error. */
 int disq_on_done(struct disq *client, int rc, disq_done *done, void *ctx);
 
 /* Invokes the callbacks of completed calls, in the order in which the calls were started. Returns true if it
@@ -793,7 +792,7 @@ struct disq_worker;
 enum disq_outcome {
     DISQ_JOB_DONE,    /* success: acknowledge the job */
     DISQ_JOB_FAILED,  /* temporary failure: requeue the job now, like disq_worker_retry with no delay */
-    DISQ_JOB_DEAD,    /* permanent failure: move the job to dead_queue if set, otherwise do nothing */
+    DISQ_JOB_DEAD,    /* permanent failure: move the job to dead_queue if set, or leave it unacknowledged */
     DISQ_JOB_UNACKED, /* do nothing, so that Disque redelivers the job after its retry time */
     DISQ_JOB_PENDING, /* still in progress: report the outcome later with disq_worker_done */
 };
@@ -810,7 +809,7 @@ struct disq_worker_options {
     void *ctx;
 
     int64_t batch;     /* maximum number of jobs per GETJOB. Default: 16 */
-    int64_t in_flight; /* maximum number of jobs held at once. Values above `batch` are useful only
+    int64_t in_flight; /* maximum number of jobs in progress at once. Values above `batch` are useful only
                         * with DISQ_JOB_PENDING. Default: `batch` */
     int64_t poll_ms;   /* GETJOB timeout, shortened if a heartbeat is due. Stopping an idle worker or
                         * sending a pending job's outcome can take this long. Default: 1000 */
@@ -820,14 +819,13 @@ struct disq_worker_options {
      * after 500 ms and then at intervals of half the job's retry time. */
     bool no_heartbeat;
 
-    /* Optional dead-letter queue for DISQ_JOB_DEAD jobs. A job may be added twice if an ADDJOB reply is
-     * lost. */
+    /* Optional dead-letter queue for DISQ_JOB_DEAD jobs. A lost ADDJOB reply can result in a duplicate. */
     const char *dead_queue;
     size_t dead_queue_size;
 
-    /* Maximum deliveries per job, or 0 for no limit. A job that exceeds the limit is moved to dead_queue,
-     * which must be set, without being handled. The limit is approximate, because Disque misses some
-     * deliveries when it transfers a job between nodes. */
+    /* Maximum deliveries per job, or 0 for no limit. Requires dead_queue. A job that exceeds the limit is
+     * moved there without being handled. Disque does not count every delivery of a job that is transferred
+     * between nodes, so such a job may be handled more often than the limit allows. */
     int64_t deliveries_max;
 
     /* ADDJOB options for dead_queue; queue_size and delay_s are ignored. `replicate` defaults to 2, or to 1
@@ -838,8 +836,8 @@ struct disq_worker_options {
 
 /* Creates a worker that uses `client`. The client must outlive the worker and must have no other pending
  * calls while the worker runs. The options and queue names are copied. Returns NULL if the options are
- * invalid or memory runs out. disq_error_text(client) then gives the reason, even after
- * disq_worker_run(NULL). */
+ * invalid or memory runs out, and disq_error_text(client) gives the reason. Passing that NULL to
+ * disq_worker_run preserves the message, so you can check for errors once, afterward. */
 struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worker_options *options);
 
 /* Frees the worker without acknowledging or requeuing its jobs. Does nothing if `worker` is NULL. */
@@ -876,8 +874,8 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
  *
  * A delayed job occupies an in_flight slot. If delayed jobs fill every slot, the worker releases one of them,
  * and Disque redelivers it after its retry time. To avoid this, set in_flight higher than the expected number
- * of delayed jobs. Releasing a slot requires heartbeats, as does a delay longer than the retry time. Like any
- * other job, a delayed job is lost if all nodes that hold it crash. */
+ * of delayed jobs. With no_heartbeat, no job is released, and the delay must not exceed the retry time.
+ * Like any other job, a delayed job is lost if all nodes that hold it crash. */
 enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t pause_s);
 
 /* Sends any heartbeats (WORKING) that are due. A handler that runs for more than 500 ms should call this as
@@ -891,7 +889,7 @@ struct disq_worker_counts {
     int64_t dead;    /* jobs moved to dead_queue */
     int64_t heartbeats;
     int64_t held;        /* jobs currently held by the worker */
-    int64_t reserved[4]; /* set to zero */
+    int64_t reserved[4]; /* reserved for future use; always zero */
 };
 
 /* Returns a snapshot of the worker's counters, or all zeros if `worker` is NULL. */

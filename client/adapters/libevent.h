@@ -24,10 +24,10 @@
 extern "C" {
 #endif
 
-/* Completion callback. For a client, it is invoked with `rc` 0 when the oldest call completes and has no
- * disq_on_done callback, and it must finish that call. For a worker, it is invoked with the result of
- * disq_worker_step when the worker stops. The callback may start new calls. It may also free the adapter,
- * followed by the worker and the client. */
+/* Completion callback. For a client, it is invoked with `rc` set to 0 when the oldest call completes without
+ * a disq_on_done callback, and must collect the result with a disq_finish_* function. For a worker, it is
+ * invoked with the result of disq_worker_step when the worker stops. The callback may start new calls. It may
+ * also free the adapter, followed by the worker and the client. */
 typedef void disq_libevent_done(void *ctx, int rc);
 
 struct disq_libevent {
@@ -119,7 +119,7 @@ static inline bool disq_libevent_watch(struct disq_libevent *adapter)
     return ok;
 }
 
-/* Returns the time at which to run even without I/O. A completed call must be dispatched immediately. */
+/* Returns the adapter's next deadline, which is now if a completed call is waiting to be dispatched. */
 static inline int64_t disq_libevent_deadline(const struct disq_libevent *adapter)
 {
     if (adapter->worker != NULL)

@@ -14,7 +14,7 @@ struct disq_request;
 struct disq_expected {
     struct disq_expected *next;
     struct disq_request *request; /* NULL for setup commands (AUTH, CLIENT SETNAME and HELLO) */
-    int64_t deadline_us;          /* reply deadline, or DISQ_NEVER to use the next reply's deadline */
+    int64_t deadline_us;          /* reply deadline, or DISQ_NEVER if this reply cannot time out */
     uint64_t stream_offset;       /* byte offset of the request in the connection's output stream */
 };
 
@@ -49,8 +49,8 @@ struct disq_conn {
     int64_t used_at_us;  /* time of the last activity, for detecting idle connections */
 };
 
-/* Starts connecting to `host`, the resolved form of `address`, with the reply size limits in `options`. On
- * success, returns 0 and the caller owns *conn. Otherwise returns DISQ_NO_MEMORY or env->connect's error. */
+/* Starts connecting to `host`, the resolved form of `address`. `options` provides the reply size limits.
+ * Returns 0 and stores a connection that the caller owns in *conn, or returns a negative error code. */
 int disq_conn_open(const struct disq_env *env, const char *address, const char *host,
                    const struct disq_options *options, struct disq_conn **conn);
 
@@ -73,8 +73,9 @@ int disq_conn_read(struct disq_conn *conn, const struct disq_env *env);
  * caller must then call disq_conn_read, which reports any connection error. */
 int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t deadline_us);
 
-/* Parses the next reply and dequeues its entry into *expected. *reply is valid until the next call. Returns
- * 0, DISQ_AGAIN if incomplete, DISQ_NO_MEMORY, or DISQ_PROTOCOL, which also dequeues the entry. */
+/* Parses the next reply into *reply, which is valid until the next call, and dequeues its entry into
+ * *expected. Returns 0, DISQ_AGAIN if the reply is incomplete, DISQ_NO_MEMORY or DISQ_PROTOCOL. The entry is
+ * dequeued on DISQ_PROTOCOL too. */
 int disq_conn_next_reply(struct disq_conn *conn, struct disq_expected **expected,
                          const struct disq_reply **reply);
 

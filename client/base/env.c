@@ -144,7 +144,7 @@ static int get_addrinfo(const char *address, int flags, struct addrinfo **found)
     return 0;
 }
 
-/* Implements env->connect. TCP keepalive detects a dead node within two minutes, even during a GETJOB. */
+/* Implements env->connect. Enables TCP keepalive so that a blocked GETJOB detects a dead node. */
 static int connect_address(void *ctx, const char *address)
 {
     static const struct {
@@ -198,7 +198,7 @@ static int resolve(void *ctx, const char *address, char (*found)[DISQ_ADDRESS_SI
 
 /* ---- Background name resolution ---- */
 
-/* A background DNS lookup. The thread sends this struct back over `socket`, unless the client closed it. */
+/* A background DNS lookup. When it completes, the thread sends this struct to the client over `socket`. */
 struct lookup {
     int socket;
     int rc;

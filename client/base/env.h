@@ -11,8 +11,8 @@ bool disq_env_is_address(const char *address);
 
 enum { DISQ_HOSTS_MAX = 8 }; /* maximum number of addresses to try per host name */
 
-/* Resolves `address` on a background thread. Initialize *pending to -1. If the result is DISQ_AGAIN, either
- * call again later with the same *pending or abandon the lookup with disq_env_cancel_lookup. */
+/* Like env->resolve, but uses a background thread. Initialize *pending to -1. If the result is DISQ_AGAIN,
+ * call again later with the same *pending, or abandon the lookup with disq_env_cancel_lookup. */
 int disq_env_resolve_async(int *pending, const char *address, char (*found)[DISQ_ADDRESS_SIZE]);
 void disq_env_cancel_lookup(int pending);
 

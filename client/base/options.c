@@ -143,7 +143,7 @@ const char *disq_address_next(const char *list, char *address)
     return list + size + (list[size] == ',');
 }
 
-/* Validates an address list. The address syntax is checked only for the default environment. */
+/* Validates an address list. Skips the syntax check for a custom environment, which may use other formats. */
 static int check_addresses(const char *list, bool is_default_env, char *error)
 {
     char address[DISQ_ADDRESS_SIZE];

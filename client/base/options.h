@@ -20,7 +20,8 @@ struct disq_settings {
     struct disq_env env;
 };
 
-/* Validates and copies `options`. Returns 0, or DISQ_INVALID or DISQ_NO_MEMORY with a message in `error`. */
+/* Validates and copies `options`. Returns 0 on success. On failure, returns DISQ_INVALID or DISQ_NO_MEMORY,
+ * writes a message to `error` and leaves nothing to free. */
 int disq_settings_init(struct disq_settings *settings, const struct disq_options *options, char *error);
 
 void disq_settings_fini(struct disq_settings *settings);
@@ -41,7 +42,7 @@ struct disq_number {
     int64_t default_value; /* value used if the field is 0 */
 };
 
-/* Replaces 0 with the field's default and -1 with 0. Sets `error` and returns false if out of range. */
+/* Replaces 0 with the default and -1 with 0. Returns false and sets `error` if the value is out of range. */
 bool disq_number_normalize(const struct disq_number *number, void *options, char *error);
 
 /* Returns `number` doubled `times` times, capped at `max`. */
@@ -65,7 +66,7 @@ static inline bool disq_check_number(char *error, const char *name, int64_t numb
                              name, min, max, number) == 0;
 }
 
-/* Rejects nonzero `reserved` fields, because an option from a newer version would be silently ignored. */
+/* Rejects nonzero `reserved` fields, so that an option from a newer version is not silently ignored. */
 #define DISQ_CHECK_RESERVED(error, options)                                                                  \
     disq_check_reserved(error, (options)->reserved, sizeof((options)->reserved))
 

@@ -232,7 +232,7 @@ static redisReplyObjectFunctions *reader_callbacks(void)
 
 /* ---- Reader ---- */
 
-/* Sets maxbuf to 0 to disable buffer shrinking, during which hiredis 0.14 aborts if it runs out of memory. */
+/* Buffer shrinking is disabled (maxbuf = 0), because hiredis 0.14 aborts if that reallocation fails. */
 int disq_reader_feed(struct disq_reader *reader, const char *bytes, size_t size)
 {
     assert(size > 0);
@@ -265,7 +265,8 @@ static int finish_reply(struct disq_reader *reader)
     return 0;
 }
 
-/* Returns true if the partial reply or line is too long. Long lines would take quadratic time in hiredis. */
+/* Returns true if the partial reply or its current line is too long. Line length is limited because hiredis
+ * rescans an incomplete line whenever more data arrives. */
 static bool is_too_long(const struct disq_reader *reader)
 {
     const redisReader *parser = reader->reader;

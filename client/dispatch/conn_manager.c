@@ -139,9 +139,8 @@ static int resolve_node(struct disq *client, struct disq_node *node, const char 
     return rc;
 }
 
-/* Tries the node's remaining hosts until a connection opens, starting with the current address and then
- * moving to the alternate one. The time left is split evenly so that an unresponsive host cannot use it
- * all. */
+/* Tries the remaining hosts of the node's current address, then those of its alternate address, until a
+ * connection opens. The time left is split evenly so that an unresponsive host cannot use it all. */
 static int connect_next_host(struct disq *client, struct disq_node *node)
 {
     const char *address = disq_node_address(node, node->is_trying_alternate);

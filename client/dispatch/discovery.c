@@ -23,7 +23,8 @@ static bool is_candidate(const struct disq *client, const struct disq_node *node
            (node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY);
 }
 
-/* Picks a random best-priority node, or returns NULL. Sets *candidates to the number of nodes left to try. */
+/* Returns a random candidate among those with the best priority, or NULL if none is left. Sets *candidates to
+ * the number of nodes that remain to be tried in this round. */
 static struct disq_node *pick_node(const struct disq *client, size_t *candidates)
 {
     size_t ties = 0, skip;
@@ -134,7 +135,7 @@ int disq_discovery_step(struct disq *client)
 
         if (conn != NULL && !conn->is_ready)
             return DISQ_AGAIN;
-        if (conn != NULL && !is_leaving(client, discovery->node)) /* aliases can lead to a leaving node */
+        if (conn != NULL && !is_leaving(client, discovery->node)) /* an alias may reach a leaving node */
             return set_home_node(client, discovery->node);
         discovery->node = NULL;
         if (rc == 0 && client->now_us >= discovery->deadline_us)

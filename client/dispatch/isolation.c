@@ -14,8 +14,7 @@ static bool has_pending_hello(const struct disq_node *node)
     return conn != NULL && conn->expected != NULL && conn->expected->request == NULL;
 }
 
-/* Returns true if the node can be probed now. Busy connections are skipped because the reply could be
- * slow. */
+/* Returns true if the node can be probed now. A busy connection is skipped, as it may reply too late. */
 static bool can_probe(const struct disq *client, const struct disq_node *node)
 {
     if (node == client->suspicion.node)
@@ -63,7 +62,7 @@ int64_t disq_isolation_deadline(const struct disq *client)
 {
     const struct disq_suspicion *suspicion = &client->suspicion;
 
-    /* An expired deadline can be ignored, because any call waiting on the probe would have cleared it. */
+    /* An expired deadline means that no call is waiting, or it would have cleared the suspicion. */
     return suspicion->node != NULL && suspicion->until_us > client->now_us ? suspicion->until_us : DISQ_NEVER;
 }
 

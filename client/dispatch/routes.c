@@ -17,8 +17,8 @@ static void retain_node(struct disq_node *node, const struct disq_call *call)
         node->last_call = call->serial;
 }
 
-/* Finds or creates the call's request for `node` and `other`. Returns NULL if out of memory. `other` receives
- * a copy of an acknowledgment, and is the fallback node for any other command. */
+/* Finds or creates the call's request for `node` and `other`. Returns NULL if out of memory. For an
+ * acknowledgment, `other` receives a duplicate. For any other command, `other` is the fallback node. */
 static struct disq_request *get_request(struct disq_call *call, struct disq_node *node,
                                         struct disq_node *other)
 {

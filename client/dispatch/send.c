@@ -10,8 +10,8 @@
 
 #include <assert.h>
 
-/* Redirects a request to its fallback node, or to any node if there is no fallback. An acknowledgment instead
- * relies on its twin request, unless the twin has also failed. */
+/* Redirects a request to its fallback node, or to any node if there is no fallback. An acknowledgment is
+ * redirected only if its twin request has also failed. Otherwise, the twin's result is used. */
 static void use_fallback_node(struct disq_request *request)
 {
     struct disq_request *twin = request->twin;

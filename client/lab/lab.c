@@ -103,7 +103,7 @@ static uint64_t next_random(void *ctx)
     return z ^ (z >> 31);
 }
 
-/* Returns the connection name used by faults and the event log, such as "A.worker", or else `address`. */
+/* Returns the connection name, such as "A.worker". Falls back to `address` if `env` is unnamed. */
 static const char *full_name(const struct named_env *env, const char *address, char name[NAME_SIZE])
 {
     const struct mockd *cluster = env->state->lab.cluster;
@@ -201,7 +201,8 @@ static int memory_poll(void *ctx, struct disq_ready *ready, size_t count, int64_
 
 /* ---- Socket pair connections ----
  *
- * The cluster services its sockets before advancing time, so both transports produce the same log. */
+ * The cluster services its sockets before advancing time, so the event log is the same as with in-memory
+ * connections. */
 
 static int socket_connect(void *ctx, const char *address)
 {
@@ -220,7 +221,7 @@ struct wait_state {
     int ready_count;
 };
 
-/* Returns true if any requested event is ready. Ignores unrequested events, such as hangups. */
+/* Polls the handles and returns true if any of them is ready for an event that the client requested. */
 static bool is_ready(void *ctx)
 {
     struct wait_state *waiting = ctx;

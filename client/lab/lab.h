@@ -47,9 +47,8 @@ struct lab *lab_new_libevent(const struct mockd_options *options);
  * A.worker). The lab owns the environment. Returns NULL if out of memory. */
 const struct disq_env *lab_env(struct lab *lab, const char *name);
 
-/* Frees the lab and its cluster. Afterward, the only valid operation on its clients and workers is to free
- * them. Returns 0, or MOCKD_FAILED if a step is unfinished (see mockd_free). Does nothing if `lab` is
- * NULL. */
+/* Frees the lab and its cluster, or does nothing if `lab` is NULL. Afterward, its clients and workers may
+ * only be freed. Returns 0, or MOCKD_FAILED if a step is unfinished (see mockd_free). */
 MOCKD_CHECK_RESULT int lab_free(struct lab *lab);
 
 #pragma GCC visibility pop

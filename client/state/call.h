@@ -52,12 +52,12 @@ struct disq_request {
     struct disq_request *next;
     struct disq_call *call;
     struct disq_node *node; /* target node, or NULL for the home node (the reading node for DISQ_READS) */
-    /* Target of the twin request, or else the fallback if `node` is unreachable. NULL means any node. */
+    /* Node to try if `node` is unreachable (NULL for any). For an acknowledgment, the target of `twin`. */
     struct disq_node *fallback;
     struct disq_request *twin; /* duplicate acknowledgment sent to a second node, or NULL */
     enum disq_request_state state;
     bool is_unrouted;  /* placeholder that holds job IDs until they can be routed to nodes */
-    bool is_secondary; /* true if the call ignores this request's result in favor of its twin's */
+    bool is_secondary; /* true if the call uses the twin's result instead of this one */
     bool was_lost;     /* true if an earlier attempt got no reply and may have been executed */
     int resends;
     int rejection;  /* last rejection from a node (DISQ_LEAVING or DISQ_NOREPL), or 0 */
@@ -85,7 +85,7 @@ struct disq_call {
     void *done_ctx;  /* user data for `done`; for a worker's calls, the job slot */
 
     int64_t timeout_ms;           /* reply timeout, or negative for no timeout */
-    size_t server_timeout_offset; /* offset of GETJOB's TIMEOUT value, which a resend reduces; 0 if absent */
+    size_t server_timeout_offset; /* offset of GETJOB's TIMEOUT value (updated on resend), or 0 if none */
 
     int64_t number;                 /* numeric result, summed over the call's requests */
     const struct disq_reply *reply; /* raw reply, allocated in `arena` */

@@ -57,7 +57,7 @@ struct disq_discovery {
 struct disq_suspicion {
     struct disq_node *node; /* suspected node, or NULL */
     int64_t until_us;       /* deadline for querying other nodes, or 0 if querying has not started */
-    int64_t job_at_us;      /* time of the last received job or new suspicion, or 0 if none */
+    int64_t job_at_us;      /* time when a job was last received or a node last suspected, or 0 */
 };
 
 /* Number of entries in the cache that maps job IDs to their delivering nodes. */
@@ -79,7 +79,7 @@ struct disq_origins {
 };
 
 struct disq {
-    bool is_invalid; /* true if the options are invalid; all calls then fail with connect_error */
+    bool is_invalid; /* true if the options are invalid; connect_error holds the reason */
     struct disq_settings settings;
     struct disq_writer auth;    /* encoded AUTH command, or empty if no password is set */
     struct disq_writer setname; /* encoded CLIENT SETNAME command, or empty if no name is set */
@@ -110,7 +110,7 @@ struct disq {
     uint64_t call_serial; /* serial number of the newest call */
     bool is_closing;      /* true during disq_free, when new calls are rejected */
     bool resolves_async;  /* true if an event loop requires background name resolution */
-    bool *is_freed;       /* flag through which disq_free notifies a running disq_dispatch, or NULL */
+    bool *is_freed;       /* set to true by disq_free if a callback frees the client; may be NULL */
 
     /* Heaps of unsent requests, ordered by call; see scheduler.h. */
     struct disq_heap *runnable;

@@ -59,7 +59,7 @@ static bool is_usable(const struct disq *client, const struct disq_node *node)
            (node->conn != NULL || node->retry_at_us <= client->now_us);
 }
 
-/* Returns true if the top origin's job count meets the minimum and leads by the required margin. */
+/* Returns true if the job count `best` meets the minimum and exceeds `current` by the required margin. */
 static bool should_switch(const struct disq_options *options, int64_t best, int64_t current)
 {
     return best >= options->move_min_jobs && best > current &&

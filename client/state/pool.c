@@ -182,7 +182,7 @@ void disq_pool_suspect(struct disq *client, struct disq_node *node)
         client->suspicion = (struct disq_suspicion){.node = node, .job_at_us = client->now_us};
 }
 
-/* Clears the suspicion after a peer replies to HELLO. Abandons the node if the peer reports it as failed. */
+/* Handles a peer's verdict on the suspected node, and switches away from the node if it has failed. */
 static void clear_suspicion(struct disq *client)
 {
     const struct disq_node *node = client->suspicion.node;
@@ -221,8 +221,8 @@ int disq_pool_update(struct disq *client, const struct disq_hello *hello)
 
 const char *disq_node_address(const struct disq_node *node, bool alternate)
 {
-    bool prefers_given = node->prefers_configured || node->listed_address[0] == '\0';
-    const char *address = prefers_given != alternate ? node->configured_address : node->listed_address;
+    bool use_configured = node->prefers_configured || node->listed_address[0] == '\0';
+    const char *address = use_configured != alternate ? node->configured_address : node->listed_address;
 
     if (alternate && strcmp(node->configured_address, node->listed_address) == 0)
         return NULL;

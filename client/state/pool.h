@@ -18,8 +18,7 @@ struct disq_node {
     struct disq_node *next;
     char id[DISQ_ID_SIZE + 1];                  /* node ID, or "" until learned from HELLO */
     char listed_address[DISQ_ADDRESS_SIZE];     /* address reported by HELLO, or "" */
-    char configured_address[DISQ_ADDRESS_SIZE]; /* configured address, or ""; configured nodes are never
-                                                   removed */
+    char configured_address[DISQ_ADDRESS_SIZE]; /* address from options.nodes, or "" */
     bool prefers_configured;                    /* true if the last connection used the configured address */
     bool is_listed;                             /* true if the latest HELLO reply included this node */
     int priority;
@@ -47,7 +46,7 @@ struct disq_node {
 int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
                      const struct disq_options *options, struct disq_arena *arena, struct disq_hello *hello);
 
-/* Adds a node with a configured address, ignoring duplicates. Returns 0 or DISQ_NO_MEMORY. */
+/* Adds a configured node, which is never pruned. Ignores duplicates. Returns 0 or DISQ_NO_MEMORY. */
 int disq_pool_add(struct disq *client, const char *address);
 
 /* Returns the node whose ID matches the first `size` characters of `id`, or NULL if not found. */
@@ -58,9 +57,8 @@ struct disq_node *disq_pool_find(const struct disq *client, const char *id, size
 struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node, const char *id,
                                      const char *address);
 
-/* Updates the pool from a HELLO reply and removes nodes that are no longer in use. If the reply reports the
- * suspected node as failed, the client abandons that node. Returns 0, or DISQ_NO_MEMORY after a partial
- * update. */
+/* Updates the pool from a HELLO reply and removes unused nodes. Switches away from the suspected node if the
+ * reply reports it as failed. Returns 0, or DISQ_NO_MEMORY if some new nodes could not be added. */
 int disq_pool_update(struct disq *client, const struct disq_hello *hello);
 
 /* Marks a node as possibly partitioned from the cluster. The next request to this node is delayed until a

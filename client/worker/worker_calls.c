@@ -312,8 +312,7 @@ static void start_dead_letter_adds(struct disq_worker *worker)
     }
 }
 
-/* Returns the number of jobs that count toward in_flight, which excludes those whose outcome has been
- * sent. */
+/* Returns the number of jobs that count toward in_flight. A job stops counting once its outcome is sent. */
 static int64_t count_in_flight(const struct disq_worker *worker)
 {
     return (int64_t)(worker->held_count - worker->sent_count);
@@ -347,8 +346,8 @@ static int64_t fetch_timeout_ms(const struct disq_worker *worker)
     return (until_us - now_us + 999) / 1000;
 }
 
-/* Releases the job with the longest remaining delay if delayed retries fill every slot. Otherwise, they would
- * starve all other jobs, because Disque delivers NACKed jobs first. */
+/* If delayed retries fill every slot, releases the one with the longest remaining delay. Otherwise, they
+ * would starve newer jobs, because Disque delivers the oldest job first. */
 static void evict_delayed_job(struct disq_worker *worker)
 {
     struct held *last = first_held(worker->retrying);
@@ -380,8 +379,7 @@ static void start_fetch(struct disq_worker *worker)
     worker->fetch_at_us = worker->client->now_us + disq_min(1000 * getjob.timeout_ms, MIN_FETCH_INTERVAL_US);
 }
 
-/* Sends only heartbeats until the current batch has been handled, so that the other calls can be
- * pipelined. */
+/* While fetched jobs remain to be handled, only heartbeats are sent, so that outcomes can be batched. */
 void disq_worker_start_calls(struct disq_worker *worker)
 {
     start_ids_fn *ack = worker->needs_reack        ? disq_ackjob_again_start

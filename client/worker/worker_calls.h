@@ -79,7 +79,7 @@ struct disq_worker {
 /* Collects and processes the results of all completed calls. */
 void disq_worker_finish_calls(struct disq_worker *worker);
 
-/* Starts all calls that are due. disq_worker_start_heartbeats starts only the WORKING calls. */
+/* Starts all calls that are due. The _heartbeats variant only sends WORKING and expires retry delays. */
 void disq_worker_start_calls(struct disq_worker *worker);
 void disq_worker_start_heartbeats(struct disq_worker *worker);
 
