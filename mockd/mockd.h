@@ -122,7 +122,7 @@ struct mockd_options {
  *     A down with a file               A went down, leaving an append-only file to reload jobs from
  *     A frozen                         also `thawed`, `refuses` (new connections) and `accepts`
  *     A skew MICROSECONDS              A's clock is ahead of the cluster's by this amount
- *     A cannot start: REASON           also `cannot go on:` if a running node exits with an error
+ *     A cannot start: REASON           also `cannot continue:` if a running node exits on an error
  *     A link B lost                    A's connection to B was closed or abandoned
  *     A node B fail                    A marked B as failing; also `fail?`, `well`, `known`, `noaddr`
  *                                      (B's address is unknown) and `forgotten`

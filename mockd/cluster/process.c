@@ -23,7 +23,7 @@ static void on_node_exit(void *ctx, const char *error)
     process->error = error;
     if (error != NULL)
         log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name,
-                  .word = "cannot go on:", .text = error);
+                  .word = "cannot continue:", .text = error);
     clock_arm(clock, &process->exit_timer, clock_now_us(clock));
 }
 

@@ -5,22 +5,23 @@
  *     {test, spawn, only,          the test command, and the values of --spawn and --only if given
  *      took_us,                    the duration of the sweep
  *      omissions,                  notes on what the sweep skipped, one per line
- *      greetings,                  comma-separated connection setup commands, e.g. "HELLO,AUTH"
+ *      setupCommands,              comma-separated connection setup commands, e.g. "HELLO,AUTH"
  *      hitPrefix,                  the start of the transcript comment that precedes a faulted request
- *      target,                     the phrase in a fault's `what` that is replaced with the faulted command
- *      faults,                     {name, what, isBefore, isOpenEnded, hasEffect, hasReply}; see struct fault_kind
+ *      target,                     the phrase in a fault's description that is replaced with the faulted command
+ *      faults,                     {name, description, isBefore, isOpenEnded, hasEffect, hasReply}; see struct fault_kind
  *      results,                    {name, meaning}, in order of increasing severity
  *      commands,                   {name, sent, hit}: the number of requests sent and the number that had a fault injected
  *      failures,                   the index of the first trial in each failure group, most severe first
- *      trials}                     {fault, command, number, victim, result, took_us,
+ *      trials}                     {fault, command, number, targetCommand, result, took_us,
  *                                   address,         the run's URL fragment, e.g. "#closed-at-ADDJOB-2"
- *                                   isKnown,         true if the failure is on the allow list
- *                                   isSentAgain,     true if the target request was resent
+ *                                   isAllowed,       true if the failure is on the allow list
+ *                                   wasResent,       true if the target request was resent
  *                                   group,           the index of the first trial in this trial's failure group
- *                                   why, reasons,    the failure summary and the job diagnoses
- *                                   news, printed,   output lines that differ from the baseline, and the tail of the full output
- *                                   said,            the transcript excerpt; see verdict_add_excerpt
- *                                   repeat,          the command line that reproduces the run
+ *                                   summary, diagnoses,  the failure summary and the job diagnoses
+ *                                   newOutput,       output lines that differ from the baseline
+ *                                   outputTail,      the tail of the full output
+ *                                   transcript,      the transcript excerpt; see verdict_add_excerpt
+ *                                   rerunCommand,    the command line that reproduces the run
  *                                   test}            the source of an equivalent regression test
  *
  * Data from a test or a server is always inserted as text and is never parsed as HTML. */
@@ -35,7 +36,7 @@ const find = (selector) => document.querySelector(selector);
 const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
 const formatMinutes = (us) => `${Math.floor(us / 60e6)} min ${Math.floor(us % 60e6 / 1e6)} s`;
 const formatSeconds = (us) => us < 100e6 ? `${(us / 1e6).toFixed(us < 10e6 ? 1 : 0)} s` : formatMinutes(us);
-const resultOf = (trial) => trial.isKnown ? 'known' : trial.result;
+const resultOf = (trial) => trial.isAllowed ? 'known' : trial.result;
 const cellLabel = (result) => SIGNS[result][1] ?? result;
 
 /* Lists the trials' injection points, e.g. "reply-lost, reply-truncated at BRPOP; hang at HELLO, CLIENT and 9 more". */
@@ -110,7 +111,7 @@ class SweepPage {
                 cells: columns.map((fault) => this.buildCell(commandTrials.filter((trial) => trial.fault === fault.name)))};
         });
 
-        drawMap(find('.map'), columns.map(({name, what}) => ({name, title: what})), rows,
+        drawMap(find('.map'), columns.map(({name, description}) => ({name, title: description})), rows,
             {name: 'tested', title: 'Number of requests that had a fault injected'}, (link) => location.replace(link.hash));
     }
 
@@ -170,15 +171,15 @@ class SweepPage {
             return isOpenEnded && !hasReply ? 'The test hung waiting for a reply' : 'The test hung';
         if (trial.result === 'passed')
             return 'The test passed';
-        return trial.why ?? capitalize(this.sweep.results.find((result) => result.name === trial.result).meaning);
+        return trial.summary ?? capitalize(this.sweep.results.find((result) => result.name === trial.result).meaning);
     }
 
     /* Describes the injected fault and how the client reacted to it. */
     explain(trial, fault, executions) {
-        const description = capitalize(fault.what).replace(new RegExp(this.sweep.target, 'i'), (phrase) => trial.victim ?? phrase);
+        const description = capitalize(fault.description).replace(new RegExp(this.sweep.target, 'i'), (phrase) => trial.targetCommand ?? phrase);
         const passed = trial.result === 'passed' ? ', but the test still passes' : '';
 
-        if (trial.isSentAgain)
+        if (trial.wasResent)
             return `${description}. The client resends the command${executions > 1 ? `, so it is executed twice${passed}` : ''}.`;
         return trial.result === 'hung' ? `${description}. The client is still waiting after ${formatSeconds(trial.took_us)}.` : `${description}.`;
     }
@@ -192,13 +193,13 @@ class SweepPage {
             element('p', {className: `result ${resultClass(result)}`}, `${SIGNS[result][0]} ${result}`,
                 element('span', {textContent: ` · ${trial.fault} at ${trial.command} ${trial.number} · ${formatSeconds(trial.took_us)}`})),
             element('h2', {textContent: this.headline(trial)}),
-            element('p', {className: 'cause'}, ...this.explain(trial, fault, transcript.executions).split(trial.victim ?? '\n')
-                .flatMap((text, i) => i > 0 ? [element('code', {textContent: trial.victim}), text] : [text])),
+            element('p', {className: 'cause'}, ...this.explain(trial, fault, transcript.executions).split(trial.targetCommand ?? '\n')
+                .flatMap((text, i) => i > 0 ? [element('code', {textContent: trial.targetCommand}), text] : [text])),
             ...this.drawRelatedRuns(trial, failure),
-            ...trial.said ? section('Transcript', transcript.root) : [],
-            ...trial.reasons ? section('Job diagnoses', element('p', {className: 'reasons', textContent: trial.reasons})) : [],
+            ...trial.transcript ? section('Transcript', transcript.root) : [],
+            ...trial.diagnoses ? section('Job diagnoses', element('p', {className: 'reasons', textContent: trial.diagnoses})) : [],
             ...section('Test output', this.drawOutput(trial)),
-            ...section('Reproduce this run', this.drawCommand(trial.repeat)),
+            ...section('Reproduce this run', this.drawCommand(trial.rerunCommand)),
             ...trial.test ? section('Regression test', this.drawCommand(trial.test)) : []);
     }
 
@@ -220,12 +221,12 @@ class SweepPage {
                 title: `${each.fault} at ${each.command} ${each.number}`, textContent: keys.map((key) => each[key]).join(' ')})))];
     }
 
-    drawOutput({printed, news = ''}) {
-        const newLines = new Set(news.split('\n'));
+    drawOutput({outputTail, newOutput = ''}) {
+        const newLines = new Set(newOutput.split('\n'));
 
-        if (printed === undefined)
+        if (outputTail === undefined)
             return element('p', {className: 'nothing', textContent: 'No output.'});
-        return element('pre', {className: 'printed'}, ...printed.trimEnd().split('\n')
+        return element('pre', {className: 'printed'}, ...outputTail.trimEnd().split('\n')
             .map((line) => element('span', {className: newLines.has(line) ? 'new' : '', textContent: `${line}\n`})));
     }
 

@@ -64,19 +64,19 @@ function findJobMarker(exchanges, hit) {
 /* Parses a trial's transcript and sets isShown on the target request, its predecessor, its resends and the replies that contain its job.
  * If the target was not resent, the next few requests on the same connection or on new connections are shown instead.
  * Also returns `executions`, the number of times that the server executed the target request. */
-function selectExchanges({said = '', isSentAgain}, fault, {commands, greetings, hitPrefix}) {
-    const {exchanges, omitted} = parseTranscript(said, commands.map((command) => command.name), hitPrefix);
-    const isSetupCommand = (each) => greetings.split(',').includes(commandOf(each).toUpperCase());
+function selectExchanges({transcript = '', wasResent}, fault, {commands, setupCommands, hitPrefix}) {
+    const {exchanges, omitted} = parseTranscript(transcript, commands.map((command) => command.name), hitPrefix);
+    const isSetupCommand = (each) => setupCommands.split(',').includes(commandOf(each).toUpperCase());
     const hit = exchanges.findIndex((each) => each.isHit), target = exchanges[hit];
     const earlierClients = new Set(exchanges.slice(0, Math.max(hit, 0)).map((each) => each.client).filter((client) => client !== target?.client));
-    const job = isSentAgain && hit >= 0 ? findJobMarker(exchanges, hit) : undefined;
+    const job = wasResent && hit >= 0 ? findJobMarker(exchanges, hit) : undefined;
     const seen = new Set(); // signatures of earlier exchanges, used to hide the repeats when a client retries indefinitely
-    let remaining = isSentAgain ? 0 : SHOWN_AFTER_FAULT, executions = 0;
+    let remaining = wasResent ? 0 : SHOWN_AFTER_FAULT, executions = 0;
 
     exchanges.forEach((each, i) => {
         const signature = `${commandOf(each)} ${each.reply.slice(0, 12)}`;
         const isNew = i > hit && !earlierClients.has(each.client) && !isSetupCommand(each) && !seen.has(signature);
-        const isTargetOrResend = each.isHit && !fault.isBefore || each.isResend && isSentAgain;
+        const isTargetOrResend = each.isHit && !fault.isBefore || each.isResend && wasResent;
 
         if (job !== undefined && i > hit && !each.isResend && each.reply.includes(job))
             each.job = job;

@@ -86,7 +86,7 @@ class SweepTest(BrowserTest):
     def test_rejected_command_is_not_counted_as_executed(self):
         sweep = json.loads(self.data)
         trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
-        trial["said"], count = re.subn("(# Hit by .*\n.*\n  )reset", r"\1lost: -NOREPL not enough nodes", trial["said"])
+        trial["transcript"], count = re.subn("(# Hit by .*\n.*\n  )reset", r"\1lost: -NOREPL not enough nodes", trial["transcript"])
         self.assertEqual(count, 1)
         self.open_sweep(sweep)
 
@@ -167,7 +167,7 @@ class SweepTest(BrowserTest):
     def test_sweep_data_is_html_escaped(self):
         sweep = self.make_trials([XSS_PAYLOAD], lambda command, fault: fault == "crash-restart")
         for trial in sweep["trials"]:
-            trial.update(why=XSS_PAYLOAD, reasons=XSS_PAYLOAD, printed=XSS_PAYLOAD, news=XSS_PAYLOAD, said=f"A.1> {XSS_PAYLOAD}\n  {XSS_PAYLOAD}", repeat=XSS_PAYLOAD, test=XSS_PAYLOAD)
+            trial.update(summary=XSS_PAYLOAD, diagnoses=XSS_PAYLOAD, outputTail=XSS_PAYLOAD, newOutput=XSS_PAYLOAD, transcript=f"A.1> {XSS_PAYLOAD}\n  {XSS_PAYLOAD}", rerunCommand=XSS_PAYLOAD, test=XSS_PAYLOAD)
         self.open_sweep({**sweep, "test": XSS_PAYLOAD, "omissions": XSS_PAYLOAD})
         self.assertNotEqual(self.browser.run("document.title"), "owned")
         self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)

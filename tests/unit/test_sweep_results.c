@@ -358,7 +358,7 @@ TEST(html_report_includes_all_trials, struct fixture *f)
     trial->was_resent = true;
     trial->request = &requests[3];
     buffer_add_text(&trial->signature, " of orders");
-    buffer_add_text(&trial->job_diagnoses, "sent again");
+    buffer_add_text(&trial->job_diagnoses, "requeued");
     buffer_add_text(&trial->new_output, "oh");
     buffer_add_text(&trial->output_tail, "oh no");
     buffer_add_text(&trial->html_transcript, "A.1> PING");
@@ -366,10 +366,11 @@ TEST(html_report_includes_all_trials, struct fixture *f)
 
     assert_output(f, "<script type=\"application/json\" class=\"run-data\">{\"took_us\": 72");
     assert_output(f, ", \"test\": \"./test '{nodes}'\", \"omissions\": \"The sweep was stopped");
-    assert_output(f, ", \"greetings\": \"HELLO,AUTH,");
+    assert_output(f, ", \"setupCommands\": \"HELLO,AUTH,");
     assert_output(
-        f, "{\"name\": \"reply-truncated\", \"what\": \"the command is executed, but only three bytes of "
-           "the reply arrive\"");
+        f,
+        "{\"name\": \"reply-truncated\", \"description\": \"the command is executed, but only three bytes of "
+        "the reply arrive\"");
     assert_output(
         f, "\"results\": [{\"name\": \"skipped\", \"meaning\": \"another run already hung waiting for a "
            "reply to this command\"},\n{\"name\": \"cancelled\", \"meaning\": \"the sweep was stopped "
@@ -377,7 +378,7 @@ TEST(html_report_includes_all_trials, struct fixture *f)
     assert_output(f, "{\"name\": \"hung\"},\n{\"name\": \"race\"},\n{\"name\": \"failed\"},\n{\"name\": "
                      "\"added twice\"},\n"
                      "{\"name\": \"lost\"}], \"commands\": ");
-    assert_output(f, ", \"isKnown\": true, \"address\": \"#closed-at-GETJOB-2\"");
+    assert_output(f, ", \"isAllowed\": true, \"address\": \"#closed-at-GETJOB-2\"");
     assert_output(f,
                   "\"commands\": [{\"sent\": 2, \"hit\": 1, \"name\": \"ADDJOB\"},\n{\"sent\": 1, \"hit\": "
                   "0, \"name\": \"GETJOB\"}]");
@@ -385,21 +386,23 @@ TEST(html_report_includes_all_trials, struct fixture *f)
                      "\"passed\", \"took_us\": 1000000, ");
     assert_output(
         f, "{\"fault\": \"reply-lost\", \"number\": 2, \"result\": \"added twice\", \"took_us\": 1000000");
-    assert_output(f, ", \"isSentAgain\": true, \"group\": 2, \"address\": \"#reply-lost-at-ADDJOB-2\", "
-                     "\"command\": \"ADDJOB\", "
-                     "\"victim\": \"ADDJOB\", "
-                     "\"why\": \"4 jobs\", \"reasons\": \"sent again\", \"news\": \"oh\", \"printed\": \"oh "
-                     "no\", \"said\": \"A.1> PING\", "
-                     "\"repeat\": \"scn sweep --fault 'fault any on ADDJOB after 1 : execute-then reset' -- "
-                     "./test '{nodes}'\"}");
+    assert_output(
+        f,
+        ", \"wasResent\": true, \"group\": 2, \"address\": \"#reply-lost-at-ADDJOB-2\", "
+        "\"command\": \"ADDJOB\", "
+        "\"targetCommand\": \"ADDJOB\", "
+        "\"summary\": \"4 jobs\", \"diagnoses\": \"requeued\", \"newOutput\": \"oh\", \"outputTail\": \"oh "
+        "no\", \"transcript\": \"A.1> PING\", "
+        "\"rerunCommand\": \"scn sweep --fault 'fault any on ADDJOB after 1 : execute-then reset' -- "
+        "./test '{nodes}'\"}");
 }
 
 static void assert_fault_flags(struct fixture *f, const char *fault, const char *flags)
 {
     struct buffer line = {0};
 
-    buffer_printf(&line, "{\"name\": \"%s\", \"what\": \"%s\"%s}", fault, find_fault_kind(fault)->description,
-                  flags);
+    buffer_printf(&line, "{\"name\": \"%s\", \"description\": \"%s\"%s}", fault,
+                  find_fault_kind(fault)->description, flags);
     assert_output(f, line.data);
     buffer_fini(&line);
 }

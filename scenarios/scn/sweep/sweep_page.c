@@ -29,7 +29,7 @@ static void write_metadata(FILE *out, const struct sweep *sweep)
     html_report_member(out, "spawn", bytes_of(sweep->options.spawn != NULL ? sweep->options.spawn : ""));
     html_report_member(out, "only", bytes_of(sweep->plan.only));
     html_report_member(out, "omissions", buffer_bytes(&omissions));
-    html_report_member(out, "greetings", bytes_of(SETUP_COMMANDS));
+    html_report_member(out, "setupCommands", bytes_of(SETUP_COMMANDS));
     html_report_member(out, "hitPrefix", bytes_of(HIT_BY));
     html_report_member(out, "target", bytes_of(TARGET));
     buffer_fini(&test);
@@ -47,7 +47,7 @@ static void write_faults(FILE *out, const struct plan *plan)
 
         if ((kind->scope & (plan->is_real ? REAL_SERVER : CLUSTER)) == 0)
             continue;
-        fprintf(out, "%s{\"name\": \"%s\", \"what\": \"%s\"", comma, kind->name, kind->description);
+        fprintf(out, "%s{\"name\": \"%s\", \"description\": \"%s\"", comma, kind->name, kind->description);
         write_flag(out, "isBefore", kind->site >= BEFORE_CONNECTION);
         write_flag(out, "isOpenEnded", kind->is_open_ended);
         write_flag(out, "hasEffect", (kind->preserves & EFFECT) != 0);
@@ -110,19 +110,19 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     results_add_command(&command, sweep, trial);
     fprintf(out, "{\"fault\": \"%s\", \"number\": %" PRIu64 ", \"result\": \"%s\", \"took_us\": %" PRId64,
             trial->fault.kind->name, trial->number, trial_result_name((int)trial->result), trial->took_us);
-    write_flag(out, "isKnown", trial->is_allowed);
-    write_flag(out, "isSentAgain", trial->was_resent);
+    write_flag(out, "isAllowed", trial->is_allowed);
+    write_flag(out, "wasResent", trial->was_resent);
     if (trial->group != NULL)
         fprintf(out, ", \"group\": %td", trial->group - sweep->plan.trials);
     html_report_member(out, "address", buffer_bytes(&anchor));
     html_report_member(out, "command", trial->command);
-    html_report_member(out, "victim", trial->request_command);
-    html_report_member(out, "why", buffer_bytes(&trial->failure_summary));
-    html_report_member(out, "reasons", buffer_bytes(&trial->job_diagnoses));
-    html_report_member(out, "news", buffer_bytes(&trial->new_output));
-    html_report_member(out, "printed", buffer_bytes(&trial->output_tail));
-    html_report_member(out, "said", buffer_bytes(&trial->html_transcript));
-    html_report_member(out, "repeat", buffer_bytes(&command));
+    html_report_member(out, "targetCommand", trial->request_command);
+    html_report_member(out, "summary", buffer_bytes(&trial->failure_summary));
+    html_report_member(out, "diagnoses", buffer_bytes(&trial->job_diagnoses));
+    html_report_member(out, "newOutput", buffer_bytes(&trial->new_output));
+    html_report_member(out, "outputTail", buffer_bytes(&trial->output_tail));
+    html_report_member(out, "transcript", buffer_bytes(&trial->html_transcript));
+    html_report_member(out, "rerunCommand", buffer_bytes(&command));
     if (sweep->plan.is_real && trial_has_failed(trial))
         results_add_regression_test(&test, sweep, trial);
     html_report_member(out, "test", buffer_bytes(&test));
