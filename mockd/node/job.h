@@ -22,7 +22,7 @@ enum job_state {
 };
 
 enum job_flag {
-    /* The job has been (or is about to be) queued on some node, so queueing it again counts as a redelivery
+    /* The job has been (or is about to be) queued on some node, so another enqueue counts as a redelivery
      * and sends QUEUED to the other holders. Corresponds to Disque's BCAST_QUEUED. */
     JOB_WAS_QUEUED = 1,
     JOB_BCAST_WILLQUEUE = 2, /* send WILLQUEUE to the other holders before requeueing */

@@ -128,7 +128,7 @@ static void errors_identify_invalid_input(void **state)
         {"frob A", "ERR", "frob"},
         {"crash D", "ERR", "D"},
         {"crash C", "FAILED", "C is down"},
-        {"hits nobody 1", "ERR", "nobody"},
+        {"hits absent 1", "ERR", "absent"},
         {"crash A C", "FAILED", "C is down"},
         {"expect A GETJOB x2 within 1ms", "FAILED", "expected getjob x2 on A, got x0"},
         {"crash A A", "ERR", "A"},

@@ -195,7 +195,7 @@ class Proxy(unittest.TestCase):
         self.assertEqual([path for path in dirs if os.path.exists(path)], [])
 
     def test_proxy_accepts_many_clients(self):
-        start_run("fault any on NOBODY : close")
+        start_run("fault any on UNUSED : close")
         resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
         clients = [Client() for _ in range(60)]
         self.assertEqual([client.call("PING") for client in clients], [["PONG"]] * 60)

@@ -378,9 +378,9 @@ static void record_option_writes_file_on_exit(void **state)
     ASSERT_CONTAINS(path, "\nA.1> PING\n  +PONG\n");
     assert_replays(path);
 
-    daemon_spawn(f, (const char *const[]){"--port", "0", "--record", "/no/such/folder/x.scn", NULL});
+    daemon_spawn(f, (const char *const[]){"--port", "0", "--record", "/no/such/dir/x.scn", NULL});
     assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
-    assert_non_null(strstr(err, "--record: cannot save /no/such/folder/x.scn: No such file"));
+    assert_non_null(strstr(err, "--record: cannot save /no/such/dir/x.scn: No such file"));
 }
 
 static void unused_cluster_keeps_previous_recording(void **state)

@@ -54,14 +54,14 @@ TEST_NO_FIXTURE(finds_indented_error)
         "Tests:       1 failed, 1 total\n",
         "Received: 2");
     assert_error(
-        "  \xe2\x97\x8f orders\n\n    tea came twice\n\n      at x.test.js:9:1\n\nTests:  1 failed\n",
-        "tea came twice");
-    assert_error("  1) orders:\n\n      AssertionError [ERR_ASSERTION]: tea came twice\n      at x.js:9:1\n",
-                 "AssertionError [ERR_ASSERTION]: tea came twice");
+        "  \xe2\x97\x8f orders\n\n    duplicate order\n\n      at x.test.js:9:1\n\nTests:  1 failed\n",
+        "duplicate order");
+    assert_error("  1) orders:\n\n      AssertionError [ERR_ASSERTION]: duplicate order\n      at x.js:9:1\n",
+                 "AssertionError [ERR_ASSERTION]: duplicate order");
     assert_error(
-        "not ok 1 - orders\n  ---\n  duration_ms: 2\n  error: |-\n    tea came twice\n    \n    2 !== 1\n"
+        "not ok 1 - orders\n  ---\n  duration_ms: 2\n  error: |-\n    duplicate order\n    \n    2 !== 1\n"
         "  code: 'ERR_ASSERTION'\n  ...\n1..1\n# tests 1\n",
-        "tea came twice");
+        "duplicate order");
     assert_error("not ok 1 - orders\n  ---\n  error: 'tea is lost'\n  ...\n1..1\n", "error: 'tea is lost'");
 }
 

@@ -43,7 +43,7 @@ static bool renew(void *ctx, const struct mockd_options *options, bool fresh_por
 
 static bool save(void *ctx, const char *path, struct buffer *result)
 {
-    buffer_printf(result, strcmp(path, "full.scn") == 0 ? "cannot save %s" : "/folder/%s", path);
+    buffer_printf(result, strcmp(path, "full.scn") == 0 ? "cannot save %s" : "/dir/%s", path);
     return strcmp(path, "full.scn") != 0;
 }
 
@@ -192,7 +192,7 @@ TEST(queries_report_cluster_state, struct fixture *f)
         {"log 1", "[\"1700000000.000000 fault 5 ends\"]"},
         {"log 0", "[]"},
         {"requests", "[]"}, /* excludes requests from background clients */
-        {"save x.scn", "\"/folder/x.scn\""},
+        {"save x.scn", "\"/dir/x.scn\""},
         {"crash B", "+OK"},
         {"nodes", "[[\"name\", \"A\", \"id\", _, \"host\", \"127.0.0.1\", \"port\", 7711, \"state\", \"up\", "
                   "\"clients\", 2, \"jobs\", 1, \"queues\", 2], "

@@ -179,7 +179,7 @@ TEST(unwritable_path_returns_error, struct fixture *f)
 {
     struct output output;
 
-    assert_string_equal(html_report_open(&output, "/no/such/folder/report.html", page_html, page_size),
+    assert_string_equal(html_report_open(&output, "/no/such/dir/report.html", page_html, page_size),
                         strerror(ENOENT));
     assert_string_equal(html_report_check(f->dir), strerror(EISDIR));
     finish_report(f);

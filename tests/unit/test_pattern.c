@@ -323,7 +323,7 @@ TEST(parse_error_reports_column)
     assert_error(*state, "/[\\d]/", 3, "\\d");
     assert_error(*state, "/\\W/", 2, "\\W");
     assert_error(*state, "/a(/", 1, "regex");
-    assert_error(*state, "/${nobody}/", 2, "$nobody");
+    assert_error(*state, "/${absent}/", 2, "$absent");
     assert_error(*state, "[1, 2", 1, "closing ]");
     assert_error(*state, "[1 2]", 4, "expected , or ]");
     assert_error(*state, "[1, ..., 2]", 8, "expected ]");

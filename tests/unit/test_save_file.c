@@ -25,7 +25,7 @@ static int set_up(void **state)
     strcpy(f->dir, "/tmp/mockd-save-XXXXXX");
     assert_non_null(mkdtemp(f->dir));
     assert_int_equal(chdir(f->dir), 0);
-    assert_int_equal(mkdir("folder.scn", 0755), 0);
+    assert_int_equal(mkdir("dir.scn", 0755), 0);
     close(open("empty.scn", O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
     f->cluster = mockd_new(&(struct mockd_options){.record = true});
     *state = f;
@@ -41,7 +41,7 @@ static int tear_down(void **state)
     mockd_free(f->cluster);
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         unlink(files[i]);
-    rmdir("folder.scn");
+    rmdir("dir.scn");
     rc = chdir(f->original_dir) != 0 || rmdir(f->dir) != 0;
     free(f);
     return rc;
@@ -67,7 +67,7 @@ TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
         {"new.scn", NULL}, /* overwrites the previous recording */
         {"empty.scn", NULL},
         {"mine.scn", "file exists and is not a recording"},
-        {"folder.scn", "Is a directory"},
+        {"dir.scn", "Is a directory"},
         {"none/x.scn", "No such file or directory"},
     };
 

@@ -129,8 +129,8 @@ TEST(syntax_error_reports_column)
     assert_error(*state, "PING \"abc", 6, "closing quote");
     assert_error(*state, "PING 'abc\\'", 6, "closing quote");
     assert_error(*state, "PING \"a\"b", 9, "space");
-    assert_error(*state, "PING $nobody", 6, "$nobody");
-    assert_error(*state, "PING \"a ${nobody}\"", 9, "$nobody");
+    assert_error(*state, "PING $absent", 6, "$absent");
+    assert_error(*state, "PING \"a ${absent}\"", 9, "$absent");
 }
 
 TEST(key_value_pair_parses_as_option, struct fixture *f)
@@ -235,12 +235,12 @@ TEST(step_error_reports_column, struct fixture *f)
     static const struct {
         const char *line;
         int column;
-    } rows[] = {{"fault A : reply [1, $nobody]", 21},
-                {"fault A : reply +$nobody", 18},
-                {"fault A : reply \"${nobody}\"", 18},
-                {"expect A PING $nobody", 15},
+    } rows[] = {{"fault A : reply [1, $absent]", 21},
+                {"fault A : reply +$absent", 18},
+                {"fault A : reply \"${absent}\"", 18},
+                {"expect A PING $absent", 15},
                 {"crash \"A", 7},
-                {"crash $nobody", 7}};
+                {"crash $absent", 7}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *line = rows[i].line;
