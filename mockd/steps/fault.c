@@ -226,7 +226,7 @@ int step_hits_run(struct mockd *cluster, struct mockd_step *step, struct mockd_o
         return step_fail(outcome, 0, "%" PRIu64, entry->hits);
     if (entry->hits >= *count)
         return 0;
-    snprintf(outcome->text, sizeof(outcome->text), "%" PRIu64 " hits of %s", *count, step->name);
+    snprintf(outcome->text, sizeof(outcome->text), "a hit count of %" PRIu64 " for %s", *count, step->name);
     snprintf(outcome->got, sizeof(outcome->got), "%" PRIu64, entry->hits);
     return step_wait(cluster, step, outcome);
 }

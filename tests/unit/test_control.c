@@ -153,8 +153,8 @@ TEST(steps_reply_with_result_or_error)
         {"restart B", "-FAILED B is up"},
         {"fault late = A on PING : delay 1s", "+OK"},
         {"hits late", "0"},
-        {"hits late 1", "-FAILED expected 1 hits of late, got 0"},
-        {"hits late 1 then crash A", "-FAILED expected 1 hits of late, got 0"}, /* A stays up */
+        {"hits late 1", "-FAILED expected a hit count of 1 for late, got 0"},
+        {"hits late 1 then crash A", "-FAILED expected a hit count of 1 for late, got 0"}, /* A stays up */
         {"crash B THEN restart B then crash A", "+OK"},
         {"restart A", "+OK"},
         {"check delivery", "\"0 added, 0 delivered\""},

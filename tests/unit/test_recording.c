@@ -198,7 +198,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
          "cluster 2 seed=1 jitter=off link_delay=1ms\n"
          "fault f = A on PING optional : close\n"
          "wait 2s\n"
-         "# This step failed: expected 1 hits of f, got 0\n"
+         "# This step failed: expected a hit count of 1 for f, got 0\n"
          "# hits f 1 within 2s\n"
          "hits f 0\n"},
 

@@ -119,8 +119,8 @@ static bool handle_hits(struct proxy *proxy, struct bytes line, int64_t received
     else if (real_now_us() - received_at_us < within_us)
         return false;
     else
-        reply_error(out, "FAILED expected %" PRId64 " hits of %.*s, got %" PRId64, count, BYTES_ARG(name),
-                    hits);
+        reply_error(out, "FAILED expected a hit count of %" PRId64 " for %.*s, got %" PRId64, count,
+                    BYTES_ARG(name), hits);
     return true;
 }
 
