@@ -28,7 +28,7 @@ else()
     endif()
 endif()
 
-# Common compiler flags. Most targets link to project_options, while code that must not be instrumented links to base_options.
+# Common compiler flags. Most targets link to project_options, while benchmarks and other uninstrumented code link to base_options.
 # Strict aliasing is disabled, as is usual for socket code. Enabling it would save only 0.2% of the client's instructions.
 add_library(base_options INTERFACE)
 target_compile_features(base_options INTERFACE c_std_11)
@@ -45,8 +45,8 @@ if(CMAKE_C_COMPILER_ID MATCHES Clang)
     target_compile_options(base_options INTERFACE -Wno-enum-float-conversion) # numeric constants are declared as enums
 endif()
 
-# Link-time optimization cuts mockd's cost by a third and the client's by a seventh. Fat objects allow programs built
-# without LTO to link to the libraries.
+# Link-time optimization (LTO) reduces CPU usage by about 33% in mockd and 14% in the client. Fat objects allow programs
+# built without LTO to link to the libraries.
 set(gcc_lto_flags "$<$<C_COMPILER_ID:GNU>:-flto=auto;-ffat-lto-objects>")
 set(lto_flags "$<$<CONFIG:RelWithDebInfo>:${gcc_lto_flags}>")
 

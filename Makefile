@@ -47,7 +47,7 @@ build: deps-build ## build the optimized programs and libraries in build/release
 	@cmake --preset release >/dev/null
 	@scripts/build build/release --target client/all mockd/all scenarios/scn/all libraries
 
-# A smaller AddressSanitizer quarantine reuses freed memory sooner, which speeds up the tests by about 25%.
+# With a smaller quarantine, AddressSanitizer reuses freed memory sooner, which speeds up the tests by about 25%.
 test: export ASAN_OPTIONS ?= quarantine_size_mb=8
 test: deps-test ## build with sanitizers and run the main test suite (about three minutes)
 	@cmake --preset dev >/dev/null && scripts/build build/dev && scripts/test --label-exclude slow
@@ -55,7 +55,7 @@ test: deps-test ## build with sanitizers and run the main test suite (about thre
 test-all: deps-test ## run all tests, including the slow ones (ARGS='-L slow' runs only the slow tests)
 	@cmake --preset dev >/dev/null && scripts/build build/dev --target all slow-tests && scripts/test $(ARGS)
 
-# emcc starts Python for every source file. Use the system Python because pyenv's takes four times as long to start.
+# emcc starts Python for every source file. Use the system Python, which starts four times faster than pyenv's.
 wasm playground npm: export EMSDK_PYTHON ?= /usr/bin/python3
 wasm:
 	@scripts/deps emscripten && scripts/debian-files build/wasm/source hiredis
@@ -134,7 +134,7 @@ bench-client: deps-test
 bench-mockd: deps-test
 	@cmake --preset release >/dev/null && cmake --build --preset release --target mockd-costs
 
-# Test the client by injecting a fault into every reply and every allocation, one at a time.
+# Test the client's error handling by making each reply and each allocation fail, one at a time.
 torture: deps-build
 	@cmake --preset dev >/dev/null && cmake --build --preset dev --target torture-all
 

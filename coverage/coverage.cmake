@@ -1,4 +1,4 @@
-# Extra targets for the coverage preset. Every build resets the coverage counters, and the `report` target reports the
+# Extra targets for the coverage preset. Every build resets the coverage counters, and the `report` target summarizes the
 # coverage of the tests run since the last build.
 find_program(LCOV lcov REQUIRED)
 find_program(GENHTML genhtml REQUIRED)

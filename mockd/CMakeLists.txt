@@ -116,7 +116,7 @@ target_compile_options(mockd PRIVATE ${lto_flags})
 if(NOT EMSCRIPTEN)
     add_library(clock STATIC clock_interpose.c)
     set_target_properties(clock PROPERTIES POSITION_INDEPENDENT_CODE ON)
-    target_link_libraries(clock PRIVATE base_options) # no sanitizers, because they read the clock before they finish initializing
+    target_link_libraries(clock PRIVATE base_options) # built without sanitizers, which read the clock before they are initialized
 endif()
 
 # Embed the web UI (`mockd --web`) as a single HTML file in a C array.

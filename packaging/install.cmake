@@ -42,7 +42,7 @@ endfunction()
 
 add_custom_target(libraries) # builds all installable libraries
 
-# Builds a shared library from LIBRARY's objects and exports it as PACKAGE::LIBRARY. Extra arguments are link dependencies.
+# Builds libNAME.so from LIBRARY's objects and exports it as PACKAGE::LIBRARY. Extra arguments are link dependencies.
 function(add_shared library name package)
     add_library(${library}_shared SHARED $<TARGET_OBJECTS:${library}>)
     set_target_properties(${library}_shared PROPERTIES OUTPUT_NAME ${name} EXPORT_NAME ${library}

@@ -74,7 +74,7 @@ def pack(files, dirs=()):
 
 
 def write_programs(arch):
-    """Writes a tarball of the static binaries, plus the Bash and Go fixtures, which use the bundled mockd."""
+    """Writes a tarball with the static binaries, the documentation, and the Bash and Go fixtures."""
     fixtures = [SOURCE / "fixtures" / name for name in ("shell/mockd.sh", "go/go.mod", "go/mockd.go", "go/server.go")]
     files = {**programs(arch), "disque-server": "mockd", "LICENSES.txt": licenses(), **docs(),
              **{path.name: path.read_bytes() for path in fixtures}}

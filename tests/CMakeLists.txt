@@ -7,7 +7,7 @@ add_compile_definitions(MOCKD_CHECK_RESULT=)
 
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 
-# Sets a test's label, skip code and timeout. Ten minutes is long enough to indicate a hang even on a heavily loaded machine.
+# Sets a test's label, skip code and timeout. The ten-minute timeout allows for heavily loaded machines.
 function(label_test test label)
     set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT 600 SKIP_RETURN_CODE 77)
 endfunction()
@@ -35,7 +35,7 @@ function(add_system_test name)
 endfunction()
 
 # Adds a test that runs tests/system/NAME.cmake. Extra arguments are definitions such as -DSCN=PATH. A test named NAME_all runs
-# the same script and is marked slow. By convention, it omits -DQUICK=ON.
+# the same script and is marked slow. By convention, only the fast variant passes -DQUICK=ON.
 function(add_script_test name)
     string(REGEX REPLACE "_all$" "" script ${name})
     add_test(NAME system/${name}
@@ -67,7 +67,7 @@ endfunction()
 add_custom_target(fuzz-all)
 
 # Adds a fuzz test built from tests/fuzz/NAME.c. Extra arguments are libraries to link. The test replays tests/fuzz/corpus/NAME.
-# With the fuzz preset, it then fuzzes for TESTTUBE_FUZZ_SECONDS, using that corpus as the seed.
+# With the fuzz preset, it also runs libFuzzer on that seed corpus for TESTTUBE_FUZZ_SECONDS.
 function(add_fuzz_test name)
     set(corpus ${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name})
     add_executable(${name} ${PROJECT_SOURCE_DIR}/tests/fuzz/${name}.c)
@@ -208,11 +208,11 @@ function(add_documentation_test name)
     label_test(system/${name} system)
 endfunction()
 file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/*.md ${PROJECT_SOURCE_DIR}/docs/*.md)
-list(REMOVE_ITEM pages README.md docs/c-library.md)
+list(REMOVE_ITEM pages README.md docs/c-library.md) # these pages run `make build`, so they get a separate test
 add_documentation_test(documentation ${pages})
 add_documentation_test(documentation_build README.md docs/c-library.md)
 mark_slow(system/documentation system/documentation_build)
-set_tests_properties(system/documentation system/documentation_build PROPERTIES TIMEOUT 3600 COST 90) # the documented commands include builds
+set_tests_properties(system/documentation system/documentation_build PROPERTIES TIMEOUT 3600 COST 90) # some documented commands compile code
 
 # Check formatting only with clang-format 14, because other versions format some lines differently.
 find_program(CLANG_FORMAT NAMES clang-format-14 clang-format)

@@ -96,7 +96,7 @@ def main():
             path.write_text(new, encoding="utf-8")
         elif old != new:
             errors += [f"{path} is out of date:\n  found:    {before}\n  expected: {after}"
-                         for before, after in zip(old.split("\n"), new.split("\n")) if before != after]
+                       for before, after in zip(old.split("\n"), new.split("\n")) if before != after]
     print(*errors, f"{len(names)} scenarios, {len(cases)} cases: {len(errors)} errors", sep="\n")
     sys.exit(bool(errors))
 

@@ -12,7 +12,7 @@ endforeach()
 add_library(page STATIC ${pages})
 target_link_libraries(page PRIVATE project_options)
 
-# The scenario runner is a library without main.c so that tests and fuzz targets can link to it.
+# The scenario runner is built as a library, without main.c, so that tests and fuzz targets can link to it.
 add_library(scn_runner STATIC
     runner/calls.c
     runner/client_steps.c

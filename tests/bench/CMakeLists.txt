@@ -56,8 +56,8 @@ target_link_libraries(lockstep-sanitized PRIVATE project_options disq)
 add_test(NAME bench/lockstep-sanitized COMMAND lockstep-sanitized 10000 2)
 label_test(bench/lockstep-sanitized bench)
 
-# Two workload programs per counter: workloads-COUNTER measures the client, and counter-workloads-COUNTER the counter alone. They
-# are separate because a second caller of the counter would stop the compiler from inlining it into the client.
+# Build two programs per counter: workloads-COUNTER measures the whole client, and counter-workloads-COUNTER measures only the
+# counter. They are separate because a second caller of the counter would stop the compiler from inlining it into the client.
 foreach(counter ${counters})
     set_source_files_properties(${counter_${counter}} PROPERTIES COMPILE_OPTIONS "${lto_flags}")
     add_executable(workloads-${counter} workloads.c job_workloads.c backlog_workloads.c)

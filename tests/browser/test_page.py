@@ -80,11 +80,11 @@ class PageTest(BrowserTest):
 
     def test_suite_lists_failures_first(self):
         with open(self.path("fails.scn"), "w", encoding="utf-8") as file:
-            file.write("# It fails.\ncluster 1\nA> PING\n  +PANG\n")
+            file.write("# Failing scenario.\ncluster 1\nA> PING\n  +PANG\n")
         self.open_report(REQUEUE, self.path("fails.scn"))
 
         self.assertIn("2 scenarios, 1 failed, 1 passed", self.text("#summary"))
-        self.assertIn("It fails.", self.text(".list tbody tr"))
+        self.assertIn("Failing scenario.", self.text(".list tbody tr"))
         self.assertIn("line 3: expected +PANG, got +PONG", self.text(".list tbody tr"))
         self.browser.run("document.querySelector('.list a').click()")
         self.browser.wait("document.querySelector('.failure') !== null")
@@ -155,7 +155,7 @@ class PageTest(BrowserTest):
 
     def test_failure_without_expected_reply_shows_reason(self):
         with open(self.path("leaves.scn"), "w", encoding="utf-8") as file:
-            file.write("# It leaves a client behind.\ncluster 1\nA.w> GETJOB FROM q\n  blocked\n")
+            file.write("# A client is still blocked at the end.\ncluster 1\nA.w> GETJOB FROM q\n  blocked\n")
         self.open_report(self.path("leaves.scn"), REQUEUE)
 
         self.assertIn("line 3: ", self.text(".list .reason"))
@@ -180,11 +180,11 @@ class PageTest(BrowserTest):
 
     def test_duplicate_diagnosis_is_listed_first(self):
         self.show_log("cluster 2", f"A job {JOB} queued by A.1 ADDJOB", f"B job {OTHER_JOB} queued by B.1 ADDJOB",
-                      f"why duplicate {OTHER_JOB}: B.w had {OTHER_JOB}, but DELJOB was lost", f"why lost {JOB}: its only copy was on A",
+                      f"why duplicate {OTHER_JOB}: B.w had {OTHER_JOB}, but DELJOB was lost", f"why lost {JOB}: its only replica was on A",
                       "why events 1700000000.000000 advice=replicas-lost", result="failed", line=1)
 
         self.assertEqual(self.text(".why").splitlines(), ["Job 2 was delivered twice: B.w had job 2, but DELJOB was lost.",
-                                                          "Job 1 was lost: its only copy was on A.", "What to do"])
+                                                          "Job 1 was lost: its only replica was on A.", "What to do"])
         self.assertNotIn("why", self.text(".rows"))
         self.assertEqual(self.browser.run("page.view.chart.followed.name"), "job 2")  # the report initially follows the job in the first diagnosis
         self.browser.run("document.querySelector('.why li:last-child a').click()")
@@ -213,7 +213,7 @@ class PageTest(BrowserTest):
         self.assertTrue(self.browser.run("page.view.chart.isVisible(page.view.chart.panes[0], page.view.chart.selected)"))
 
     def test_event_references_stay_correct_after_truncation(self):
-        self.show_log("why events 1700000000.000000+1", f"A job {JOB} queued by A.1 ADDJOB", f"why lost {JOB}: its only copy was on A",
+        self.show_log("why events 1700000000.000000+1", f"A job {JOB} queued by A.1 ADDJOB", f"why lost {JOB}: its only replica was on A",
                       result="failed", line=1)
         self.assertIn("Job 1 was lost", self.text(".why"))
 
@@ -253,21 +253,21 @@ class PageTest(BrowserTest):
 
     def test_client_notes_precede_job_diagnoses(self):
         self.show_log("cluster 1", f"A job {JOB} queued by A.1 ADDJOB", f"why note A.shop: A's reply with {JOB} did not reach A.shop",
-                      f"why lost {JOB}: its only copy was on A", result="failed", line=1)
+                      f"why lost {JOB}: its only replica was on A", result="failed", line=1)
 
-        self.assertEqual(self.text(".why").splitlines()[:2], ["A.shop: A's reply with job 1 did not reach A.shop.", "Job 1 was lost: its only copy was on A."])
+        self.assertEqual(self.text(".why").splitlines()[:2], ["A.shop: A's reply with job 1 did not reach A.shop.", "Job 1 was lost: its only replica was on A."])
 
     def test_failed_run_follows_unexpected_job(self):
-        self.show_log("cluster 1", f"why duplicate {JOB}: A.w gave it back by NACK", f"why duplicate {OTHER_JOB}: A.w gave it back by NACK",
+        self.show_log("cluster 1", f"why duplicate {JOB}: A.w returned it with NACK", f"why duplicate {OTHER_JOB}: A.w returned it with NACK",
                       result="failed", line=1, expected="nil[]", got=f'[["mail", "{OTHER_JOB}", "hello"]]')
 
         self.assertEqual(self.browser.run("page.view.chart.followed.id"), OTHER_JOB)
 
     def test_jobs_with_same_diagnosis_are_grouped(self):
-        self.show_log("cluster 1", f"why lost {JOB}: its only copy was on A", "why events 1700000000.000000 advice=replicas-lost",
-                      f"why lost {OTHER_JOB}: its only copy was on A")
+        self.show_log("cluster 1", f"why lost {JOB}: its only replica was on A", "why events 1700000000.000000 advice=replicas-lost",
+                      f"why lost {OTHER_JOB}: its only replica was on A")
 
-        self.assertEqual(self.text(".why"), "2 jobs were lost: its only copy was on A. job 1 job 2\nWhat to do")
+        self.assertEqual(self.text(".why"), "2 jobs were lost: its only replica was on A. job 1 job 2\nWhat to do")
 
     def test_every_topic_has_advice(self):
         self.open_report(REQUEUE)
@@ -377,7 +377,7 @@ class PageTest(BrowserTest):
         self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 10 s")
 
     def test_job_bars_have_sufficient_contrast(self):
-        """The W3C requires a contrast ratio of 3:1 for graphics and 4.5:1 for text. Bar labels use the page background color."""
+        """WCAG requires a contrast ratio of 4.5:1 for text. This applies to the bars, whose labels use the page background color."""
         for is_dark in (False, True):
             self.browser.set_viewport(1400, 900, is_dark)
             contrasts = self.browser.run("""(() => {

@@ -54,7 +54,7 @@ class PlaygroundTest(BrowserTest):
             self.browser.wait("playground.worker === undefined")
 
     def event_times(self, pattern):
-        """Returns the times, in milliseconds, of the diagram rows whose events start with the regular expression."""
+        """Returns the times, in milliseconds, of the diagram rows whose event text matches `pattern` at its start."""
         events = self.browser.run("page.view.chart.panes[0].placement.rows.map(({us, text}) => [us, text])")
         return [us / 1000 for us, text in events if re.match(pattern, text)]
 
@@ -112,11 +112,11 @@ class PlaygroundTest(BrowserTest):
         self.assertLessEqual(line["bottom"], editor["bottom"])
 
     def test_ctrl_enter_runs_scenario(self):
-        self.type_scenario("# Mine.\ncluster 1\nA> PING\n  +PONG\n")
+        self.type_scenario("# My scenario.\ncluster 1\nA> PING\n  +PONG\n")
         self.browser.run("playground.text.dispatchEvent(new KeyboardEvent('keydown', {key: 'Enter', ctrlKey: true}))")
         self.browser.wait("playground.worker === undefined")
 
-        self.assertEqual(self.text(".story h2").split(), ["✓", "passed", "Mine."])
+        self.assertEqual(self.text(".story h2").split(), ["✓", "passed", "My", "scenario."])
 
     def test_failed_line_is_highlighted(self):
         self.run_scenario("cluster 1\nA> PING\n  +PANG\n")

@@ -12,7 +12,7 @@ foreach(program explore-mutants scn-mutants)
     target_link_options(${program} PRIVATE -fno-lto ${wrapped}) # LTO would inline the wrapped functions
 endforeach()
 
-# These tests detect every mutant but minimize only one scenario. `make test-mutants` minimizes all of them.
+# Check that every mutant is detected, but minimize only one failing scenario to save time. `make test-mutants` minimizes all.
 add_test(NAME system/mutants COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh $<TARGET_FILE:explore-mutants> --quick)
 label_test(system/mutants system)
 add_test(NAME system/shrink COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh $<TARGET_FILE:explore-mutants> queued-not-sent)

@@ -13,7 +13,7 @@ import yaml
 SOURCE = Path(__file__).resolve().parents[2]
 FILES = Path(sys.argv[1]).resolve()
 PROJECT = SOURCE / "build/debian/bookworm/project"
-# Setup commands that make Debian a substitute for the python:3 image. Python packages come only from FILES and apt.
+# Commands that let a Debian chroot stand in for the python:3 image. Python packages come only from FILES and apt.
 PYTHON_SETUP = """
 apt-get update && apt-get install --yes python-is-python3 python3-pip python3-pytest python3-redis
 export PIP_BREAK_SYSTEM_PACKAGES=1 PIP_NO_INDEX=1 PIP_FIND_LINKS=/project/files
@@ -54,7 +54,7 @@ def make_project():
 def run(commands):
     """Runs shell commands in a clean Debian chroot and returns their output. Exits if they fail."""
     result = subprocess.run([SOURCE / "tests/release/fresh.sh", "bookworm", PROJECT, commands], cwd=SOURCE, text=True,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if result.returncode != 0:
         sys.exit(f"{result.stdout}\nfailed: {commands}")
     return result.stdout

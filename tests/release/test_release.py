@@ -24,8 +24,8 @@ FILES = Path(sys.argv.pop(1)).resolve()
 ARCHS = {"x86_64": "amd64", "aarch64": "arm64"}
 TIMEOUT_S = 120
 IMAGE_SIZE_MAX = 5_000_000
-TEST = """
-def test_a_job_survives_a_crash(disque):
+PYTHON_TEST = """
+def test_job_survives_crash(disque):
     disque.command("A", "ADDJOB", "mail", "hello", 0, "RETRY", 1)
     disque.crash("A")
     [[queue, job, body]] = disque.command("B", "GETJOB", "FROM", "mail")
@@ -48,7 +48,7 @@ func TestAdd(t *testing.T) {
 """
 DISQUE_TEST = """
 const { withDisque } = require("disque-mockd");
-require("node:test")("a job arrives", withDisque(async (disque) => {
+require("node:test")("adds job", withDisque(async (disque) => {
     await disque.command("A", "ADDJOB", "mail", "hello", 0);
 }));
 """
@@ -112,13 +112,13 @@ class Release(unittest.TestCase):
     def assert_pytest_passes(self, *requirement):
         """Installs `requirement` in a virtual environment that uses Debian's pytest and runs a test. Returns the project directory."""
         directory = self.make_temp_dir()
-        (directory / "test_mail.py").write_text(TEST)
+        (directory / "test_mail.py").write_text(PYTHON_TEST)
         subprocess.run([sys.executable, "-m", "venv", "--without-pip", "--system-site-packages", directory / "venv"], check=True)
         python = directory / "venv/bin/python"
         started = time.monotonic()
         subprocess.run([python, "-m", "pip", "--quiet", "install", "--no-index", *requirement], check=True)
         result = subprocess.run([python, "-m", "pytest", "-p", "no:cacheprovider", "test_mail.py"], cwd=directory,
-                              env={**ENV_WITHOUT_MOCKD, "PATH": "/usr/bin:/bin"}, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_S)
+                                env={**ENV_WITHOUT_MOCKD, "PATH": "/usr/bin:/bin"}, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_S)
         self.assertIn("1 passed", result.stdout)
         print(f"{time.monotonic() - started:.1f} s from pip install to the first passing test")
         return directory
@@ -135,7 +135,7 @@ class Release(unittest.TestCase):
     def assert_sweep_finds_failure(self, directory, scn, test):
         """Asserts that a sweep reports a failure when the connection closes before ADDJOB, which `test` does not retry."""
         result = subprocess.run([*scn, "sweep", "--quick", "--only", "ADDJOB,closed", "--", *test], cwd=directory, env=ENV_WITHOUT_MOCKD,
-                              stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_S)
+                                stdout=subprocess.PIPE, text=True, timeout=TIMEOUT_S)
         self.assertEqual(result.returncode, 1, result.stdout)
         self.assertIn("closed at ADDJOB 1", result.stdout)
 
@@ -195,7 +195,7 @@ class Release(unittest.TestCase):
             subprocess.run(["go", *args], cwd=directory, env=ENV_WITHOUT_MOCKD, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT_S)
 
     def test_programs_run_in_empty_root(self):
-        """Also checks that the same seed produces an identical event log on both architectures."""
+        """The static binaries must run without any other files and produce identical event logs on both architectures."""
         logs = set()
         for arch in ARCHS:
             root = Root(self.make_temp_dir(), arch)
@@ -208,7 +208,7 @@ class Release(unittest.TestCase):
 
     def test_build_date_ignores_checkout_owner(self):
         output = subprocess.run([sys.executable, "-c", "import release; print(release.BUILT_AT)"], text=True, stdout=subprocess.PIPE,
-                                 cwd=SOURCE / "packaging", env={**os.environ, "GIT_TEST_ASSUME_DIFFERENT_OWNER": "1"}).stdout
+                                cwd=SOURCE / "packaging", env={**os.environ, "GIT_TEST_ASSUME_DIFFERENT_OWNER": "1"}).stdout
         commit = subprocess.run(["git", "--git-dir=.git", "log", "-1", "--format=%ct"], text=True, stdout=subprocess.PIPE, cwd=SOURCE).stdout
         self.assertEqual(output, commit)
 
@@ -241,7 +241,7 @@ class Release(unittest.TestCase):
         for page in tree.rglob("*.md"):
             page.write_text(page.read_text().replace("<!-- unreleased", ""))
         for tag, notice, is_valid in ((f"v{version}", "", True), (f"v1{version}", "", False), ("v9.9.9", "", False),
-                                  (f"v{version}", "<!-- unreleased -->\n", False)):
+                                      (f"v{version}", "<!-- unreleased -->\n", False)):
             (tree / "docs/notice.md").write_text(notice)
             result = subprocess.run([tree / "packaging/notes.sh", tag], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
             self.assertEqual((result.returncode == 0, result.stdout != b""), (is_valid, is_valid), tag)

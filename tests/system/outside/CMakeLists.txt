@@ -1,4 +1,4 @@
-# Builds against the installed libraries using shared and static CMake targets, pkg-config and C++.
+# An external project that uses the installed libraries from C and C++, through both CMake targets and pkg-config.
 cmake_minimum_required(VERSION 3.25)
 project(outside LANGUAGES C CXX)
 
