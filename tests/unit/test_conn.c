@@ -152,6 +152,17 @@ TEST(replies_are_read_one_at_a_time, struct fixture *f)
     assert_false(conn_read(&f->conn, &f->arena, &value));
 }
 
+TEST(incomplete_reply_allocates_nothing, struct fixture *f)
+{
+    struct value value;
+
+    f->recv_data = "*2\r\n$3\r\none\r\n$3\r\ntw";
+    open_and_send(f);
+
+    assert_false(conn_read(&f->conn, &f->arena, &value));
+    assert_null(f->arena.blocks);
+}
+
 TEST(buffered_reply_is_readable_after_close, struct fixture *f)
 {
     struct value value;

@@ -122,7 +122,7 @@ bool conn_is_done(const struct conn *conn)
 
 bool conn_read(struct conn *conn, struct arena *arena, struct value *value)
 {
-    ssize_t size = value_parse(buffer_bytes(&conn->in), arena, value);
+    ssize_t size = conn_has_reply(conn) ? value_parse(buffer_bytes(&conn->in), arena, value) : 0;
 
     if (size > 0)
         buffer_consume(&conn->in, (size_t)size);
