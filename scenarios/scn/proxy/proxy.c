@@ -123,7 +123,7 @@ static void accept_clients(struct proxy *proxy)
 
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
         link->sender.connection = ++proxy->link_count;
-        link->sender.opened_after = proxy->exchanges.count;
+        link->first_pending = link->sender.opened_after = proxy->exchanges.count;
         link->sender.process =
             needs_pid_lookup(proxy) ? client_processes_find(&proxy->clients, fd, proxy->root) : -1;
         link->client = (struct conn){.env = env, .state = CONN_OPEN, .handle = fd, .allow_half_close = true};
