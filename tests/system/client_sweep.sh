@@ -72,6 +72,7 @@ expect 1 "^never triggered: fault any on PING : close$" --fault "fault any on PI
 [ "$(grep -c "^never triggered" "$dir/output")" = 3 ] || { cat "$dir/output"; exit 1; }
 expect 0 "^passed$" --fault 'fault any on QLEN optional : close' --fault 'fault any on QLEN 50% : close' \
     --fault 'fault busy = any  on ping : error "-ERR wait then retry" for 1h then crash B' -- bash -c "$ping"
+expect 0 "^passed$" --fault "fault any on PING : error '-ERR single quotes'" -- bash -c "$ping"
 
 # If mockd is not in the same directory as scn, scn searches PATH for it.
 cp "$scn" "$dir/scn"

@@ -188,9 +188,9 @@ static bool save_run(struct sweep *sweep)
 static bool is_same_step(struct bytes a, struct bytes b)
 {
     for (;; a = bytes_after(a, 1), b = bytes_after(b, 1)) {
-        while (a.size > 0 && strchr(" \t\"", a.data[0]) != NULL)
+        while (a.size > 0 && strchr(" \t\"'", a.data[0]) != NULL)
             a = bytes_after(a, 1);
-        while (b.size > 0 && strchr(" \t\"", b.data[0]) != NULL)
+        while (b.size > 0 && strchr(" \t\"'", b.data[0]) != NULL)
             b = bytes_after(b, 1);
         if (a.size == 0 || b.size == 0 || a.data[0] != b.data[0])
             return a.size == 0 && b.size == 0;
