@@ -72,7 +72,7 @@ npm: wasm
 	@scripts/build build/wasm --target mockd-js && packaging/npm.sh build/wasm/bin build/npm
 
 diagrams: deps-build ## regenerate the diagrams and screenshots in docs/images
-	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn
+	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn mockd-server
 	@python3 tests/browser/diagrams.py build/dev/bin/scn $(REPORT)
 
 test-packages: test-fixtures test-page test-playground test-npm ## run end-to-end tests of the language fixtures, web pages and npm package
