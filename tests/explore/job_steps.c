@@ -96,8 +96,9 @@ static bool is_predictable(const struct generator *gen, const struct generator_j
 
 /* ---- Commands ---- */
 
-/* Emits a command whose argument is `prefix` followed by the job number. It occasionally uses a disq client,
- * but only on the node that created the job, because disq may route the command there anyway. */
+/* Emits a command whose argument is `prefix` followed by the job number. The command is sometimes sent
+ * through a disq client. That is only done on the node that created the job, since disq might reroute it to
+ * that node. */
 static void emit_command(struct generator *gen, const struct generator_job *job, int node, const char *name,
                          const char *prefix)
 {

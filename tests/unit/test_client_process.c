@@ -88,7 +88,8 @@ TEST_NO_FIXTURE(kill_terminates_client_and_descendants)
     client_processes_fini(&processes);
 }
 
-/* Depth is the number of ancestors that have connected, in any order. An intermediate shell is skipped. */
+/* A process's depth counts its connected ancestors, regardless of the order in which they connected. A shell
+ * between two processes does not count. */
 TEST_NO_FIXTURE(depth_counts_connected_ancestors)
 {
     struct client_process list[] = {

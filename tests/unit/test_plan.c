@@ -330,7 +330,7 @@ TEST(each_fault_generates_expected_step, struct fixture *f)
          "ADDJOB,refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,"
          "partition",
          AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "truncate 3\n" AT "late\n" AT
-            "error \"-LEAVING this node leaves the cluster\"\n" AT "crash here for 1300ms\n" AT
+            "error \"-LEAVING this node is leaving the cluster\"\n" AT "crash here for 1300ms\n" AT
             "hold here<->* for 13s\n"},
         {false, "connect,refused,all-refused,hang,closed",
          "fault any on ADDJOB : refuse B for 1300ms\nfault any on ADDJOB : refuse A B C for 1300ms\n"

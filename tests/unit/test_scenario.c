@@ -196,8 +196,8 @@ TEST_NO_FIXTURE(rejects_invalid_repeat_blocks)
     struct row row = {.location = "34:1", .text = "32"};
 
     ASSERT_ERRORS(
-        {"cluster 1\nrepeat 2\n  A> PING\n    +PONG\nend\n", "3:3", "not indented"},
-        {"cluster 1\nrepeat 2\nwait 1s\n  wait 1s\nend\n", "4:3", "not indented"},
+        {"cluster 1\nrepeat 2\n  A> PING\n    +PONG\nend\n", "3:3", "indented"},
+        {"cluster 1\nrepeat 2\nwait 1s\n  wait 1s\nend\n", "4:3", "indented"},
         {"cluster 1\nwait 1s\n  +OK\n", "3:3", "a command"}, {"cluster 1\nrepeat\nend\n", "2:7", "number"},
         {"cluster 1\nrepeat 0\nend\n", "2:8", "number"}, {"cluster 1\nrepeat 2 i\nend\n", "2:10", "as NAME"},
         {"cluster 1\nrepeat 2 as\nend\n", "2:12", "name"},

@@ -266,7 +266,7 @@ static bool add_reply_line(struct parser *parser, struct bytes line)
 
     if (parser->step == NULL || parser->step->kind->expects == 0)
         return cursor_fail(&parser->cursor, line.data, "%s",
-                           parser->depth > 0 ? "steps inside `repeat` are not indented"
+                           parser->depth > 0 ? "steps inside `repeat` must not be indented"
                                              : "an indented line must follow a command");
     reply = &parser->step->expect.source;
     if (reply->size == 0)

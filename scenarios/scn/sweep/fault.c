@@ -23,7 +23,7 @@ static const struct fault_kind kinds[] = {
     {"reply-late", TARGET " is executed, but the reply is late",
      AT_REQUEST, "late", ANYWHERE, .is_open_ended = true, .preserves = EFFECT | REPLY},
     {"leaving", "the node rejects " TARGET " with -LEAVING, so the client must switch nodes",
-     AT_REQUEST, "error \"-LEAVING this node leaves the cluster\"", CLUSTER, .commands = "ADDJOB,GETJOB", .preserves = REPLY},
+     AT_REQUEST, "error \"-LEAVING this node is leaving the cluster\"", CLUSTER, .commands = "ADDJOB,GETJOB", .preserves = REPLY},
     {"crash-restart", "the node crashes during " TARGET " and restarts without its jobs after 1.3 seconds",
      AT_REQUEST, "crash here for 1300ms", CLUSTER, .preserves = EFFECT},
     {"partition", "the node is partitioned from the cluster for 13 seconds, starting at " TARGET,

@@ -299,7 +299,7 @@ static const struct cli_option table[] = {
     {"--cluster",    "OPTIONS",     "options such as 3 seed=2",         "cluster size and options, as for mockd's `new` command (default 3)", cli_parse_string, offsetof(struct sweep_options, cluster)},
     {"--allow",      "RESULT,...",  "results such as added-twice",      "allow these failures, such as added-twice or `hung at GETJOB`", cli_parse_string, offsetof(struct sweep_options, allow)},
     {"--allow-file", "FILE",        "a file",                           "read allowed failures from FILE, one per line", cli_parse_string, offsetof(struct sweep_options, allow_file)},
-    {"--update",     NULL,          NULL,                               "write the current failures to the --allow-file file", NULL, offsetof(struct sweep_options, update)},
+    {"--update",     NULL,          NULL,                               "save the current failures to the --allow-file list", NULL, offsetof(struct sweep_options, update)},
     {"--format",     "plain|junit", "plain or junit",                   "output format (default plain)", option_parse_format, offsetof(struct sweep_options, is_junit)},
     {"--summary",    "FILE",        "a new file or an earlier summary", "also write a Markdown summary", parse_summary_option, offsetof(struct sweep_options, summary)},
     {"--fault",      "STEP",        "a step such as crash A",           "run the test once with this fault and print the transcript (repeat to combine faults)", parse_fault_option, offsetof(struct sweep_options, fault)},
