@@ -31,7 +31,8 @@ struct pending_request {
     struct wait_kind wait; /* registered with client_block */
 
     struct mockd_step *steps;
-    struct mockd_step *step; /* step currently running */
+    struct mockd_step *step; /* step currently running, or NULL after the last */
+    struct mockd_outcome outcome;
 };
 
 static void reply_outcome(struct buffer *out, int rc, const struct mockd_outcome *outcome)
@@ -66,17 +67,16 @@ static int64_t run_request(struct task *task)
 {
     struct pending_request *request = container_of(task, struct pending_request, task);
     struct mockd *cluster = request->control->cluster;
-    struct mockd_outcome outcome;
-    int rc = step_run_with_clients(cluster, request->step, &outcome);
+    int rc = request->step != NULL ? step_run_with_clients(cluster, request->step, &request->outcome) : 0;
 
-    if (rc == 0 && request->step->next != NULL) { /* process pending work between steps, as scn does */
+    if (rc == MOCKD_AGAIN)
+        return request->outcome.again_at_us;
+    cluster->loop->has_yielded = true; /* process pending work after each step, as scn does */
+    if (rc == 0 && request->step != NULL) {
         request->step = request->step->next;
-        cluster->loop->has_yielded = true;
         return mockd_now_us(cluster);
     }
-    if (rc == MOCKD_AGAIN)
-        return outcome.again_at_us;
-    reply_outcome(&request->client->out, rc, &outcome);
+    reply_outcome(&request->client->out, rc, &request->outcome);
     client_unblock(request->client);
     free_request(request);
     return TASK_DONE;

@@ -456,4 +456,15 @@ TEST_WITH(chained_steps_finish_in_one_loop_iteration, set_up, tear_down, struct 
     assert_false(mockd_node_is_up(f->cluster, 1));
 }
 
+TEST_WITH(pipelined_step_observes_previous_step, set_up, tear_down, struct fixture *f)
+{
+    const char *lines = "produce p = A queue=q replicate=1\r\nhits p 1\r\n";
+    char replies[100] = "";
+
+    mockd_send(f->conn, lines, strlen(lines));
+    run_loop(f, SECONDS);
+    mockd_recv(f->conn, replies, sizeof(replies) - 1);
+    assert_string_equal(replies, "+OK\r\n+OK\r\n");
+}
+
 RUN_TESTS
