@@ -49,7 +49,7 @@ struct disq *disq_new(const struct disq_options *options)
     }
     if (rc != 0) {
         client->is_invalid = true;
-        disq_call_reject_invalid(client);
+        disq_report_invalid_options(client);
         disq_env_default(&client->settings.env); /* disq_now_us must work even on an invalid client */
     }
     return client;
@@ -95,7 +95,7 @@ const char *disq_error_text(const struct disq *client)
 
 const char *disq_node(const struct disq *client)
 {
-    const struct disq_node *node = client != NULL ? disq_origins_reading_node(client) : NULL;
+    const struct disq_node *node = client != NULL ? disq_get_read_node(client) : NULL;
 
     return node != NULL ? node->id : "";
 }

@@ -47,7 +47,7 @@ static bool reserve_output(struct disq_conn *conn, size_t size)
         conn->out_begin = 0;
         conn->out_end = pending;
     }
-    out = disq_grow(conn->out, &conn->out_capacity, conn->out_end + size);
+    out = disq_buffer_grow(conn->out, &conn->out_capacity, conn->out_end + size);
     if (out != NULL)
         conn->out = out;
     return out != NULL;

@@ -83,7 +83,7 @@ static int parse_value(enum field_type type, const struct disq_reply *value, voi
 {
     switch (type) {
     case NUMBER:
-        return value->type == DISQ_REPLY_NIL ? 0 : disq_reply_number(value, to);
+        return value->type == DISQ_REPLY_NIL ? 0 : disq_reply_get_number(value, to);
     case BYTES:
         if (value->type == DISQ_REPLY_STRING)
             *(struct disq_bytes *)to = (struct disq_bytes){.data = value->text, .size = value->size};

@@ -304,7 +304,7 @@ void disq_settings_fini(struct disq_settings *settings)
     *settings = (struct disq_settings){0};
 }
 
-int64_t disq_double_capped(int64_t number, int64_t times, int64_t max)
+int64_t disq_exponential_backoff(int64_t number, int64_t times, int64_t max)
 {
     for (int64_t i = 0; i < times && number < max; i++)
         number *= 2;
@@ -315,8 +315,8 @@ int64_t disq_settings_backoff_us(const struct disq_settings *settings, unsigned 
 {
     const struct disq_options *options = &settings->options;
     const struct disq_env *env = &settings->env;
-    int64_t pause_us =
-        disq_double_capped(options->backoff_initial_ms * 1000, failures - 1, options->backoff_max_ms * 1000);
+    int64_t pause_us = disq_exponential_backoff(options->backoff_initial_ms * 1000, failures - 1,
+                                                options->backoff_max_ms * 1000);
 
     assert(failures > 0 && pause_us > 0);
     return pause_us - (int64_t)(env->random(env->ctx) % (uint64_t)(pause_us / 2 + 1));

@@ -46,7 +46,7 @@ struct disq_number {
 bool disq_number_normalize(const struct disq_number *number, void *options, char *error);
 
 /* Returns `number` doubled `times` times, capped at `max`. */
-int64_t disq_double_capped(int64_t number, int64_t times, int64_t max);
+int64_t disq_exponential_backoff(int64_t number, int64_t times, int64_t max);
 
 static inline int64_t disq_min(int64_t a, int64_t b)
 {

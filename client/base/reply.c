@@ -18,7 +18,7 @@ enum {
     LINE_MAX_SIZE = 1 << 20, /* generous because error replies may echo an unknown command */
 };
 
-void *disq_grow(void *buffer, size_t *capacity, size_t size)
+void *disq_buffer_grow(void *buffer, size_t *capacity, size_t size)
 {
     size_t grown = *capacity > 0 ? *capacity : FIRST_BUFFER_SIZE;
 
@@ -324,7 +324,7 @@ bool disq_reply_equals(const struct disq_reply *reply, const char *word)
     return is_text && reply->size == strlen(word) && memcmp(reply->text, word, reply->size) == 0;
 }
 
-int disq_reply_number(const struct disq_reply *reply, int64_t *number)
+int disq_reply_get_number(const struct disq_reply *reply, int64_t *number)
 {
     enum { DIGITS_MAX = 18 };
 
@@ -339,7 +339,7 @@ int disq_reply_number(const struct disq_reply *reply, int64_t *number)
     return 0;
 }
 
-int disq_reply_count(const struct disq_reply *reply, int64_t max, int64_t *number)
+int disq_reply_get_count(const struct disq_reply *reply, int64_t max, int64_t *number)
 {
-    return disq_reply_number(reply, number) == 0 && *number >= 0 && *number <= max ? 0 : DISQ_PROTOCOL;
+    return disq_reply_get_number(reply, number) == 0 && *number >= 0 && *number <= max ? 0 : DISQ_PROTOCOL;
 }

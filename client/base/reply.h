@@ -10,7 +10,7 @@
 
 /* Grows `buffer` to at least `size` bytes, updates *capacity and returns the new buffer. If out of memory,
  * returns NULL and leaves the old buffer intact. */
-void *disq_grow(void *buffer, size_t *capacity, size_t size);
+void *disq_buffer_grow(void *buffer, size_t *capacity, size_t size);
 
 /* Frees a singly linked list whose nodes have `next` as their first member. `first` may be NULL. */
 void disq_list_free(void *first);
@@ -79,9 +79,10 @@ void disq_reader_fini(struct disq_reader *reader);
 bool disq_reply_equals(const struct disq_reply *reply, const char *word);
 
 /* Parses an integer reply or a string of digits into *number. Returns 0 or DISQ_PROTOCOL. */
-int disq_reply_number(const struct disq_reply *reply, int64_t *number);
+int disq_reply_get_number(const struct disq_reply *reply, int64_t *number);
 
-/* Like disq_reply_number, but also returns DISQ_PROTOCOL if the number is negative or greater than `max`. */
-int disq_reply_count(const struct disq_reply *reply, int64_t max, int64_t *number);
+/* Like disq_reply_get_number, but also returns DISQ_PROTOCOL if the number is negative or greater than `max`.
+ */
+int disq_reply_get_count(const struct disq_reply *reply, int64_t max, int64_t *number);
 
 #endif

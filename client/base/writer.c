@@ -20,7 +20,7 @@ static bool reserve(struct disq_writer *writer, size_t size)
 
     if (size <= writer->capacity - writer->end)
         return true;
-    buffer = disq_grow(writer->buffer, &writer->capacity, writer->end + size);
+    buffer = disq_buffer_grow(writer->buffer, &writer->capacity, writer->end + size);
     if (buffer != NULL)
         writer->buffer = buffer;
     return buffer != NULL;

@@ -28,8 +28,9 @@ int disq_call_start(struct disq *client, const struct disq_command *command, con
 
     for (size_t i = 0; i < count; i++)
         if (args[i].data == NULL && args[i].size > 0)
-            return disq_format_error(disq_start_error(client), DISQ_INVALID, "argument %zu of %s is NULL",
-                                     i + 1, command->name[0] != '\0' ? command->name : "the command");
+            return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID,
+                                     "argument %zu of %s is NULL", i + 1,
+                                     command->name[0] != '\0' ? command->name : "the command");
     if ((rc = disq_call_begin_single(client, command, &call, &writer)) != 0)
         return rc;
     for (size_t i = 0; i < count; i++)
@@ -52,12 +53,12 @@ struct disq_bytes disq_text_arg(const char *text)
 
 /* ---- Reply handlers ---- */
 
-int disq_on_ok(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+int disq_on_ok_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     return disq_reply_equals(reply, "OK") ? 0 : DISQ_PROTOCOL;
 }
 
-int disq_on_number(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+int disq_on_number_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     if (reply->type != DISQ_REPLY_INTEGER)
         return DISQ_PROTOCOL;
@@ -65,12 +66,12 @@ int disq_on_number(struct disq_request *request, struct disq_conn *conn, const s
     return 0;
 }
 
-int disq_on_string(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+int disq_on_string_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return reply->type == DISQ_REPLY_STRING ? disq_on_any(request, conn, reply) : DISQ_PROTOCOL;
+    return reply->type == DISQ_REPLY_STRING ? disq_on_raw_reply(request, conn, reply) : DISQ_PROTOCOL;
 }
 
-int disq_on_any(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+int disq_on_raw_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     assert(request->call->reply == NULL);
     request->call->reply = reply;

@@ -22,9 +22,11 @@ struct disq_bytes disq_queue_arg(const char *queue, size_t size);
 struct disq_bytes disq_text_arg(const char *text);
 
 /* Reply handlers that accept +OK, an integer, a bulk string and any reply, respectively. */
-int disq_on_ok(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply);
-int disq_on_number(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply);
-int disq_on_string(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply);
-int disq_on_any(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply);
+int disq_on_ok_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply);
+int disq_on_number_reply(struct disq_request *request, struct disq_conn *conn,
+                         const struct disq_reply *reply);
+int disq_on_string_reply(struct disq_request *request, struct disq_conn *conn,
+                         const struct disq_reply *reply);
+int disq_on_raw_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply);
 
 #endif

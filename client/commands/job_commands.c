@@ -5,8 +5,8 @@
 #include "client/dispatch/routes.h"
 #include "client/state/job.h"
 
-static int start_with_ids(struct disq *client, const struct disq_command *command, const char *const *ids,
-                          size_t count)
+static int start_id_command(struct disq *client, const struct disq_command *command, const char *const *ids,
+                            size_t count)
 {
     struct disq_call *call;
     int rc = disq_call_create(client, command, &call);
@@ -32,7 +32,8 @@ static int on_count(struct disq_request *request, struct disq_conn *conn, const 
 {
     int64_t sent = (int64_t)request->writer.arg_count - 1; /* exclude the command name */
 
-    return disq_in_range(reply->integer, 0, sent) ? disq_on_number(request, conn, reply) : DISQ_PROTOCOL;
+    return disq_in_range(reply->integer, 0, sent) ? disq_on_number_reply(request, conn, reply)
+                                                  : DISQ_PROTOCOL;
 }
 
 /* clang-format off */
@@ -42,7 +43,7 @@ static int on_count(struct disq_request *request, struct disq_conn *conn, const 
     {                                                                                                        \
         static const struct disq_command command = {verb, flags, DISQ_RESULT_NUMBER, on_count};              \
                                                                                                              \
-        return start_with_ids(client, &command, ids, count);                                                 \
+        return start_id_command(client, &command, ids, count);                                                 \
     }
 
 START_IDS(ackjob, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS)
@@ -55,22 +56,24 @@ START_IDS(enqueue, "ENQUEUE", 0)
 START_IDS(dequeue, "DEQUEUE", 0)
 /* clang-format on */
 
-static const struct disq_command working = {"WORKING", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, disq_on_number};
+static const struct disq_command working = {"WORKING", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER,
+                                            disq_on_number_reply};
 
 int disq_working_start(struct disq *client, const char *id)
 {
-    return start_with_ids(client, &working, &id, 1);
+    return start_id_command(client, &working, &id, 1);
 }
 
 static int on_show(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_show_parse(reply, &(struct disq_show){0}) != DISQ_PROTOCOL ? disq_on_any(request, conn, reply)
-                                                                           : DISQ_PROTOCOL;
+    return disq_show_parse(reply, &(struct disq_show){0}) != DISQ_PROTOCOL
+               ? disq_on_raw_reply(request, conn, reply)
+               : DISQ_PROTOCOL;
 }
 
 static const struct disq_command show = {"SHOW", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_show};
 
 int disq_show_start(struct disq *client, const char *id)
 {
-    return start_with_ids(client, &show, &id, 1);
+    return start_id_command(client, &show, &id, 1);
 }

@@ -17,8 +17,8 @@ static int on_time(struct disq_request *request, struct disq_conn *conn, const s
     int64_t seconds, micros;
 
     if (reply->type != DISQ_REPLY_ARRAY || reply->count != 2 ||
-        disq_reply_count(reply->first, INT64_MAX / 1000000 - 1, &seconds) != 0 ||
-        disq_reply_count(reply->first->next, 999999, &micros) != 0)
+        disq_reply_get_count(reply->first, INT64_MAX / 1000000 - 1, &seconds) != 0 ||
+        disq_reply_get_count(reply->first->next, 999999, &micros) != 0)
         return DISQ_PROTOCOL;
     request->number = seconds * 1000000 + micros;
     return 0;
@@ -35,9 +35,10 @@ static int on_hello(struct disq_request *request, struct disq_conn *conn, const 
 
 static const struct disq_command ping = {"PING", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, on_ping};
 static const struct disq_command node_time = {"TIME", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_time};
-static const struct disq_command info = {"INFO", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, disq_on_string};
+static const struct disq_command info = {"INFO", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, disq_on_string_reply};
 static const struct disq_command hello = {"HELLO", DISQ_IDEMPOTENT, DISQ_RESULT_HELLO, on_hello};
-static const struct disq_command raw_command = {"", DISQ_RETURNS_ERRORS, DISQ_RESULT_REPLY, disq_on_any};
+static const struct disq_command raw_command = {"", DISQ_RETURNS_ERRORS, DISQ_RESULT_REPLY,
+                                                disq_on_raw_reply};
 
 int disq_ping_start(struct disq *client)
 {
@@ -62,13 +63,14 @@ int disq_hello_start(struct disq *client)
 int disq_command_start(struct disq *client, const struct disq_bytes *args, size_t count)
 {
     if (args == NULL || count == 0)
-        return disq_format_error(disq_start_error(client), DISQ_INVALID, "args must contain a command name");
+        return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID,
+                                 "args must contain a command name");
     return disq_call_start(client, &raw_command, args, count);
 }
 
 /* ---- AUTH ---- */
 
-static const struct disq_command auth = {"AUTH", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, disq_on_ok};
+static const struct disq_command auth = {"AUTH", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, disq_on_ok_reply};
 
 /* Sends AUTH to the home node only. Idle connections to other nodes are closed, so that they authenticate
  * with the new password when they are reopened. */
@@ -78,7 +80,7 @@ int disq_auth_start(struct disq *client, const char *password)
     int rc;
 
     if (client == NULL || password == NULL)
-        return disq_format_error(disq_start_error(client), DISQ_INVALID, "password is NULL");
+        return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID, "password is NULL");
     if ((rc = disq_set_password(client, password)) != 0)
         return rc;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {

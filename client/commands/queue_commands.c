@@ -49,9 +49,9 @@ int disq_addjob_start(struct disq *client, const char *queue, const void *body, 
 
     options = options != NULL ? options : &(struct disq_addjob_options){0};
     if (queue == NULL || (body == NULL && body_size > 0))
-        return disq_format_error(disq_start_error(client), DISQ_INVALID, "%s is NULL",
+        return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID, "%s is NULL",
                                  queue == NULL ? "queue" : "body");
-    if (!disq_addjob_is_valid(options, disq_start_error(client)))
+    if (!disq_addjob_is_valid(options, disq_get_error_buffer(client)))
         return DISQ_INVALID;
     if ((rc = disq_call_begin_single(client, &addjob, &call, &writer)) != 0)
         return rc;
@@ -85,7 +85,7 @@ static void on_empty_getjob(struct disq *client, struct disq_node *node)
     if (*job_at_us == 0)
         *job_at_us = client->now_us;
     else if (client->now_us - *job_at_us >= client->settings.options.hello_interval_ms * 1000)
-        disq_pool_suspect(client, node);
+        disq_pool_mark_suspect(client, node);
 }
 
 static int on_getjob(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
@@ -125,7 +125,7 @@ int disq_getjob_start(struct disq *client, const char *queue, const struct disq_
     int rc;
 
     options = options != NULL ? options : &(struct disq_getjob_options){0};
-    if (!disq_getjob_is_valid(queue, options, disq_start_error(client)))
+    if (!disq_getjob_is_valid(queue, options, disq_get_error_buffer(client)))
         return DISQ_INVALID;
     if ((rc = disq_call_begin_single(client, &getjob, &call, &writer)) != 0)
         return rc;
@@ -159,12 +159,12 @@ static int on_qpeek(struct disq_request *request, struct disq_conn *conn, const 
 
 static int on_qstat(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_qstat_parse(reply, &(struct disq_qstat){0}) == 0 ? disq_on_any(request, conn, reply)
+    return disq_qstat_parse(reply, &(struct disq_qstat){0}) == 0 ? disq_on_raw_reply(request, conn, reply)
                                                                  : DISQ_PROTOCOL;
 }
 
 static const struct disq_command qpeek = {"QPEEK", DISQ_IDEMPOTENT, DISQ_RESULT_JOBS, on_qpeek};
-static const struct disq_command qlen = {"QLEN", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, disq_on_number};
+static const struct disq_command qlen = {"QLEN", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, disq_on_number_reply};
 static const struct disq_command qstat = {"QSTAT", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_qstat};
 
 int disq_qpeek_start(struct disq *client, const char *queue, size_t queue_size, int64_t count)
@@ -213,7 +213,7 @@ int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, 
 {
     bool is_idempotent = broadcast || state == DISQ_PAUSE_ASK;
 
-    if (!disq_check_number(disq_start_error(client), "state", state, 0, DISQ_PAUSE_ASK))
+    if (!disq_check_number(disq_get_error_buffer(client), "state", state, 0, DISQ_PAUSE_ASK))
         return DISQ_INVALID;
     return disq_call_start(client, is_idempotent ? &pause_idempotent : &pause_local,
                            (struct disq_bytes[]){disq_queue_arg(queue, queue_size),

@@ -21,7 +21,7 @@ static int finish_call(struct disq *client, struct disq_call *call, enum disq_re
     int rc;
 
     if (call == NULL)
-        return disq_format_error(disq_start_error(client), DISQ_INVALID, "no pending call to finish");
+        return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID, "no pending call to finish");
     if (result != DISQ_RESULT_NONE && call->command->result != result)
         return disq_format_error(client->start_error, DISQ_INVALID,
                                  "wrong disq_finish function for the result of %s", call->command->name);
@@ -37,21 +37,21 @@ static int finish_call(struct disq *client, struct disq_call *call, enum disq_re
     return 0;
 }
 
-static int finish_oldest(struct disq *client, enum disq_result result, void *out)
+static int finish_oldest_call(struct disq *client, enum disq_result result, void *out)
 {
     return finish_call(client, client != NULL ? client->calls : NULL, result, out);
 }
 
 int disq_finish(struct disq *client)
 {
-    return finish_oldest(client, DISQ_RESULT_NONE, NULL);
+    return finish_oldest_call(client, DISQ_RESULT_NONE, NULL);
 }
 
 int disq_finish_jobs(struct disq *client, struct disq_job **jobs)
 {
     if (jobs != NULL)
         *jobs = NULL;
-    return finish_oldest(client, DISQ_RESULT_JOBS, jobs);
+    return finish_oldest_call(client, DISQ_RESULT_JOBS, jobs);
 }
 
 /* clang-format off */
@@ -59,7 +59,7 @@ int disq_finish_jobs(struct disq *client, struct disq_job **jobs)
 #define FINISH(name, type, result)                                                                           \
     int disq_finish_##name(struct disq *client, type out)                                                    \
     {                                                                                                        \
-        return finish_oldest(client, DISQ_RESULT_##result, out);                                             \
+        return finish_oldest_call(client, DISQ_RESULT_##result, out);                                             \
     }
 
 FINISH(number, int64_t *, NUMBER)

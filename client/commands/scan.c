@@ -34,7 +34,7 @@ static int on_scan_reply(struct disq_request *request, struct disq_conn *conn, c
     if (!is_scan_reply(reply))
         return DISQ_PROTOCOL;
     strcpy(request->call->id, conn->node->id);
-    return disq_on_any(request, conn, reply);
+    return disq_on_raw_reply(request, conn, reply);
 }
 
 static const struct disq_command qscan = {"QSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_scan_reply};
@@ -42,7 +42,7 @@ static const struct disq_command jscan = {"JSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_
 
 int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_qscan_options *options)
 {
-    char *error = disq_start_error(client);
+    char *error = disq_get_error_buffer(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
@@ -80,7 +80,7 @@ static void add_states(struct disq_writer *writer, unsigned states)
 
 int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_jscan_options *options)
 {
-    char *error = disq_start_error(client);
+    char *error = disq_get_error_buffer(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;

@@ -78,7 +78,7 @@ static int open_conn(struct disq *client, struct disq_node *node, const char *ad
 
     assert(node->conn == NULL);
     /* Grow the poll array now, because disq_wait has no way to report an allocation failure. */
-    ready = disq_grow(client->ready, &client->ready_size, (client->conn_count + 1) * sizeof(*ready));
+    ready = disq_buffer_grow(client->ready, &client->ready_size, (client->conn_count + 1) * sizeof(*ready));
     if (ready == NULL)
         return DISQ_NO_MEMORY;
     client->ready = ready;
@@ -198,8 +198,8 @@ static void notify_requests(struct disq_conn *conn, int reason)
 
         next = expected->next;
         if (expected->request != NULL)
-            disq_request_on_loss(expected->request, conn->sent > expected->stream_offset,
-                                 is_cause ? reason : DISQ_CLOSED);
+            disq_request_on_disconnect(expected->request, conn->sent > expected->stream_offset,
+                                       is_cause ? reason : DISQ_CLOSED);
     }
 }
 
@@ -235,7 +235,7 @@ void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
     if (conn->is_ready) {
         disq_emit_event(client, DISQ_EVENT_DISCONNECTED, conn->address, NULL, reason);
         if (is_in_use)
-            disq_pool_abandon(client, conn->node, reason);
+            disq_pool_deselect_node(client, conn->node, reason);
     } else {
         on_failed_handshake(client, conn, reason);
     }
@@ -251,7 +251,7 @@ static void reassign_conn(struct disq *client, struct disq_conn *conn, struct di
     struct disq_node *previous = conn->node;
 
     assert(node != previous);
-    disq_pool_abandon(client, previous, DISQ_CLOSED);
+    disq_pool_deselect_node(client, previous, DISQ_CLOSED);
     previous->conn = NULL;
     if (previous->id[0] != '\0') /* an entry with no ID was just an alias for `node` */
         start_backoff(client, previous);
@@ -275,7 +275,7 @@ static int apply_hello_reply(struct disq *client, struct disq_conn *conn, const 
     rc = disq_hello_parse(reply, conn->address, &client->settings.options, &conn->reader.arena, &hello);
     if (rc != 0)
         return rc;
-    node = disq_pool_identify(client, conn->node, hello.id, conn->address);
+    node = disq_pool_identify_node(client, conn->node, hello.id, conn->address);
     if (node == NULL)
         return DISQ_NO_MEMORY;
     if (node != conn->node)
@@ -330,7 +330,7 @@ static int handle_replies(struct disq *client, struct disq_conn *conn)
             return rc;
     }
     if (rc == DISQ_PROTOCOL && expected->request != NULL)
-        disq_request_on_loss(expected->request, true, rc);
+        disq_request_on_disconnect(expected->request, true, rc);
     return rc == DISQ_AGAIN ? 0 : rc;
 }
 

@@ -10,7 +10,7 @@
 /* Returns true if the node rejected one of the calls in progress because it is leaving the cluster. */
 static bool is_leaving(const struct disq *client, const struct disq_node *node)
 {
-    return node->leaving_serial >= disq_calls_oldest(client);
+    return node->leaving_serial >= disq_calls_get_oldest_serial(client);
 }
 
 /* Returns true if the node can still be tried in this round. The first round skips unhealthy nodes. */
@@ -124,7 +124,7 @@ int disq_discovery_step(struct disq *client)
     assert(client->home == NULL);
     if (!discovery->is_active) {
         discovery->is_active = true;
-        discovery->deadline_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
+        discovery->deadline_us = disq_deadline_from_ms(client, client->settings.options.connect_timeout_ms);
         discovery->rounds = 0;
         discovery->failure = DISQ_CANNOT_CONNECT;
         discovery->node = NULL;

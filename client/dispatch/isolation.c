@@ -25,7 +25,7 @@ static bool can_probe(const struct disq *client, const struct disq_node *node)
 }
 
 /* Picks a node to probe, or returns NULL. The choice is random because other nodes may be partitioned too. */
-static struct disq_node *pick_witness(const struct disq *client)
+static struct disq_node *pick_probe_node(const struct disq *client)
 {
     const struct disq_env *env = disq_get_env(client);
     struct disq_node *witness = NULL;
@@ -50,7 +50,7 @@ bool disq_isolation_probe(struct disq *client)
         for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
             if (node != suspicion->node && has_pending_hello(node))
                 return true;
-        witness = pick_witness(client);
+        witness = pick_probe_node(client);
         if (witness == NULL || disq_conns_probe(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
             break;
     }
@@ -72,6 +72,6 @@ void disq_move(struct disq *client)
 
     while (client != NULL && (node = client->home != NULL ? client->home : client->reading_node) != NULL) {
         node->priority = DISQ_PRIORITY_LEAVING; /* make discovery prefer the other nodes */
-        disq_pool_abandon(client, node, DISQ_CANCELLED);
+        disq_pool_deselect_node(client, node, DISQ_CANCELLED);
     }
 }

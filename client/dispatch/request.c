@@ -8,7 +8,7 @@
 /* Resend limit, which prevents an infinite loop if a node closes the connection after every request. */
 enum { RESENDS_MAX = 3 };
 
-void disq_request_done(struct disq_request *request, int rc)
+void disq_request_complete(struct disq_request *request, int rc)
 {
     struct disq_call *call = request->call;
     int64_t number = 0;
@@ -26,13 +26,13 @@ void disq_request_done(struct disq_request *request, int rc)
         call_rc = call_rc != 0 ? call_rc : part->rc;
     }
     call->number = number;
-    disq_call_done(call, call_rc);
+    disq_call_complete(call, call_rc);
 }
 
 void disq_request_start_timeout(struct disq_request *request)
 {
     const struct disq_call *call = request->call;
-    int64_t deadline_us = disq_after_ms(call->client, call->timeout_ms);
+    int64_t deadline_us = disq_deadline_from_ms(call->client, call->timeout_ms);
 
     if (request->is_secondary) /* a redundant acknowledgment gets a shorter timeout */
         deadline_us = disq_min(deadline_us, call->client->now_us + DISQ_GRACE_US);
@@ -43,7 +43,7 @@ void disq_request_start_timeout(struct disq_request *request)
 
 /* Returns the error for a command that may have been executed. The error is retriable only if the command
  * is idempotent. */
-static int error_after_loss(const struct disq_request *request, int reason)
+static int get_lost_request_error(const struct disq_request *request, int reason)
 {
     unsigned flags = request->call->command->flags;
 
@@ -54,14 +54,14 @@ static int error_after_loss(const struct disq_request *request, int reason)
     return reason == DISQ_REFUSED ? DISQ_CLOSED : reason;
 }
 
-int disq_request_abort_error(const struct disq_request *request, int reason)
+int disq_request_get_abort_error(const struct disq_request *request, int reason)
 {
     bool may_be_executed = request->was_lost || request->state == DISQ_REQUEST_SENT;
 
-    return may_be_executed ? error_after_loss(request, reason) : reason;
+    return may_be_executed ? get_lost_request_error(request, reason) : reason;
 }
 
-void disq_request_on_loss(struct disq_request *request, bool was_sent, int reason)
+void disq_request_on_disconnect(struct disq_request *request, bool was_sent, int reason)
 {
     struct disq_call *call = request->call;
     bool can_resend = (call->command->flags & DISQ_IDEMPOTENT) || call->allow_resend;
@@ -73,9 +73,9 @@ void disq_request_on_loss(struct disq_request *request, bool was_sent, int reaso
     request->was_lost = request->was_lost || was_sent;
     request->state = DISQ_REQUEST_WAITING;
     if ((was_sent && !can_resend) || (reason != DISQ_CLOSED && reason != DISQ_REFUSED))
-        disq_request_done(request, disq_request_abort_error(request, reason));
+        disq_request_complete(request, disq_request_get_abort_error(request, reason));
     else if (request->resends++ == RESENDS_MAX)
-        disq_request_done(request, disq_request_abort_error(request, DISQ_CLOSED));
+        disq_request_complete(request, disq_request_get_abort_error(request, DISQ_CLOSED));
     else
         disq_request_schedule(request);
 }
@@ -98,9 +98,9 @@ static void on_leaving(struct disq_request *request, struct disq_conn *conn, int
 
     conn->node->priority = DISQ_PRIORITY_LEAVING;
     conn->node->leaving_serial = call->serial;
-    disq_pool_abandon(call->client, conn->node, code);
+    disq_pool_deselect_node(call->client, conn->node, code);
     if (!can_resend) {
-        disq_request_done(request, error_after_loss(request, code));
+        disq_request_complete(request, get_lost_request_error(request, code));
         return;
     }
     request->was_lost = request->was_lost || ((call->command->flags & DISQ_CREATES) && code == DISQ_LEAVING);
@@ -135,9 +135,9 @@ static void on_error_reply(struct disq_request *request, struct disq_conn *conn,
     if (is_leaving_error(code, reply) && request->node == NULL)
         on_leaving(request, conn, code);
     else
-        disq_request_done(request, code);
+        disq_request_complete(request, code);
     if (code == DISQ_NOREPL && conn->node == call->client->home)
-        disq_pool_suspect(call->client, conn->node);
+        disq_pool_mark_suspect(call->client, conn->node);
 }
 
 int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,
@@ -154,7 +154,7 @@ int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,
         return 0;
     }
     rc = call->command->on_reply(request, conn, reply);
-    disq_request_done(request, rc == DISQ_PROTOCOL ? error_after_loss(request, rc) : rc);
+    disq_request_complete(request, rc == DISQ_PROTOCOL ? get_lost_request_error(request, rc) : rc);
     if (rc != DISQ_PROTOCOL)
         return 0;
     disq_call_set_error_text(call, disq_strerror(rc));

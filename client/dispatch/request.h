@@ -15,12 +15,12 @@ int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,
                           const struct disq_reply *reply);
 
 /* Resends or fails a request whose connection was lost. `was_sent` is true if any of its bytes were sent. */
-void disq_request_on_loss(struct disq_request *request, bool was_sent, int reason);
+void disq_request_on_disconnect(struct disq_request *request, bool was_sent, int reason);
 
 /* Returns the error code to report when an unfinished request is abandoned because of `reason`. */
-int disq_request_abort_error(const struct disq_request *request, int reason);
+int disq_request_get_abort_error(const struct disq_request *request, int reason);
 
 /* Completes the request. Also completes its call if no other requests are outstanding. */
-void disq_request_done(struct disq_request *request, int rc);
+void disq_request_complete(struct disq_request *request, int rc);
 
 #endif

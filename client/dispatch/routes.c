@@ -42,8 +42,8 @@ static struct disq_request *get_request(struct disq_call *call, struct disq_node
 }
 
 /* Returns a healthy node other than `deliverer` and `creator`, or `creator` if there is none. */
-static struct disq_node *pick_third_node(const struct disq *client, const struct disq_node *deliverer,
-                                         struct disq_node *creator)
+static struct disq_node *pick_alternate_node(const struct disq *client, const struct disq_node *deliverer,
+                                             struct disq_node *creator)
 {
     struct disq_node *node = client->nodes;
 
@@ -59,7 +59,7 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 {
     const struct disq *client = call->client;
     bool is_ack = (call->command->flags & DISQ_ACKS) != 0;
-    struct disq_node *node = disq_origins_deliverer(client, id);
+    struct disq_node *node = disq_get_delivery_node(client, id);
     struct disq_node *creator = disq_pool_find(client, id + DISQ_ID_PREFIX_AT, DISQ_PREFIX_SIZE);
 
     if (creator != NULL && !creator->is_listed)
@@ -69,7 +69,7 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
     if (node == NULL)
         node = client->reading_node != NULL ? client->reading_node : client->home;
     if (call->command->flags & DISQ_REACKS)
-        return get_request(call, node, pick_third_node(client, node, creator != node ? creator : NULL));
+        return get_request(call, node, pick_alternate_node(client, node, creator != node ? creator : NULL));
     if (node == creator || (is_ack && client->settings.options.no_ack_origin))
         creator = NULL;
     return get_request(call, node, creator);
@@ -94,7 +94,7 @@ int disq_routes_add(struct disq_call *call, const char *id)
     return 0;
 }
 
-void disq_routes_decide(struct disq_request *undecided)
+void disq_routes_resolve(struct disq_request *undecided)
 {
     const struct disq_writer *writer = &undecided->writer;
     size_t count = writer->arg_count - 1; /* exclude the command name */
@@ -113,5 +113,5 @@ void disq_routes_decide(struct disq_request *undecided)
         else
             request->state = DISQ_REQUEST_DONE;
     }
-    disq_request_done(undecided, rc);
+    disq_request_complete(undecided, rc);
 }

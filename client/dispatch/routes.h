@@ -14,6 +14,6 @@ int disq_routes_add(struct disq_call *call, const char *id);
 
 /* Splits the job IDs in `undecided` into one request per node, then completes `undecided`. Call this once the
  * node list is known. If memory runs out, the whole call fails. */
-void disq_routes_decide(struct disq_request *undecided);
+void disq_routes_resolve(struct disq_request *undecided);
 
 #endif

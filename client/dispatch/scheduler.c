@@ -65,14 +65,14 @@ int disq_process(struct disq *client)
 /* ---- Cancellation ---- */
 
 /* Returns the error for an aborted call, taking into account whether the command may have been executed. */
-static int call_abort_error(const struct disq_call *call, int reason)
+static int get_abort_error(const struct disq_call *call, int reason)
 {
     int rc = reason;
 
     for (const struct disq_request *request = call->requests; request != NULL && rc == reason;
          request = request->next)
         if (request->state != DISQ_REQUEST_DONE)
-            rc = disq_request_abort_error(request, reason);
+            rc = disq_request_get_abort_error(request, reason);
     return rc;
 }
 
@@ -85,7 +85,7 @@ static void fail_calls(struct disq *client, int rc)
     while ((call = client->oldest_active) != NULL) {
         for (struct disq_request *request = call->requests; request != NULL; request = request->next)
             disq_heap_remove(&request->unsent);
-        disq_call_done(call, rc == DISQ_CANCELLED ? rc : call_abort_error(call, rc));
+        disq_call_complete(call, rc == DISQ_CANCELLED ? rc : get_abort_error(call, rc));
     }
     client->discovery.is_active = false;
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
@@ -130,7 +130,7 @@ int disq_use_event_loop(struct disq *client)
     const struct disq_env *env;
 
     if (client == NULL || client->is_invalid)
-        return client == NULL ? DISQ_INVALID : disq_call_reject_invalid(client);
+        return client == NULL ? DISQ_INVALID : disq_report_invalid_options(client);
     env = disq_get_env(client);
     disq_env_default(&default_env);
     client->resolves_async = env->resolve == default_env.resolve;
@@ -203,7 +203,7 @@ int disq_flush(struct disq *client, int64_t timeout_ms)
                                              DISQ_TIMEOUT_MAX_MS))
         return DISQ_INVALID;
     disq_read_clock(client);
-    deadline_us = disq_after_ms(client, timeout_ms);
+    deadline_us = disq_deadline_from_ms(client, timeout_ms);
     for (;;) {
         int rc;
 

@@ -19,7 +19,7 @@ static void use_fallback_node(struct disq_request *request)
     if (twin != NULL && twin->rc == 0) {
         request->is_secondary = true;
         twin->is_secondary = false;
-        disq_request_done(request, DISQ_CANNOT_CONNECT);
+        disq_request_complete(request, DISQ_CANNOT_CONNECT);
         return;
     }
     request->node = twin == NULL ? request->fallback : NULL;
@@ -55,7 +55,7 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
         rc = disq_conn_push(conn, &request->reply, writer->buffer + writer->begin,
                             writer->end - writer->begin);
     if (rc != 0) {
-        disq_request_done(request, disq_request_abort_error(request, rc));
+        disq_request_complete(request, disq_request_get_abort_error(request, rc));
         return;
     }
     request->state = DISQ_REQUEST_SENT;
@@ -64,7 +64,7 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
                         request->rejection != 0 ? request->rejection : DISQ_CLOSED);
 }
 
-static bool targets_reading_node(const struct disq_request *request)
+static bool is_unpinned_read(const struct disq_request *request)
 {
     return request->node == NULL && (request->call->command->flags & DISQ_READS);
 }
@@ -74,8 +74,8 @@ static struct disq_node *get_destination(const struct disq_request *request)
 {
     const struct disq *client = request->call->client;
 
-    if (targets_reading_node(request))
-        return disq_origins_reading_node(client);
+    if (is_unpinned_read(request))
+        return disq_get_read_node(client);
     return request->node != NULL ? request->node : client->home;
 }
 
@@ -89,7 +89,7 @@ static void discover_home_node(struct disq_request *request)
     if (rc == DISQ_CANNOT_CONNECT && request->rejection != 0)
         rc = request->rejection;
     if (rc != 0 && rc != DISQ_AGAIN)
-        disq_request_done(request, disq_request_abort_error(request, rc));
+        disq_request_complete(request, disq_request_get_abort_error(request, rc));
 }
 
 /* Advances an unsent request by one step. Returns false if the request is blocked. */
@@ -105,14 +105,14 @@ static bool advance_request(struct disq_request *request)
         return client->home != NULL && request->state == DISQ_REQUEST_WAITING;
     }
     if (request->is_unrouted) {
-        disq_routes_decide(request);
+        disq_routes_resolve(request);
         return true;
     }
     if (node == client->suspicion.node && request->node == NULL && disq_isolation_probe(client))
         return false;
     if (disq_conns_check_ready(client, node)) {
-        if (node == client->origins.target && targets_reading_node(request))
-            disq_origins_move(client);
+        if (node == client->origins.target && is_unpinned_read(request))
+            disq_switch_read_node(client);
         send_request(request, node->conn);
         return true;
     }
@@ -120,11 +120,11 @@ static bool advance_request(struct disq_request *request)
         return false;
     if (get_destination(request) != node) /* the connection was dead, so the destination has changed */
         return true;
-    limit_us = disq_after_ms(client, client->settings.options.connect_timeout_ms);
+    limit_us = disq_deadline_from_ms(client, client->settings.options.connect_timeout_ms);
     if (node->retry_at_us <= client->now_us && /* skip a node that is still in backoff */
         disq_conns_connect(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
         return true;
-    if (targets_reading_node(request))
+    if (is_unpinned_read(request))
         client->origins.target = NULL;
     else
         use_fallback_node(request);
@@ -137,10 +137,10 @@ static struct disq_heap **get_blocked_heap(const struct disq_request *request)
 
     if (request->node != NULL)
         return &request->node->blocked;
-    return targets_reading_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
+    return is_unpinned_read(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
 }
 
-static void unblock_oldest(struct disq *client, struct disq_heap *blocked)
+static void unblock_oldest_request(struct disq *client, struct disq_heap *blocked)
 {
     if (blocked != NULL)
         disq_heap_move(&client->runnable, blocked, blocked->key);
@@ -150,10 +150,10 @@ void disq_send_requests(struct disq *client)
 {
     if (client->has_blocked) {
         client->has_blocked = false;
-        unblock_oldest(client, client->blocked_on_home);
-        unblock_oldest(client, client->blocked_on_reading_node);
+        unblock_oldest_request(client, client->blocked_on_home);
+        unblock_oldest_request(client, client->blocked_on_reading_node);
         for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
-            unblock_oldest(client, node->blocked);
+            unblock_oldest_request(client, node->blocked);
     }
     while (client->runnable != NULL) {
         struct disq_request *request = DISQ_HEAP_ENTRY(client->runnable, struct disq_request, unsent);
@@ -163,7 +163,7 @@ void disq_send_requests(struct disq *client)
         while (advance_request(request) && request->state == DISQ_REQUEST_WAITING)
             continue;
         if (request->state != DISQ_REQUEST_WAITING || get_blocked_heap(request) != blocked)
-            unblock_oldest(client, *blocked);
+            unblock_oldest_request(client, *blocked);
         if (request->state == DISQ_REQUEST_WAITING) {
             disq_heap_insert(get_blocked_heap(request), &request->unsent, request->unsent.key);
             client->has_blocked = true;

@@ -39,7 +39,7 @@ struct lab_state {
     bool budget_exhausted; /* the wait budget ran out, so `why` lines are copied to stderr */
 };
 
-static struct lab_state *state_of(void *ctx)
+static struct lab_state *get_state(void *ctx)
 {
     const struct named_env *env = ctx;
 
@@ -75,7 +75,7 @@ static void report_budget_exhausted(struct lab_state *state)
  * the clock, so repeated reads force time to advance, at a realistic rate at first and then faster. */
 static int64_t now_us(void *ctx)
 {
-    struct lab_state *state = state_of(ctx);
+    struct lab_state *state = get_state(ctx);
     int64_t at_us = mockd_now_us(state->lab.cluster), step_us;
 
     if (at_us != state->read_at_us) {
@@ -96,7 +96,7 @@ static int64_t now_us(void *ctx)
 /* Returns the next value from a SplitMix64 generator. */
 static uint64_t next_random(void *ctx)
 {
-    uint64_t z = state_of(ctx)->random += UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t z = get_state(ctx)->random += UINT64_C(0x9e3779b97f4a7c15);
 
     z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
     z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
@@ -104,7 +104,7 @@ static uint64_t next_random(void *ctx)
 }
 
 /* Returns the connection name, such as "A.worker". Falls back to `address` if `env` is unnamed. */
-static const char *full_name(const struct named_env *env, const char *address, char name[NAME_SIZE])
+static const char *format_conn_name(const struct named_env *env, const char *address, char name[NAME_SIZE])
 {
     const struct mockd *cluster = env->state->lab.cluster;
     int node = mockd_node_index(cluster, address);
@@ -136,20 +136,20 @@ static int find_handle(struct lab_state *state)
 
 static int memory_connect(void *ctx, const char *address)
 {
-    struct lab_state *state = state_of(ctx);
+    struct lab_state *state = get_state(ctx);
     int handle = find_handle(state);
     char name[NAME_SIZE];
 
     if (handle < 0)
         return handle;
-    state->conns[handle] = mockd_connect(state->lab.cluster, full_name(ctx, address, name));
+    state->conns[handle] = mockd_connect(state->lab.cluster, format_conn_name(ctx, address, name));
     if (state->conns[handle] == NULL)
         return DISQ_REFUSED;
     state->open_count++;
     return handle;
 }
 
-static struct mockd_conn *conn_of(const struct lab_state *state, int handle)
+static struct mockd_conn *get_conn(const struct lab_state *state, int handle)
 {
     return handle >= 0 && (size_t)handle < state->size ? state->conns[handle] : NULL;
 }
@@ -160,14 +160,14 @@ static_assert((int)MOCKD_AGAIN == (int)DISQ_AGAIN && (int)MOCKD_RESET == (int)DI
 
 static ssize_t memory_send(void *ctx, int handle, const void *bytes, size_t size)
 {
-    struct mockd_conn *conn = conn_of(state_of(ctx), handle);
+    struct mockd_conn *conn = get_conn(get_state(ctx), handle);
 
     return conn != NULL ? mockd_send(conn, bytes, size) : DISQ_RESET;
 }
 
 static ssize_t memory_recv(void *ctx, int handle, void *bytes, size_t size)
 {
-    struct mockd_conn *conn = conn_of(state_of(ctx), handle);
+    struct mockd_conn *conn = get_conn(get_state(ctx), handle);
 
     return conn != NULL ? mockd_recv(conn, bytes, size) : DISQ_RESET;
 }
@@ -177,9 +177,9 @@ static void free_state(struct lab_state *state);
 /* Closes a connection. After lab_free, the cluster has already closed it, so only the handle is released. */
 static void memory_close(void *ctx, int handle)
 {
-    struct lab_state *state = state_of(ctx);
+    struct lab_state *state = get_state(ctx);
 
-    if (conn_of(state, handle) == NULL)
+    if (get_conn(state, handle) == NULL)
         return;
     if (state->lab.cluster != NULL)
         mockd_close(state->conns[handle]);
@@ -192,7 +192,7 @@ static void memory_close(void *ctx, int handle)
 static int memory_poll(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     for (size_t i = 0; i < count; i++) {
-        const struct mockd_conn *conn = conn_of(ctx, ready[i].handle);
+        const struct mockd_conn *conn = get_conn(ctx, ready[i].handle);
 
         ready[i].revents = DISQ_WRITABLE | (conn == NULL || mockd_is_readable(conn) ? DISQ_READABLE : 0);
     }
@@ -207,7 +207,7 @@ static int memory_poll(void *ctx, struct disq_ready *ready, size_t count, int64_
 static int socket_connect(void *ctx, const char *address)
 {
     char name[NAME_SIZE];
-    int fd = mockd_connect_fd(state_of(ctx)->lab.cluster, full_name(ctx, address, name));
+    int fd = mockd_connect_fd(get_state(ctx)->lab.cluster, format_conn_name(ctx, address, name));
 
     return fd >= 0 ? fd : DISQ_REFUSED;
 }
@@ -237,7 +237,7 @@ static bool is_ready(void *ctx)
 
 static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
-    struct lab_state *state = state_of(ctx);
+    struct lab_state *state = get_state(ctx);
     struct wait_state waiting = {.state = state, .ready = ready, .count = count};
     int64_t start_us = mockd_now_us(state->lab.cluster),
             remaining_us = state->lab.wait_budget_us - state->waited_us;

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-int disq_call_reject_invalid(struct disq *client)
+int disq_report_invalid_options(struct disq *client)
 {
     return disq_format_error(client->start_error, DISQ_INVALID, "%s", client->connect_error);
 }
@@ -18,7 +18,7 @@ int disq_call_create(struct disq *client, const struct disq_command *command, st
     if (client == NULL)
         return DISQ_INVALID;
     if (client->is_invalid)
-        return disq_call_reject_invalid(client);
+        return disq_report_invalid_options(client);
     if (client->is_closing)
         return disq_format_error(client->start_error, DISQ_CANCELLED, "the client is being freed");
     if (client->call_count - client->worker_call_count >= (uint64_t)client->settings.options.max_pending)
@@ -113,11 +113,11 @@ int disq_call_submit(struct disq_call *call, int rc)
     for (struct disq_request *request = call->requests; request != NULL; request = request->next)
         disq_request_schedule(request);
     if (call->requests == NULL) /* the command was given no job IDs */
-        disq_call_done(call, 0);
+        disq_call_complete(call, 0);
     return 0;
 }
 
-void disq_call_done(struct disq_call *call, int rc)
+void disq_call_complete(struct disq_call *call, int rc)
 {
     struct disq *client = call->client;
     const struct disq_options *options = &client->settings.options;

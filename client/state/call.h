@@ -98,7 +98,7 @@ struct disq_call {
 };
 
 /* Reports the client's invalid options through disq_error_text and returns DISQ_INVALID. */
-int disq_call_reject_invalid(struct disq *client);
+int disq_report_invalid_options(struct disq *client);
 
 /* Creates an empty call, which must then be passed to disq_call_submit. Returns 0, DISQ_BACKLOG_FULL,
  * DISQ_NO_MEMORY, DISQ_INVALID for a NULL or invalid client, or DISQ_CANCELLED during disq_free. */
@@ -118,7 +118,7 @@ static inline void disq_request_schedule(struct disq_request *request)
 }
 
 /* Completes the call with the result `rc` and emits DISQ_EVENT_DONE. */
-void disq_call_done(struct disq_call *call, int rc);
+void disq_call_complete(struct disq_call *call, int rc);
 
 /* Sets the call's error message, unless a message is already set. */
 void disq_call_set_error_text(struct disq_call *call, const char *text);
@@ -128,7 +128,7 @@ void disq_call_set_error_text(struct disq_call *call, const char *text);
 int disq_call_finish(struct disq_call *call);
 
 /* Returns the serial number of the oldest call in progress, or the next unused number if all are done. */
-static inline uint64_t disq_calls_oldest(const struct disq *client)
+static inline uint64_t disq_calls_get_oldest_serial(const struct disq *client)
 {
     return client->oldest_active != NULL ? client->oldest_active->serial : client->call_serial + 1;
 }

@@ -123,7 +123,7 @@ struct disq {
 };
 
 /* Returns the message buffer for calls that fail to start, or NULL if `client` is NULL. */
-static inline char *disq_start_error(struct disq *client)
+static inline char *disq_get_error_buffer(struct disq *client)
 {
     return client != NULL ? client->start_error : NULL;
 }
@@ -145,7 +145,7 @@ static inline void disq_read_clock(struct disq *client)
 }
 
 /* Returns the deadline `ms` milliseconds from now, or DISQ_NEVER if `ms` is negative. */
-static inline int64_t disq_after_ms(const struct disq *client, int64_t ms)
+static inline int64_t disq_deadline_from_ms(const struct disq *client, int64_t ms)
 {
     return ms >= 0 ? client->now_us + ms * 1000 : DISQ_NEVER;
 }

@@ -70,7 +70,8 @@ static size_t check_calls(const struct disq *client)
          serial = call->serial, call = call->next) {
         assert(call->client == client && call->serial > serial && call->serial <= client->call_serial);
         assert((call->next != NULL ? call->next->previous : client->calls_last) == call);
-        assert(call->is_done ? call != client->oldest_active : call->serial >= disq_calls_oldest(client));
+        assert(call->is_done ? call != client->oldest_active
+                             : call->serial >= disq_calls_get_oldest_serial(client));
         count++;
         for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
             assert(request->call == call && (request->twin == NULL || request->twin->twin == request));

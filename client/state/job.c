@@ -36,7 +36,7 @@ static struct block *alloc_block(struct disq *client, size_t size)
 {
     struct block *spare = (struct block *)client->spare_jobs;
     size_t capacity = spare != NULL ? spare->capacity : 0;
-    struct block *block = disq_grow(spare, &capacity, sizeof(*block) + size);
+    struct block *block = disq_buffer_grow(spare, &capacity, sizeof(*block) + size);
 
     if (block == NULL)
         return NULL;
@@ -61,7 +61,7 @@ static int parse_counter(const struct disq_reply *body, const char *name, int64_
 {
     const struct disq_reply *value = disq_reply_field(&(struct disq_reply){.first = body->next}, name);
 
-    return value != NULL ? disq_reply_count(value, UINT32_MAX, number) : 0;
+    return value != NULL ? disq_reply_get_count(value, UINT32_MAX, number) : 0;
 }
 
 static bool is_job(const struct disq_reply *row)

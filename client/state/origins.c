@@ -22,7 +22,7 @@ static size_t delivery_index(uint64_t key)
     return (size_t)(key >> 32) % DISQ_DELIVERIES;
 }
 
-struct disq_node *disq_origins_deliverer(const struct disq *client, const char *id)
+struct disq_node *disq_get_delivery_node(const struct disq *client, const char *id)
 {
     uint64_t key = disq_job_id_hash(id);
     const struct disq_delivery *delivery = &client->origins.deliveries[delivery_index(key)];
@@ -45,7 +45,7 @@ void disq_origins_record(struct disq *client, struct disq_node *by, const struct
 
 /* ---- Choosing the reading node ---- */
 
-struct disq_node *disq_origins_reading_node(const struct disq *client)
+struct disq_node *disq_get_read_node(const struct disq *client)
 {
     if (client->origins.target != NULL)
         return client->origins.target;
@@ -69,7 +69,7 @@ static bool should_switch(const struct disq_options *options, int64_t best, int6
 /* Inlining is disabled so that callers do not pay for saving registers when count_origins is off. */
 __attribute__((noinline)) void disq_origins_choose(struct disq *client)
 {
-    const struct disq_node *current = disq_origins_reading_node(client);
+    const struct disq_node *current = disq_get_read_node(client);
     struct disq_counter *counter = client->origins.counter;
     struct disq_origin best;
     struct disq_node *node;
@@ -85,18 +85,18 @@ __attribute__((noinline)) void disq_origins_choose(struct disq *client)
         client->origins.target = node;
 }
 
-void disq_origins_move(struct disq *client)
+void disq_switch_read_node(struct disq *client)
 {
     struct disq_node *target = client->origins.target;
     const struct disq_node *from;
 
     assert(target != NULL && target->conn != NULL && target->conn->is_ready);
     client->origins.target = NULL;
-    from = disq_origins_reading_node(client);
+    from = disq_get_read_node(client);
     if (from == target)
         return;
     client->reading_node = target;
-    client->origins.may_move_at_us = disq_after_ms(client, client->settings.options.move_dwell_ms);
+    client->origins.may_move_at_us = disq_deadline_from_ms(client, client->settings.options.move_dwell_ms);
     disq_emit_event(client, DISQ_EVENT_MOVED, from != NULL ? disq_node_address(from, false) : NULL,
                     target->conn->address, DISQ_OK);
 }

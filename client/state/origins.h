@@ -14,12 +14,12 @@ void disq_origins_record(struct disq *client, struct disq_node *by, const struct
 void disq_origins_choose(struct disq *client);
 
 /* Returns the node that will receive the next GETJOB, or NULL if no node has been selected yet. */
-struct disq_node *disq_origins_reading_node(const struct disq *client);
+struct disq_node *disq_get_read_node(const struct disq *client);
 
 /* Makes client->origins.target the reading node. The target's connection must be ready. */
-void disq_origins_move(struct disq *client);
+void disq_switch_read_node(struct disq *client);
 
 /* Returns the node that delivered the job with this ID, or NULL if the node is unknown. */
-struct disq_node *disq_origins_deliverer(const struct disq *client, const char *id);
+struct disq_node *disq_get_delivery_node(const struct disq *client, const char *id);
 
 #endif

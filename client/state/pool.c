@@ -33,8 +33,8 @@ static int parse_node(const struct disq_reply *row, const char *own_id, const ch
         return DISQ_PROTOCOL;
     ip = row->first->next;
     if (ip->type != DISQ_REPLY_STRING || strlen(ip->text) != ip->size ||
-        disq_reply_count(ip->next, 65535, &port) != 0 ||
-        disq_reply_count(ip->next->next, INT16_MAX, &priority) != 0)
+        disq_reply_get_count(ip->next, 65535, &port) != 0 ||
+        disq_reply_get_count(ip->next->next, INT16_MAX, &priority) != 0)
         return DISQ_PROTOCOL;
     node->priority = (int)priority;
     if (ip->size == 0) {
@@ -58,7 +58,7 @@ int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
     int rc = 0;
 
     if (reply->type != DISQ_REPLY_ARRAY || reply->count < 2 ||
-        disq_reply_count(reply->first, INT64_MAX, &hello->version) != 0 ||
+        disq_reply_get_count(reply->first, INT64_MAX, &hello->version) != 0 ||
         parse_id(reply->first->next, hello->id) != 0)
         return DISQ_PROTOCOL;
     hello->node_count = reply->count - 2;
@@ -126,8 +126,8 @@ static struct disq_node *find_or_add_node(struct disq *client, const char *id, c
     return node;
 }
 
-struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node, const char *id,
-                                     const char *address)
+struct disq_node *disq_pool_identify_node(struct disq *client, struct disq_node *node, const char *id,
+                                          const char *address)
 {
     struct disq_node *known = find_or_add_node(client, id, address);
 
@@ -176,7 +176,7 @@ static void prune_nodes(struct disq *client)
     }
 }
 
-void disq_pool_suspect(struct disq *client, struct disq_node *node)
+void disq_pool_mark_suspect(struct disq *client, struct disq_node *node)
 {
     if (client->suspicion.node != node)
         client->suspicion = (struct disq_suspicion){.node = node, .job_at_us = client->now_us};
@@ -189,7 +189,7 @@ static void clear_suspicion(struct disq *client)
 
     client->suspicion.node = NULL;
     if (node->is_listed && node->priority >= DISQ_PRIORITY_LEAVING)
-        disq_pool_abandon(client, node, DISQ_NODE_FAILED);
+        disq_pool_deselect_node(client, node, DISQ_NODE_FAILED);
 }
 
 int disq_pool_update(struct disq *client, const struct disq_hello *hello)
@@ -229,7 +229,7 @@ const char *disq_node_address(const struct disq_node *node, bool alternate)
     return address[0] != '\0' ? address : NULL;
 }
 
-void disq_pool_abandon(struct disq *client, const struct disq_node *node, int reason)
+void disq_pool_deselect_node(struct disq *client, const struct disq_node *node, int reason)
 {
     assert(reason != 0);
     if (client->home == node) {

@@ -54,8 +54,8 @@ struct disq_node *disq_pool_find(const struct disq *client, const char *id, size
 
 /* Records that the connection to `node` at `address` reached the node with ID `id`. Returns the pool entry
  * for that ID, which may differ from `node`, or NULL if out of memory. */
-struct disq_node *disq_pool_identify(struct disq *client, struct disq_node *node, const char *id,
-                                     const char *address);
+struct disq_node *disq_pool_identify_node(struct disq *client, struct disq_node *node, const char *id,
+                                          const char *address);
 
 /* Updates the pool from a HELLO reply and removes unused nodes. Switches away from the suspected node if the
  * reply reports it as failed. Returns 0, or DISQ_NO_MEMORY if some new nodes could not be added. */
@@ -63,10 +63,10 @@ int disq_pool_update(struct disq *client, const struct disq_hello *hello);
 
 /* Marks a node as possibly partitioned from the cluster. The next request to this node is delayed until a
  * peer has been queried about the node's health; see isolation.h. */
-void disq_pool_suspect(struct disq *client, struct disq_node *node);
+void disq_pool_mark_suspect(struct disq *client, struct disq_node *node);
 
 /* Stops using `node` as the home node or reading node, but keeps its connection open. */
-void disq_pool_abandon(struct disq *client, const struct disq_node *node, int reason);
+void disq_pool_deselect_node(struct disq *client, const struct disq_node *node, int reason);
 
 /* Returns the node's preferred address, or its other address if `alternate` is true, or NULL if there is
  * none. The order of preference is the last address used, the HELLO address, then the configured address. */

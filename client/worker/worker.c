@@ -75,7 +75,7 @@ static bool copy_queue_names(struct disq_worker *worker)
 }
 
 /* Returns true and sets an error if dead_queue is also an input queue, which would recycle jobs forever. */
-static bool reads_dead_queue(const struct disq_worker *worker)
+static bool has_dead_queue_conflict(const struct disq_worker *worker)
 {
     const struct disq_bytes *dead = worker->dead_queue;
 
@@ -92,14 +92,14 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
 {
     struct disq_worker *worker = client != NULL ? calloc(1, sizeof(*worker)) : NULL;
 
-    disq_format_error(disq_start_error(client), DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+    disq_format_error(disq_get_error_buffer(client), DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
     if (worker == NULL)
         return NULL;
     worker->client = client;
     if (options != NULL)
         worker->options = *options;
     if (client->is_invalid)
-        disq_call_reject_invalid(client);
+        disq_report_invalid_options(client);
     else if (normalize_options(&worker->options, client->start_error)) {
         worker->held_size = 2 * (size_t)worker->options.in_flight;
         worker->held = calloc(worker->held_size, sizeof(*worker->held));
@@ -107,7 +107,7 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
         worker->ids = disq_arena_alloc(&worker->memory, worker->held_size * sizeof(*worker->ids));
         worker->finished = calloc(DISQ_FINISHED_IDS, sizeof(*worker->finished));
         if (worker->held != NULL && worker->buckets != NULL && worker->finished != NULL &&
-            worker->ids != NULL && copy_queue_names(worker) && !reads_dead_queue(worker)) {
+            worker->ids != NULL && copy_queue_names(worker) && !has_dead_queue_conflict(worker)) {
             client->start_error[0] = '\0';
             return worker;
         }
@@ -126,7 +126,7 @@ void disq_worker_free(struct disq_worker *worker)
         disq_finish(worker->client);
     for (size_t i = 0; worker->held_count > 0; i++)
         if (worker->held[i].state != HELD_FREE)
-            disq_held_free(worker, &worker->held[i]);
+            disq_worker_release_job(worker, &worker->held[i]);
     free(worker->held);
     free(worker->buckets);
     free(worker->finished);
@@ -147,25 +147,25 @@ static int set_outcome(struct disq_worker *worker, struct held *held, enum disq_
         disq_worker_finish_job(worker, held);
     } else if (outcome == DISQ_JOB_FAILED) {
         counts->failed++;
-        disq_held_set_state(worker, held, HELD_TO_NACK);
+        disq_worker_set_job_state(worker, held, HELD_TO_NACK);
     } else if (outcome == DISQ_JOB_DEAD && worker->options.dead_queue != NULL) {
-        disq_held_set_state(worker, held, HELD_TO_ADD);
+        disq_worker_set_job_state(worker, held, HELD_TO_ADD);
     } else {
         counts->unacked++;
-        disq_held_free(worker, held);
+        disq_worker_release_job(worker, held);
     }
     return 0;
 }
 
 enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t pause_s)
 {
-    struct held *held = worker != NULL ? *disq_held_find(worker, job) : NULL;
+    struct held *held = worker != NULL ? *disq_worker_find_job(worker, job) : NULL;
 
     if (held != NULL && held->state == HELD_PENDING) {
         disq_read_clock(worker->client);
         held->nack_at_us =
             worker->client->now_us + (pause_s > 0 ? disq_min(pause_s, UINT32_MAX) * 1000000 : 0);
-        disq_held_set_state(worker, held, HELD_PENDING);
+        disq_worker_set_job_state(worker, held, HELD_PENDING);
     }
     return DISQ_JOB_PENDING;
 }
@@ -176,7 +176,7 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
 
     if (worker == NULL)
         return DISQ_INVALID;
-    held = *disq_held_find(worker, job);
+    held = *disq_worker_find_job(worker, job);
     if (held == NULL || set_outcome(worker, held, outcome) != 0)
         return disq_format_error(worker->client->start_error, DISQ_INVALID,
                                  "job is not pending, or outcome %d is invalid", (int)outcome);
@@ -190,17 +190,17 @@ static void handle_next_job(struct disq_worker *worker)
 
     if (held == NULL)
         return;
-    if (disq_worker_is_finished(worker, held->job)) {
-        disq_held_set_state(worker, held, HELD_TO_ACK);
+    if (disq_worker_has_finished_job(worker, held->job)) {
+        disq_worker_set_job_state(worker, held, HELD_TO_ACK);
         worker->needs_reack = true;
         return;
     }
-    if (disq_worker_is_dead(worker, held->job)) {
-        disq_held_set_state(worker, held, HELD_TO_ADD);
+    if (disq_worker_should_dead_letter(worker, held->job)) {
+        disq_worker_set_job_state(worker, held, HELD_TO_ADD);
         return;
     }
     assert(worker->fetch == 0); /* ensures that the slot is not reused while the handler runs */
-    disq_held_set_state(worker, held, HELD_PENDING);
+    disq_worker_set_job_state(worker, held, HELD_PENDING);
     /* set_outcome does nothing if the handler returns DISQ_JOB_PENDING or has called disq_worker_done. */
     set_outcome(worker, held, options->handle(options->ctx, worker, held->job));
 }
@@ -261,7 +261,7 @@ int64_t disq_worker_next_deadline(struct disq_worker *worker)
     is_paused = worker->pause_until_us > client->now_us;
     if ((worker->call_count > 0 && disq_is_done(client)) || (!is_paused && disq_worker_can_fetch(worker)))
         return client->now_us;
-    if (disq_worker_next_job(worker) != NULL || (!is_paused && disq_worker_has_unsent(worker)))
+    if (disq_worker_next_job(worker) != NULL || (!is_paused && disq_worker_has_unsent_results(worker)))
         return client->now_us;
     if (worker->timers != NULL)
         deadline_us = disq_min(deadline_us, worker->timers->key);

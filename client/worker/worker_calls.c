@@ -18,12 +18,12 @@
 #define FIRST_HEARTBEAT_US INT64_C(500000)
 
 /* Returns the slot at the top of a `by_state` heap, or NULL if the heap is empty. */
-static struct held *first_held(struct disq_heap *heap)
+static struct held *peek_held_job(struct disq_heap *heap)
 {
     return heap != NULL ? DISQ_HEAP_ENTRY(heap, struct held, by_state) : NULL;
 }
 
-void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state)
+void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, enum held_state state)
 {
     int64_t due_us = held->heartbeat_call == 0 ? held->heartbeat_at_us : DISQ_NEVER;
 
@@ -41,7 +41,7 @@ void disq_held_set_state(struct disq_worker *worker, struct held *held, enum hel
         disq_heap_insert(due_us != DISQ_NEVER ? &worker->timers : &worker->untimed, &held->by_time, due_us);
 }
 
-struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *job)
+struct held **disq_worker_find_job(struct disq_worker *worker, const struct disq_job *job)
 {
     uint64_t hash = (uintptr_t)job * UINT64_C(0x9e3779b97f4a7c15) >> 32;
     struct held **link = &worker->buckets[hash % worker->held_size];
@@ -51,7 +51,7 @@ struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *
     return link;
 }
 
-bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job *job)
+bool disq_worker_should_dead_letter(const struct disq_worker *worker, const struct disq_job *job)
 {
     return worker->options.deliveries_max > 0 &&
            1 + job->nacks + job->additional_deliveries > worker->options.deliveries_max;
@@ -65,23 +65,23 @@ static char *finished_cache_entry(const struct disq_worker *worker, const char *
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held)
 {
     memcpy(finished_cache_entry(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
-    disq_held_set_state(worker, held, HELD_TO_ACK);
+    disq_worker_set_job_state(worker, held, HELD_TO_ACK);
 }
 
-bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq_job *job)
+bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct disq_job *job)
 {
     return memcmp(finished_cache_entry(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
 }
 
 /* ---- Finishing calls ---- */
 
-void disq_held_free(struct disq_worker *worker, struct held *held)
+void disq_worker_release_job(struct disq_worker *worker, struct held *held)
 {
     assert(held->state != HELD_FREE && worker->held_count > 0);
-    *disq_held_find(worker, held->job) = held->next_in_bucket;
+    *disq_worker_find_job(worker, held->job) = held->next_in_bucket;
     disq_job_free(worker->client, held->job);
     held->call = held->heartbeat_call = 0;
-    disq_held_set_state(worker, held, HELD_FREE);
+    disq_worker_set_job_state(worker, held, HELD_FREE);
     worker->held_count--;
 }
 
@@ -103,7 +103,7 @@ static void update_backoff(struct disq_worker *worker, int rc)
 static void hold_job(struct disq_worker *worker, struct disq_job *job)
 {
     const struct disq_worker_options *options = &worker->options;
-    struct held *held = first_held(worker->in_state[HELD_FREE]);
+    struct held *held = peek_held_job(worker->in_state[HELD_FREE]);
 
     assert(worker->held_count < worker->held_size);
     if (held == NULL)
@@ -114,8 +114,8 @@ static void hold_job(struct disq_worker *worker, struct disq_job *job)
         .heartbeat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_HEARTBEAT_US,
     };
     worker->held_count++;
-    *disq_held_find(worker, job) = held;
-    disq_held_set_state(worker, held, HELD_FETCHED);
+    *disq_worker_find_job(worker, job) = held;
+    disq_worker_set_job_state(worker, held, HELD_FETCHED);
 }
 
 static void finish_fetch(struct disq_worker *worker)
@@ -156,7 +156,7 @@ static void on_outcome_reply(struct disq_worker *worker, struct held *held, int 
     held->call = 0;
     worker->sent_count--;
     if (held->state == HELD_TO_ACK && rc != 0 && !should_abandon_outcomes(worker, rc)) {
-        disq_held_set_state(worker, held, HELD_TO_ACK);
+        disq_worker_set_job_state(worker, held, HELD_TO_ACK);
         return;
     }
     /* Acknowledge the original job only after it was definitely added to dead_queue. The job may be handled
@@ -167,7 +167,7 @@ static void on_outcome_reply(struct disq_worker *worker, struct held *held, int 
         return;
     }
     worker->counts.unacked += rc != 0 && held->state != HELD_TO_ACK;
-    disq_held_free(worker, held);
+    disq_worker_release_job(worker, held);
 }
 
 /* Schedules the next heartbeat using the retry time in the WORKING reply. Heartbeats stop after a reply of 0,
@@ -184,7 +184,7 @@ static void finish_heartbeat(struct disq_worker *worker, struct held *held, int 
             worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, 1);
     else
         held->heartbeat_at_us = DISQ_NEVER;
-    disq_held_set_state(worker, held, held->state);
+    disq_worker_set_job_state(worker, held, held->state);
 }
 
 void disq_worker_finish_calls(struct disq_worker *worker)
@@ -206,7 +206,7 @@ void disq_worker_finish_calls(struct disq_worker *worker)
             update_backoff(worker, rc);
         if (held != NULL && held->heartbeat_call == call->serial)
             finish_heartbeat(worker, held, rc, call->number);
-        while ((held = first_held(worker->sent)) != NULL && held->call == call->serial)
+        while ((held = peek_held_job(worker->sent)) != NULL && held->call == call->serial)
             on_outcome_reply(worker, held, rc);
     }
 }
@@ -215,10 +215,10 @@ void disq_worker_finish_calls(struct disq_worker *worker)
 
 struct held *disq_worker_next_job(struct disq_worker *worker)
 {
-    return first_held(worker->in_state[HELD_FETCHED]);
+    return peek_held_job(worker->in_state[HELD_FETCHED]);
 }
 
-bool disq_worker_has_unsent(const struct disq_worker *worker)
+bool disq_worker_has_unsent_results(const struct disq_worker *worker)
 {
     return worker->in_state[HELD_TO_ADD] != NULL || worker->in_state[HELD_TO_ACK] != NULL ||
            worker->in_state[HELD_TO_NACK] != NULL;
@@ -238,7 +238,7 @@ static bool record_call_start(struct disq_worker *worker, int rc)
 static void end_retry_delay(struct disq_worker *worker, struct held *held)
 {
     worker->counts.failed++;
-    disq_held_set_state(worker, held, HELD_TO_NACK);
+    disq_worker_set_job_state(worker, held, HELD_TO_NACK);
 }
 
 void disq_worker_start_heartbeats(struct disq_worker *worker)
@@ -246,7 +246,7 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
     struct disq *client = worker->client;
 
     while (worker->retrying != NULL && worker->is_stopping)
-        end_retry_delay(worker, first_held(worker->retrying));
+        end_retry_delay(worker, peek_held_job(worker->retrying));
     while (worker->timers != NULL && worker->timers->key <= client->now_us) {
         struct held *held = DISQ_HEAP_ENTRY(worker->timers, struct held, by_time);
         int rc;
@@ -261,7 +261,7 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
         }
         held->heartbeat_call = client->call_serial;
         client->calls_last->done_ctx = held;
-        disq_held_set_state(worker, held, held->state);
+        disq_worker_set_job_state(worker, held, held->state);
         record_call_start(worker, 0);
         worker->counts.heartbeats++;
     }
@@ -277,21 +277,21 @@ static void start_batch(struct disq_worker *worker, enum held_state state, start
     size_t count = 0;
     bool started;
 
-    while ((held = first_held(worker->in_state[state])) != NULL) {
+    while ((held = peek_held_job(worker->in_state[state])) != NULL) {
         worker->ids[count++] = held->job->id;
         disq_heap_move(&batch, &held->by_state, 0);
     }
     started = count > 0 && record_call_start(worker, start(worker->client, worker->ids, count));
-    while ((held = first_held(batch)) != NULL) {
+    while ((held = peek_held_job(batch)) != NULL) {
         held->call = started ? worker->client->call_serial : 0;
         worker->sent_count += started;
-        disq_held_set_state(worker, held, state);
+        disq_worker_set_job_state(worker, held, state);
     }
 }
 
 /* Adds dead jobs to dead_queue. Requests at most two replicas by default, because Disque's default of three
  * makes ADDJOB fail in a three-node cluster while any node is down. */
-static void start_dead_letter_adds(struct disq_worker *worker)
+static void send_dead_letters(struct disq_worker *worker)
 {
     struct disq_addjob_options options = worker->options.add;
     int64_t nodes = 0;
@@ -302,13 +302,13 @@ static void start_dead_letter_adds(struct disq_worker *worker)
         options.replicate = options.at_most_once ? 1 : disq_min(nodes, 2);
     options.queue_size = worker->dead_queue->size;
     options.delay_s = 0;
-    for (struct held *held; (held = first_held(worker->in_state[HELD_TO_ADD])) != NULL;) {
+    for (struct held *held; (held = peek_held_job(worker->in_state[HELD_TO_ADD])) != NULL;) {
         if (!record_call_start(worker, disq_addjob_start(worker->client, worker->dead_queue->data,
                                                          held->job->body, held->job->body_size, &options)))
             return;
         held->call = worker->client->call_serial;
         worker->sent_count++;
-        disq_held_set_state(worker, held, HELD_TO_ADD);
+        disq_worker_set_job_state(worker, held, HELD_TO_ADD);
     }
 }
 
@@ -350,14 +350,14 @@ static int64_t fetch_timeout_ms(const struct disq_worker *worker)
  * would starve newer jobs, because Disque delivers the oldest job first. */
 static void evict_delayed_job(struct disq_worker *worker)
 {
-    struct held *last = first_held(worker->retrying);
+    struct held *last = peek_held_job(worker->retrying);
 
     if (worker->is_stopping || count_in_flight(worker) < worker->options.in_flight ||
-        worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent(worker))
+        worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent_results(worker))
         return;
     if (last != NULL && last->has_retry) {
         worker->counts.unacked++;
-        disq_held_free(worker, last);
+        disq_worker_release_job(worker, last);
     }
 }
 
@@ -392,11 +392,11 @@ void disq_worker_start_calls(struct disq_worker *worker)
     start_batch(worker, HELD_TO_ACK, ack);
     worker->needs_reack = false;
     start_batch(worker, HELD_TO_NACK, disq_nack_start);
-    start_dead_letter_adds(worker);
+    send_dead_letters(worker);
     for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && should_abandon_outcomes(worker, 0); state++) {
         while (worker->in_state[state] != NULL) { /* abandon jobs whose call failed to start */
             worker->counts.unacked += state != HELD_TO_ACK;
-            disq_held_free(worker, first_held(worker->in_state[state]));
+            disq_worker_release_job(worker, peek_held_job(worker->in_state[state]));
         }
     }
     evict_delayed_job(worker);

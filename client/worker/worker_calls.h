@@ -50,8 +50,8 @@ struct disq_worker {
     size_t held_count; /* number of slots in use */
     size_t held_end;   /* index of the first slot that has never been used */
 
-    /* Indexes that avoid a linear scan of `held`. The heaps are maintained by disq_held_set_state, and ties
-     * are broken by slot order. */
+    /* Indexes that avoid a linear scan of `held`. The heaps are maintained by disq_worker_set_job_state, and
+     * ties are broken by slot order. */
     struct disq_heap *in_state[HELD_STATE_COUNT]; /* slots not in `sent` or `retrying`, by state */
     struct disq_heap *sent;                       /* jobs whose outcome is in flight, oldest first */
     struct disq_heap *retrying; /* delayed retries, latest first; jobs without has_retry come last */
@@ -88,21 +88,21 @@ struct held *disq_worker_next_job(struct disq_worker *worker);
 
 /* Marks a job for acknowledgment and records its ID so that a redelivery can be recognized. */
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held);
-bool disq_worker_is_finished(const struct disq_worker *worker, const struct disq_job *job);
+bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct disq_job *job);
 
 /* Returns true if the job has exceeded deliveries_max and must be moved to dead_queue. */
-bool disq_worker_is_dead(const struct disq_worker *worker, const struct disq_job *job);
+bool disq_worker_should_dead_letter(const struct disq_worker *worker, const struct disq_job *job);
 
 /* Sets the slot's state and updates the worker's heaps. Call this after modifying any field of `held`. */
-void disq_held_set_state(struct disq_worker *worker, struct held *held, enum held_state state);
+void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, enum held_state state);
 
 /* Returns the hash table link that points to the job's slot. The link is NULL if the job is not held. */
-struct held **disq_held_find(struct disq_worker *worker, const struct disq_job *job);
+struct held **disq_worker_find_job(struct disq_worker *worker, const struct disq_job *job);
 
-void disq_held_free(struct disq_worker *worker, struct held *held);
+void disq_worker_release_job(struct disq_worker *worker, struct held *held);
 
 /* Returns true if any job has an outcome that has not been sent yet. */
-bool disq_worker_has_unsent(const struct disq_worker *worker);
+bool disq_worker_has_unsent_results(const struct disq_worker *worker);
 
 /* Returns true if the worker has room for more jobs and can start a GETJOB now. */
 bool disq_worker_can_fetch(const struct disq_worker *worker);

@@ -28,7 +28,7 @@ struct bytes bytes_cut(struct bytes *bytes, char separator)
 bool bytes_list_contains(struct bytes list, char separator, const char *word)
 {
     while (list.size > 0)
-        if (bytes_is_nocase(bytes_cut(&list, separator), word))
+        if (bytes_equal_text_nocase(bytes_cut(&list, separator), word))
             return true;
     return false;
 }

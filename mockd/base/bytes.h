@@ -39,7 +39,7 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
-static inline bool bytes_is(struct bytes bytes, const char *text)
+static inline bool bytes_equal_text(struct bytes bytes, const char *text)
 {
     return bytes_equal(bytes, bytes_of(text));
 }
@@ -77,7 +77,7 @@ bool bytes_are_similar(struct bytes a, struct bytes b);
 
 /* Returns true if `bytes` equals `word`, ignoring case. strncasecmp is not used because its running time
  * depends on where its arguments are in memory. */
-static inline bool bytes_is_nocase(struct bytes bytes, const char *word)
+static inline bool bytes_equal_text_nocase(struct bytes bytes, const char *word)
 {
     size_t matched = 0;
 

@@ -35,12 +35,12 @@ static struct map_link **find_bucket(const struct map *map, struct bytes key)
     return &map->buckets[hash & (map->size - 1)];
 }
 
-static struct map_link *link_of(const struct map *map, void *entry)
+static struct map_link *entry_to_link(const struct map *map, void *entry)
 {
     return (struct map_link *)(void *)((char *)entry + map->link_offset);
 }
 
-static void *entry_of(const struct map *map, struct map_link *link)
+static void *link_to_entry(const struct map *map, struct map_link *link)
 {
     return (char *)link - map->link_offset;
 }
@@ -50,14 +50,14 @@ void *map_get(const struct map *map, struct bytes key)
     if (map->count == 0)
         return NULL;
     for (struct map_link *link = *find_bucket(map, key); link != NULL; link = link->next)
-        if (bytes_equal(map->key_of(entry_of(map, link)), key))
-            return entry_of(map, link);
+        if (bytes_equal(map->key_of(link_to_entry(map, link)), key))
+            return link_to_entry(map, link);
     return NULL;
 }
 
 static void insert_link(struct map *map, struct map_link *link)
 {
-    struct map_link **head = find_bucket(map, map->key_of(entry_of(map, link)));
+    struct map_link **head = find_bucket(map, map->key_of(link_to_entry(map, link)));
 
     link->next = *head;
     *head = link;
@@ -84,7 +84,7 @@ void map_add(struct map *map, void *entry)
     assert(map_get(map, map->key_of(entry)) == NULL);
     if (map->count == map->size)
         grow_map(map);
-    insert_link(map, link_of(map, entry));
+    insert_link(map, entry_to_link(map, entry));
     map->count++;
 }
 
@@ -93,7 +93,7 @@ void map_remove(struct map *map, void *entry)
     struct map_link **at = find_bucket(map, map->key_of(entry));
 
     assert(map->count > 0);
-    while (*at != link_of(map, entry)) {
+    while (*at != entry_to_link(map, entry)) {
         assert(*at != NULL);
         at = &(*at)->next;
     }

@@ -9,7 +9,7 @@ const char *const password_settings[] = {"requirepass", "masterauth", "tls-key-f
 static bool is_password_setting(struct bytes word)
 {
     for (size_t i = 0; password_settings[i] != NULL; i++)
-        if (bytes_is_nocase(word, password_settings[i]))
+        if (bytes_equal_text_nocase(word, password_settings[i]))
             return true;
     return false;
 }
@@ -17,7 +17,7 @@ static bool is_password_setting(struct bytes word)
 static bool has_auth(const struct bytes *words, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (bytes_is_nocase(words[i], "auth") || bytes_is_nocase(words[i], "auth2"))
+        if (bytes_equal_text_nocase(words[i], "auth") || bytes_equal_text_nocase(words[i], "auth2"))
             return true;
     return false;
 }
@@ -26,16 +26,16 @@ bool is_password(const struct bytes *argv, size_t index)
 {
     struct bytes command = argv[0];
 
-    if (bytes_is_nocase(command, "auth"))
+    if (bytes_equal_text_nocase(command, "auth"))
         return index > 0;
-    if (bytes_is_nocase(command, "hello") || bytes_is_nocase(command, "migrate"))
+    if (bytes_equal_text_nocase(command, "hello") || bytes_equal_text_nocase(command, "migrate"))
         return has_auth(argv, index);
     if (index < 3)
         return false;
-    if (bytes_is_nocase(command, "config") && bytes_is_nocase(argv[1], "set"))
+    if (bytes_equal_text_nocase(command, "config") && bytes_equal_text_nocase(argv[1], "set"))
         return index % 2 == 1 && is_password_setting(argv[index - 1]);
-    return bytes_is_nocase(command, "acl") && bytes_is_nocase(argv[1], "setuser") && argv[index].size > 0 &&
-           strchr("<>#!", argv[index].data[0]) != NULL;
+    return bytes_equal_text_nocase(command, "acl") && bytes_equal_text_nocase(argv[1], "setuser") &&
+           argv[index].size > 0 && strchr("<>#!", argv[index].data[0]) != NULL;
 }
 
 void password_print_placeholder(struct vars *names, struct bytes password, struct buffer *out)

@@ -93,7 +93,7 @@ static struct bytes parse_line_text(struct cursor *cursor, bool is_in_array)
 }
 
 /* Returns true if the cursor is at a delimiter or at the end of the input. */
-static bool at_value_end(const struct cursor *cursor)
+static bool is_at_value_end(const struct cursor *cursor)
 {
     char c = cursor_peek(cursor);
 
@@ -134,7 +134,7 @@ static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
     for (size_t i = 0; i < ARRAY_LEN(constants); i++) {
         pattern->kind = constants[i].kind;
         if (cursor_consume(cursor, constants[i].text))
-            return at_value_end(cursor);
+            return is_at_value_end(cursor);
     }
     return false;
 }
@@ -157,7 +157,7 @@ static bool parse_variable(struct pattern *pattern, struct cursor *cursor)
     pattern->kind = PATTERN_NAME;
     pattern->text = scan_variable_name(cursor->at, cursor->end);
     cursor->at += pattern->text.size;
-    return pattern->text.size > 0 && at_value_end(cursor) && bind_name(pattern, cursor, at);
+    return pattern->text.size > 0 && is_at_value_end(cursor) && bind_name(pattern, cursor, at);
 }
 
 static bool parse_status(struct pattern *pattern, struct cursor *cursor, int depth)
@@ -186,7 +186,7 @@ static bool parse_failure(struct pattern *pattern, struct cursor *cursor, int de
         cursor->at++;
     pattern->kind = PATTERN_FAILURE;
     pattern->text = (struct bytes){at + 1, (size_t)(cursor->at - at) - 1};
-    return pattern->text.size > 0 && at_value_end(cursor) &&
+    return pattern->text.size > 0 && is_at_value_end(cursor) &&
            (depth == 0 ||
             cursor_fail(cursor, at, "!%.*s is not allowed inside an array", BYTES_ARG(pattern->text)));
 }
@@ -200,7 +200,7 @@ static bool parse_range(struct pattern *pattern, struct cursor *cursor)
         return false;
     pattern->high = pattern->low;
     if ((cursor_consume(cursor, "..") && !cursor_parse_integer(cursor, &pattern->high)) ||
-        !at_value_end(cursor))
+        !is_at_value_end(cursor))
         return false;
     return pattern->low <= pattern->high ||
            cursor_fail(cursor, at, "invalid range: lower bound is greater than upper bound");

@@ -93,7 +93,7 @@ void reply_text(struct buffer *out, const char *text)
     reply_bulk(out, bytes_of(text));
 }
 
-void reply_number_text(struct buffer *out, int64_t number)
+void reply_bulk_integer(struct buffer *out, int64_t number)
 {
     char text[24];
 
@@ -116,7 +116,7 @@ void reply_array(struct buffer *out, size_t count)
     out->size += format_header(buffer_reserve(out, HEADER_MAX), '*', (int64_t)count);
 }
 
-void reply_array_at(struct buffer *out, size_t at, size_t count)
+void reply_insert_array_header(struct buffer *out, size_t at, size_t count)
 {
     char header[HEADER_MAX];
     size_t size = format_header(header, '*', (int64_t)count);
@@ -128,7 +128,7 @@ void reply_array_at(struct buffer *out, size_t at, size_t count)
     out->size += size;
 }
 
-void reply_array_since(struct buffer *out, size_t at)
+void reply_wrap_in_array(struct buffer *out, size_t at)
 {
     struct bytes rest = bytes_after(buffer_bytes(out), at);
     size_t count = 0;
@@ -139,10 +139,10 @@ void reply_array_since(struct buffer *out, size_t at)
         assert(size > 0);
         rest = bytes_after(rest, (size_t)size);
     }
-    reply_array_at(out, at, count);
+    reply_insert_array_header(out, at, count);
 }
 
-void reply_bulks(struct buffer *out, const struct bytes *list, size_t count)
+void reply_bulk_array(struct buffer *out, const struct bytes *list, size_t count)
 {
     reply_array(out, count);
     for (size_t i = 0; i < count; i++)
@@ -155,7 +155,7 @@ void reply_lines(struct buffer *out, struct bytes text)
 
     for (; text.size > 0; count++)
         reply_bulk(out, bytes_cut(&text, '\n'));
-    reply_array_at(out, at, count);
+    reply_insert_array_header(out, at, count);
 }
 
 void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count, const char *gap)
@@ -172,7 +172,7 @@ void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count
         else if (i == count)
             reply_text(out, gap);
     }
-    reply_array_since(out, at);
+    reply_wrap_in_array(out, at);
 }
 
 void reply_named_bytes(struct buffer *out, const char *name, struct bytes value)

@@ -19,8 +19,8 @@ void reply_error_bytes(struct buffer *out, struct bytes line);
 
 void reply_integer(struct buffer *out, int64_t value);
 void reply_bulk(struct buffer *out, struct bytes bytes);
-void reply_text(struct buffer *out, const char *text);      /* encoded as a bulk string */
-void reply_number_text(struct buffer *out, int64_t number); /* encoded as a bulk string */
+void reply_text(struct buffer *out, const char *text);       /* encoded as a bulk string */
+void reply_bulk_integer(struct buffer *out, int64_t number); /* encoded as a bulk string */
 void reply_nil(struct buffer *out);
 void reply_nil_array(struct buffer *out);
 
@@ -28,12 +28,12 @@ void reply_nil_array(struct buffer *out);
 void reply_array(struct buffer *out, size_t count);
 
 /* These functions insert an array header at offset `at`, before elements that were already appended.
- * reply_array_since counts the elements itself. */
-void reply_array_at(struct buffer *out, size_t at, size_t count);
-void reply_array_since(struct buffer *out, size_t at);
+ * reply_wrap_in_array counts the elements itself. */
+void reply_insert_array_header(struct buffer *out, size_t at, size_t count);
+void reply_wrap_in_array(struct buffer *out, size_t at);
 
 /* These functions append an array of bulk strings, one per list element or line of text. */
-void reply_bulks(struct buffer *out, const struct bytes *list, size_t count);
+void reply_bulk_array(struct buffer *out, const struct bytes *list, size_t count);
 void reply_lines(struct buffer *out, struct bytes text);
 
 /* Like reply_lines, but keeps only the first and last `count` lines and replaces the rest with `gap`. */

@@ -41,7 +41,7 @@ void resp_feed(struct resp *resp, const void *bytes, size_t size)
 
 #define UNBALANCED_QUOTES "ERR Protocol error: unbalanced quotes in request"
 
-struct bytes resp_bad_input(const struct resp *resp)
+struct bytes resp_get_invalid_input(const struct resp *resp)
 {
     assert(resp->error != NULL);
     if (strcmp(resp->error, UNBALANCED_QUOTES) == 0)
@@ -66,13 +66,13 @@ static void add_arg(struct resp *resp, struct bytes arg)
 
 static enum resp_result parse_inline_request(struct resp *resp)
 {
-    char *start = resp->in.data + resp->start, *end = memchr(start, '\n', resp_unread(resp));
+    char *start = resp->in.data + resp->start, *end = memchr(start, '\n', resp_unread_size(resp));
     struct line_words line = {start, end};
     enum line_result next;
     struct bytes word;
 
     if (end == NULL)
-        return resp_unread(resp) <= RESP_LINE_MAX
+        return resp_unread_size(resp) <= RESP_LINE_MAX
                    ? RESP_MORE
                    : protocol_error(resp, "ERR Protocol error: too big inline request");
     if (end > start && end[-1] == '\r')

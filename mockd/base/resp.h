@@ -45,10 +45,10 @@ enum resp_result resp_next(struct resp *resp, const struct bytes **argv, size_t 
 
 /* After RESP_ERROR, returns input that reproduces the error on a new connection. This is the client's own
  * input, except for quoting errors, where in-place unescaping has overwritten the original. */
-struct bytes resp_bad_input(const struct resp *resp);
+struct bytes resp_get_invalid_input(const struct resp *resp);
 
 /* Returns the number of buffered bytes that have not been consumed yet. */
-static inline size_t resp_unread(const struct resp *resp)
+static inline size_t resp_unread_size(const struct resp *resp)
 {
     return resp->in.size - resp->start;
 }

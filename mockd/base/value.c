@@ -65,7 +65,7 @@ const struct value *value_field(const struct value *map, const char *key)
 
     assert(map->kind == VALUE_ARRAY);
     for (size_t i = 0; i + 1 < map->count; i += 2)
-        if (bytes_is(map->items[i].text, key))
+        if (bytes_equal_text(map->items[i].text, key))
             return &map->items[i + 1];
     return &nil;
 }
@@ -114,7 +114,7 @@ static void print_line(char type, struct bytes line, struct style style, struct 
 static bool is_wildcard_key(const struct value *key, const char *const *wildcard_keys)
 {
     for (; wildcard_keys != NULL && *wildcard_keys != NULL; wildcard_keys++)
-        if (key->kind == VALUE_BULK && bytes_is(key->text, *wildcard_keys))
+        if (key->kind == VALUE_BULK && bytes_equal_text(key->text, *wildcard_keys))
             return true;
     return false;
 }

@@ -86,7 +86,7 @@ struct bytes scan_variable_name(const char *at, const char *end)
     return (struct bytes){at, (size_t)(p - at)};
 }
 
-size_t lowercase_name_size(const char *text)
+size_t scan_lowercase_name(const char *text)
 {
     return islower((unsigned char)text[0]) ? strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789_-") : 0;
 }
@@ -299,9 +299,9 @@ struct bytes word_literal(const struct word *word)
     return word->count == 0 || word->parts[0].is_name ? bytes_of("") : word->parts[0].text;
 }
 
-bool word_is(const struct word *word, const char *text)
+bool word_equals(const struct word *word, const char *text)
 {
-    return !word->is_quoted && word->count == 1 && bytes_is(word_literal(word), text);
+    return !word->is_quoted && word->count == 1 && bytes_equal_text(word_literal(word), text);
 }
 
 struct word *words_add(struct words *words, struct cursor *cursor)
@@ -416,7 +416,7 @@ static const char *find_status_end(const struct cursor *cursor)
     for (; !cursor_is_at_end(&at); at.at++) {
         struct cursor end = at;
 
-        if (is_space(*at.at) && bytes_is(cursor_next_word(&end), "for") &&
+        if (is_space(*at.at) && bytes_equal_text(cursor_next_word(&end), "for") &&
             duration_parse(cursor_next_word(&end), &duration_us) && cursor_next_word(&end).size == 0)
             break;
     }
@@ -462,21 +462,21 @@ static bool parse_pattern_word(struct words *words, struct cursor *cursor)
     return true;
 }
 
-static bool word_is_nocase(const struct word *word, const char *text)
+static bool word_equals_nocase(const struct word *word, const char *text)
 {
-    return !word->is_quoted && word->count == 1 && bytes_is_nocase(word_literal(word), text);
+    return !word->is_quoted && word->count == 1 && bytes_equal_text_nocase(word_literal(word), text);
 }
 
 /* Returns true if the next word is a pattern, as in `fault A : reply VALUE` or `expect A ADDJOB "queue"`. */
-static bool is_pattern_next(const struct words *words, char next)
+static bool is_pattern_expected(const struct words *words, char next)
 {
     if (next == '\'') /* a single-quoted pattern is parsed as an ordinary word */
         return false;
-    if (words->count > 0 && word_is_nocase(&words->list[0], "expect"))
+    if (words->count > 0 && word_equals_nocase(&words->list[0], "expect"))
         return is_one_of(next, "\"/$");
     for (size_t i = 0; i + 1 < words->count; i++)
-        if (word_is_nocase(&words->list[i], ":"))
-            return word_is_nocase(&words->list[words->count - 1], "reply");
+        if (word_equals_nocase(&words->list[i], ":"))
+            return word_equals_nocase(&words->list[words->count - 1], "reply");
     return false;
 }
 
@@ -486,8 +486,8 @@ bool words_parse_step(struct words *words, struct cursor *cursor)
 
     cursor_skip_spaces(cursor);
     while (ok && !cursor_is_at_end(cursor))
-        ok = is_pattern_next(words, *cursor->at) ? parse_pattern_word(words, cursor)
-                                                 : parse_word(words, cursor, false);
+        ok = is_pattern_expected(words, *cursor->at) ? parse_pattern_word(words, cursor)
+                                                     : parse_word(words, cursor, false);
     return ok;
 }
 

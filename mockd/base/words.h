@@ -53,7 +53,7 @@ struct bytes scan_variable_name(const char *at, const char *end);
 
 /* Returns the length of the client or fault name at the start of `text`, or 0 if there is none. Such names
  * match [a-z][a-z0-9_-]*. */
-size_t lowercase_name_size(const char *text);
+size_t scan_lowercase_name(const char *text);
 
 /* Returns true if `name` is bound. Otherwise, records an error at `at` and returns false. */
 bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name);
@@ -108,7 +108,7 @@ bool word_is_literal(const struct word *word);
 struct bytes word_literal(const struct word *word);
 
 /* Returns true if the word is unquoted and equal to `text`. */
-bool word_is(const struct word *word, const char *text);
+bool word_equals(const struct word *word, const char *text);
 
 struct words {
     struct word *list;

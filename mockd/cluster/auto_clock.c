@@ -37,7 +37,7 @@ static bool has_pending_job(const struct mockd *cluster, const struct waiter *wa
     FOR_EACH_NODE_UP (node, cluster)
         if (!node->is_frozen)
             AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
-                if ((job->state == JOB_QUEUED || (job->state == JOB_ACTIVE && job_may_be_queued(job))) &&
+                if ((job->state == JOB_QUEUED || (job->state == JOB_ACTIVE && job_can_be_queued(job))) &&
                     waiter_is_blocked_on(waiter, job_queue_name(job)))
                     return true;
     return false;
@@ -78,7 +78,7 @@ static int64_t first_retry_at_us(const struct mockd *cluster, const struct job_i
     FOR_EACH_NODE_UP (node, cluster) {
         const struct job *job = !node->is_frozen ? node_find_job(node, id) : NULL;
 
-        if (job != NULL && job->state == JOB_ACTIVE && job_may_be_queued(job) &&
+        if (job != NULL && job->state == JOB_ACTIVE && job_can_be_queued(job) &&
             node_clock_us(node, job->qtime_ms) < first_us)
             first_us = node_clock_us(node, job->qtime_ms);
     }

@@ -26,7 +26,7 @@ enum {
 
 #define HOST "127.0.0.1"
 
-static struct mockd_options with_defaults(const struct mockd_options *params, bool is_served)
+static struct mockd_options apply_default_options(const struct mockd_options *params, bool is_served)
 {
     struct mockd_options options = params != NULL ? *params : (struct mockd_options){0};
 
@@ -52,7 +52,7 @@ static_assert(CLUSTER_NODES_MAX == 1000, "update the limit in the error message 
 
 const char *mockd_options_check(const struct mockd_options *params)
 {
-    struct mockd_options options = with_defaults(params, false);
+    struct mockd_options options = apply_default_options(params, false);
 
     if (options.nodes < 1 || options.nodes > CLUSTER_NODES_MAX)
         return "a cluster must have 1 to 1000 nodes";
@@ -63,7 +63,7 @@ const char *mockd_options_check(const struct mockd_options *params)
     return NULL;
 }
 
-struct node *cluster_next_up(const struct mockd *cluster, const struct node *node)
+struct node *cluster_next_running_node(const struct mockd *cluster, const struct node *node)
 {
     int i = node != NULL ? node->self->address.bus_index + 1 : 0;
 
@@ -84,7 +84,7 @@ static bool is_fault_free_since(void *ctx, int64_t since_us)
             cluster->processes[i].last_fault_at_us >= since_us)
             return false;
     }
-    return link_faults_inactive_since(cluster->link_faults, since_us);
+    return link_faults_are_inactive_since(cluster->link_faults, since_us);
 }
 
 static bool any_node_holds_job(void *ctx, const struct job_id *id)
@@ -170,7 +170,7 @@ static struct clock *new_clock(const struct real_time *time, const struct disk *
             start_us = now_us;
     clock = clock_new(start_us);
     if (time->speed > 0)
-        clock_follow(clock, now_us, time->real_us, time->speed);
+        clock_follow_real_time(clock, now_us, time->real_us, time->speed);
     clock->is_exact = time->is_exact;
     return clock;
 }
@@ -191,7 +191,7 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
 
     /* Skip validation for disque-server, which supports options that CONFIG SET rejects. */
     assert(params->config_overrides != NULL || mockd_options_check(&params->options) == NULL);
-    *cluster = (struct mockd){.options = with_defaults(&params->options, params->loop != NULL),
+    *cluster = (struct mockd){.options = apply_default_options(&params->options, params->loop != NULL),
                               .config_overrides = params->config_overrides,
                               .pid = params->pid,
                               .salt = params->salt,
@@ -380,7 +380,7 @@ void mockd_record_refused(struct mockd *cluster, const char *name, const void *d
     struct bytes request = {data, size};
     int node = mockd_node_index(cluster, name);
 
-    if (node >= 0 && log_is_on(&cluster->log))
+    if (node >= 0 && log_is_enabled(&cluster->log))
         session_log_unread(&cluster->log, bus_name(cluster->bus, node), name, "refused with", request);
     if (node >= 0 && cluster->recording != NULL)
         recording_add_refused(cluster->recording, node, cluster_conn_name(name), request);
@@ -409,7 +409,7 @@ static void fill_job_info(const struct job *job, struct mockd_job *info)
         .queue = {job_queue_name(job).data, job_queue_name(job).size},
         .state = job_state_name((enum job_state)job->state),
         .retry_s = job->retry_s,
-        .requeued_at_us = job_may_be_queued(job) ? node_clock_us(job_node(job), job->qtime_ms) : -1,
+        .requeued_at_us = job_can_be_queued(job) ? node_clock_us(job_node(job), job->qtime_ms) : -1,
     };
     snprintf(info->id, sizeof(info->id), "%.40s", job->id.text);
 }

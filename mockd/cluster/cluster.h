@@ -105,10 +105,10 @@ static inline bool cluster_has_node(const struct mockd *cluster, int index)
 }
 
 /* Returns the next running node after `node` (the first if `node` is NULL), or NULL if there is none. */
-struct node *cluster_next_up(const struct mockd *cluster, const struct node *node);
+struct node *cluster_next_running_node(const struct mockd *cluster, const struct node *node);
 
 #define FOR_EACH_NODE_UP(item, cluster)                                                                      \
-    for (struct node *item = cluster_next_up(cluster, NULL); item != NULL;                                   \
-         item = cluster_next_up(cluster, item))
+    for (struct node *item = cluster_next_running_node(cluster, NULL); item != NULL;                         \
+         item = cluster_next_running_node(cluster, item))
 
 #endif

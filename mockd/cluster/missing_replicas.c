@@ -22,7 +22,7 @@ static const char *find_failure_reason(const struct mockd *cluster, const struct
         return "is frozen";
     if (link_is_blocked(cluster->link_faults, from, to) || link_is_blocked(cluster->link_faults, to, from))
         return "is unreachable";
-    if (!node_keeps_new_jobs(node))
+    if (!node_can_store_jobs(node))
         return node->self->is_leaving ? "is leaving" : "is out of memory";
     return (queue_get_pause((struct node *)node, job_queue_name(job)) & PAUSED_IN) != 0
                ? "has paused the queue"
@@ -59,7 +59,7 @@ void missing_replicas_log(struct mockd *cluster, const struct node *node, const 
     const struct job *job = node_find_job(node, id);
     struct buffer diagnosis = {0};
 
-    if (!log_is_on(&cluster->log) || job == NULL)
+    if (!log_is_enabled(&cluster->log) || job == NULL)
         return;
     buffer_add_text(&diagnosis, REPLICATION_FAILED_PREFIX);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)

@@ -39,7 +39,7 @@ static void on_node_event(void *ctx, enum node_event event, const struct job_id 
                                 id);
 }
 
-static void notify_accepting(const struct process *process, bool is_accepting)
+static void notify_accept_state(const struct process *process, bool is_accepting)
 {
     const struct mockd *cluster = process->cluster;
 
@@ -99,7 +99,7 @@ const char *process_start(struct process *process)
         return process->error;
     }
     log_event(&cluster->log, EVENT_NODE, .node = process->node->name, .word = "up");
-    notify_accepting(process, true);
+    notify_accept_state(process, true);
     return NULL;
 }
 
@@ -128,10 +128,10 @@ void process_set_refusing(struct process *process, bool is_refusing)
         log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name,
                   .word = is_refusing ? "refuses" : "accepts");
     process->node->is_refusing = is_refusing;
-    notify_accepting(process, !is_refusing);
+    notify_accept_state(process, !is_refusing);
 }
 
-void process_skew(struct process *process, int64_t skew_us)
+void process_set_clock_skew(struct process *process, int64_t skew_us)
 {
     char text[24];
 
@@ -142,7 +142,7 @@ void process_skew(struct process *process, int64_t skew_us)
     snprintf(text, sizeof(text), "%" PRId64, skew_us);
     log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name, .word = "skew", .text = text,
               .skew_us = skew_us - process->node->skew_us);
-    node_skew(process->node, skew_us);
+    node_set_clock_skew(process->node, skew_us);
 }
 
 /* Disconnects the node from its peers before freeing it, so that freeing its clients and jobs sends no
@@ -162,7 +162,7 @@ void process_stop(struct process *process, bool is_crash)
     loop_close_sessions(process->cluster->loop, node, is_crash);
     node_free(node);
     process->node = NULL;
-    notify_accepting(process, false);
+    notify_accept_state(process, false);
 }
 
 static void on_exit_timer(struct timer *timer)
@@ -184,7 +184,7 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
      * nodes.conf is missing, the size of the append-only file serves as the run number, because it is
      * unlikely to have been used before. */
     process->runs = disk_file_exists(process->disk, DISK_NODES_CONF)
-                        ? nodes_conf_run(disk_bytes(process->disk, DISK_NODES_CONF)) + 1
+                        ? nodes_conf_get_run_number(disk_bytes(process->disk, DISK_NODES_CONF)) + 1
                         : disk_bytes(process->disk, DISK_JOBS).size;
     process->command_counts = xcalloc(command_count, sizeof(*process->command_counts));
     if (config != NULL && !disk_file_exists(process->disk, DISK_CONFIG))

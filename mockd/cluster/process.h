@@ -46,7 +46,7 @@ void process_set_frozen(struct process *process, bool is_frozen);
 void process_set_refusing(struct process *process, bool is_refusing);
 
 /* Sets the offset of a running node's wall clock from the cluster clock. */
-void process_skew(struct process *process, int64_t skew_us);
+void process_set_clock_skew(struct process *process, int64_t skew_us);
 
 /* Opens an in-memory client connection. Returns NULL if the node is down or is refusing connections. */
 struct mockd_conn *process_connect(struct process *process, const char *name);

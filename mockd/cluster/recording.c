@@ -150,7 +150,7 @@ static void on_request(void *ctx, struct session *session, const struct bytes *a
 {
     struct buffer words = {0};
 
-    reply_bulks(&words, argv, argc);
+    reply_bulk_array(&words, argv, argc);
     add_input(ctx, find_or_create_conn(ctx, session), RECORDED_REQUEST, buffer_bytes(&words));
     buffer_fini(&words);
 }

@@ -46,13 +46,13 @@ static const char *parse_addjob_options(struct addjob *add, const struct bytes *
         const struct option *option = options, *end = options + ARRAY_LEN(options);
         int64_t value;
 
-        while (option < end && !bytes_is_nocase(argv[i], option->name))
+        while (option < end && !bytes_equal_text_nocase(argv[i], option->name))
             option++;
         if (option < end && i + 1 < argc) {
             if (!bytes_to_integer(argv[++i], &value) || value < option->min || value > option->max)
                 return option->error;
             *(int64_t *)(void *)((char *)add + option->offset) = value;
-        } else if (bytes_is_nocase(argv[i], "async")) {
+        } else if (bytes_equal_text_nocase(argv[i], "async")) {
             add->is_async = true;
         } else {
             return ERROR_SYNTAX;
@@ -61,9 +61,9 @@ static const char *parse_addjob_options(struct addjob *add, const struct bytes *
     return NULL;
 }
 
-static size_t remote_replicas_needed(const struct client *client, const struct addjob *add)
+static size_t count_required_replicas(const struct client *client, const struct addjob *add)
 {
-    return (size_t)add->repl - (node_keeps_new_jobs(client->node) ? 1 : 0);
+    return (size_t)add->repl - (node_can_store_jobs(client->node) ? 1 : 0);
 }
 
 #define TOO_FEW_NODES "NOREPL Not enough reachable nodes for the requested replication level"
@@ -74,13 +74,13 @@ static size_t remote_replicas_needed(const struct client *client, const struct a
 static const char *check_addjob(const struct client *client, const struct addjob *add, struct bytes name)
 {
     const struct queue *queue = queue_find(client->node, name);
-    size_t needed = remote_replicas_needed(client, add), reachable = client->node->reachable_count;
+    size_t needed = count_required_replicas(client, add), reachable = client->node->reachable_count;
 
     if (add->repl > 1 && add->retry_s == 0)
         return "ERR With RETRY set to 0 please explicitly set  REPLICATE to 1 (at-most-once delivery)";
     if (add->delay_s >= add->ttl_s)
         return "ERR The specified DELAY is greater than TTL. Job refused since would never be delivered";
-    if (needed == reachable + 1 && !node_keeps_new_jobs(client->node))
+    if (needed == reachable + 1 && !node_can_store_jobs(client->node))
         return client->node->self->is_leaving ? NO_LOCAL_REPLICA "I'm leaving the cluster"
                                               : NO_LOCAL_REPLICA "I'm out of memory";
     if (needed > reachable)
@@ -97,7 +97,7 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
                               struct bytes body)
 {
     struct node *node = client->node;
-    bool is_blocking = remote_replicas_needed(client, add) > 0 && !add->is_async;
+    bool is_blocking = count_required_replicas(client, add) > 0 && !add->is_async;
     uint32_t retry_s = (uint32_t)add->retry_s;
     uint64_t enqueue_after_s = (uint64_t)(add->delay_s > 0 ? add->delay_s : add->retry_s);
     /* Disque treats RETRY as signed here, so 2^31 seconds or more produces an at-most-once job ID. */
@@ -119,7 +119,7 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
     job->qtime_ms = (int64_t)((uint64_t)node_now_ms(node) + enqueue_after_s * 1000);
     if (job->qtime_ms <= 0)
         job->qtime_ms = node_now_ms(node);
-    if (node_keeps_new_jobs(node)) {
+    if (node_can_store_jobs(node)) {
         node_set_add(&job->holders, node->self->index);
         if (is_blocking)
             node_set_add(&job->nodes_confirmed, node->self->index);
@@ -129,14 +129,14 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
 
 static void reply_id(struct client *client, const struct job *job)
 {
-    job_event(job, ADDJOB_REPLIED);
+    job_emit_event(job, ADDJOB_REPLIED);
     reply_status_bytes(&client->out, job_id_bytes(&job->id));
 }
 
 static void add_job_nonblocking(struct client *client, struct job *job, size_t remote_count)
 {
-    if (!node_keeps_new_jobs(client->node)) {
-        job_event(job, ADDED_BY_CLIENT);
+    if (!node_can_store_jobs(client->node)) {
+        job_emit_event(job, ADDED_BY_CLIENT);
         reply_id(client, job);
         replication_send(job, remote_count, MSG_NOREPLY);
         replication_hand_off(job, &job->holders);
@@ -217,7 +217,7 @@ void cmd_addjob(struct client *client, const struct bytes *argv, size_t argc)
         reply_error(&client->out, "%s", error);
         return;
     }
-    remote_count = remote_replicas_needed(client, &add);
+    remote_count = count_required_replicas(client, &add);
     job = create_job(client, &add, argv[1], argv[2]);
     if (job->state == JOB_WAIT_REPL)
         add_job_blocking(client, job, remote_count, add.timeout_ms);

@@ -148,7 +148,7 @@ void client_count_output(struct client *client, size_t size)
     client->active_at_ms = node_now_ms(client->node);
 }
 
-void client_timeout_changed(struct node *node)
+void client_rearm_idle_timer(struct node *node)
 {
     arm_tick(node);
 }

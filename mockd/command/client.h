@@ -94,7 +94,7 @@ void client_count_input(struct client *client, size_t size);
 void client_count_output(struct client *client, size_t size);
 
 /* Arms the client timer so that a new idle timeout takes effect. Called after CONFIG SET. */
-void client_timeout_changed(struct node *node);
+void client_rearm_idle_timer(struct node *node);
 
 /* Sends a copy of the request to all MONITOR clients. Called just before the command runs. */
 void client_feed_monitors(const struct client *client, const struct bytes *argv, size_t argc);

@@ -90,25 +90,26 @@ static int64_t kill_matching(struct client *client, const struct filter *filter)
 static bool parse_kill_option(struct client *client, struct filter *filter, struct bytes name,
                               struct bytes value)
 {
-    if (bytes_is_nocase(name, "id")) {
+    if (bytes_equal_text_nocase(name, "id")) {
         if (bytes_to_integer(value, &filter->id))
             return true;
         reply_error(&client->out, ERROR_NOT_AN_INTEGER);
         return false;
     }
-    if (bytes_is_nocase(name, "type")) {
-        if (bytes_is_nocase(value, "normal"))
+    if (bytes_equal_text_nocase(name, "type")) {
+        if (bytes_equal_text_nocase(value, "normal"))
             return true;
         reply_error(&client->out, "ERR Unknown client type '%.*s'", BYTES_ARG(value));
         return false;
     }
-    if (bytes_is_nocase(name, "addr")) {
+    if (bytes_equal_text_nocase(name, "addr")) {
         filter->address = value;
         filter->has_address = true;
         return true;
     }
-    filter->kills_self = bytes_is_nocase(value, "no");
-    if (bytes_is_nocase(name, "skipme") && (filter->kills_self || bytes_is_nocase(value, "yes")))
+    filter->kills_self = bytes_equal_text_nocase(value, "no");
+    if (bytes_equal_text_nocase(name, "skipme") &&
+        (filter->kills_self || bytes_equal_text_nocase(value, "yes")))
         return true;
     reply_error(&client->out, ERROR_SYNTAX);
     return false;

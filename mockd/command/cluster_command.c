@@ -55,11 +55,11 @@ static void cluster_info(struct client *client, const struct bytes *argv, size_t
 
 static void cluster_leaving(struct client *client, const struct bytes *argv, size_t argc)
 {
-    bool is_yes = argc == 3 && bytes_is_nocase(argv[2], "yes");
+    bool is_yes = argc == 3 && bytes_equal_text_nocase(argv[2], "yes");
 
     if (argc == 2) {
         reply_status(&client->out, client->node->self->is_leaving ? "yes" : "no");
-    } else if (!is_yes && !bytes_is_nocase(argv[2], "no")) {
+    } else if (!is_yes && !bytes_equal_text_nocase(argv[2], "no")) {
         reply_error(&client->out, "ERR Wrong argument for CLUSTER LEAVING. Use 'yes' or 'no'");
     } else {
         client->node->self->is_leaving = is_yes;
@@ -87,9 +87,9 @@ static void cluster_forget(struct client *client, const struct bytes *argv, size
 
 static void cluster_reset(struct client *client, const struct bytes *argv, size_t argc)
 {
-    bool is_hard = argc == 3 && bytes_is_nocase(argv[2], "hard");
+    bool is_hard = argc == 3 && bytes_equal_text_nocase(argv[2], "hard");
 
-    if (argc == 3 && !is_hard && !bytes_is_nocase(argv[2], "soft")) {
+    if (argc == 3 && !is_hard && !bytes_equal_text_nocase(argv[2], "soft")) {
         reply_error(&client->out, ERROR_SYNTAX);
         return;
     }
@@ -145,7 +145,7 @@ void cmd_hello(struct client *client, const struct bytes *argv, size_t argc)
         reply_array(out, 4);
         reply_text(out, peer->id.text);
         reply_text(out, address->host);
-        reply_number_text(out, address->port);
-        reply_number_text(out, membership_priority(peer));
+        reply_bulk_integer(out, address->port);
+        reply_bulk_integer(out, membership_priority(peer));
     }
 }

@@ -12,7 +12,7 @@
 /* Columns: name, handler, arity, flags, keyword that precedes the queue names, and per-job callback. */
 const struct command command_table[] = {
     /* clang-format off */
-    {"ackjob",       cmd_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, ack_by_command},
+    {"ackjob",       cmd_for_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, ack_job},
     {"addjob",       cmd_addjob,       -4, CMD_WRITE | CMD_DENYOOM | CMD_FAST, "", NULL},
     {"auth",         cmd_auth,          2, CMD_READONLY | CMD_LOADING | CMD_FAST, NULL, NULL},
     {"bgrewriteaof", cmd_bgrewriteaof,  1, CMD_READONLY | CMD_ADMIN, NULL, NULL},
@@ -21,10 +21,10 @@ const struct command command_table[] = {
     {"command",      cmd_command,       0, CMD_READONLY | CMD_LOADING, NULL, NULL},
     {"config",       cmd_config,       -2, CMD_READONLY | CMD_ADMIN, NULL, NULL},
     {"debug",        cmd_debug,        -2, CMD_ADMIN, NULL, NULL},
-    {"deljob",       cmd_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, deljob_one},
-    {"dequeue",      cmd_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, dequeue_one},
-    {"enqueue",      cmd_each_job,     -1, CMD_WRITE | CMD_DENYOOM | CMD_FAST, NULL, enqueue_one},
-    {"fastack",      cmd_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, ack_fast},
+    {"deljob",       cmd_for_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, job_delete_by_id},
+    {"dequeue",      cmd_for_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, job_dequeue_by_id},
+    {"enqueue",      cmd_for_each_job,     -1, CMD_WRITE | CMD_DENYOOM | CMD_FAST, NULL, job_enqueue_by_id},
+    {"fastack",      cmd_for_each_job,     -1, CMD_WRITE | CMD_FAST, NULL, ack_job_fast},
     {"getjob",       cmd_getjob,       -2, CMD_WRITE | CMD_FAST, "from", NULL},
     {"hello",        cmd_hello,         1, CMD_READONLY | CMD_FAST, NULL, NULL},
     {"info",         cmd_info,         -1, CMD_READONLY | CMD_LOADING, NULL, NULL},
@@ -32,7 +32,7 @@ const struct command command_table[] = {
     {"latency",      cmd_unsupported,  -2, CMD_READONLY | CMD_ADMIN | CMD_LOADING, NULL, NULL},
     {"loadjob",      cmd_unsupported,   2, CMD_WRITE, NULL, NULL},
     {"monitor",      cmd_monitor,       1, CMD_READONLY | CMD_ADMIN, NULL, NULL},
-    {"nack",         cmd_each_job,     -1, CMD_WRITE | CMD_DENYOOM | CMD_FAST, NULL, nack_one},
+    {"nack",         cmd_for_each_job,     -1, CMD_WRITE | CMD_DENYOOM | CMD_FAST, NULL, job_nack_by_id},
     {"pause",        cmd_pause,        -3, CMD_READONLY | CMD_FAST, "", NULL},
     {"ping",         cmd_ping,         -1, CMD_READONLY | CMD_FAST, NULL, NULL},
     {"qlen",         cmd_qlen,          2, CMD_READONLY | CMD_FAST, "", NULL},
@@ -53,7 +53,7 @@ const struct command *command_find(struct bytes name)
     for (size_t i = 0; i < command_count && name.size > 0; i++)
         /* Compare the first letter, ignoring case, to avoid most full string comparisons. */
         if (((command_table[i].name[0] ^ name.data[0]) & ~0x20) == 0 &&
-            bytes_is_nocase(name, command_table[i].name))
+            bytes_equal_text_nocase(name, command_table[i].name))
             return &command_table[i];
     return NULL;
 }
@@ -68,7 +68,8 @@ const struct command *command_find_and_count(struct client *client, struct bytes
     return command;
 }
 
-static void call(struct client *client, const struct command *command, const struct bytes *argv, size_t argc)
+static void call_command(struct client *client, const struct command *command, const struct bytes *argv,
+                         size_t argc)
 {
     if (client->node->monitor_count > 0)
         client_feed_monitors(client, argv, argc);
@@ -78,7 +79,7 @@ static void call(struct client *client, const struct command *command, const str
 
 bool command_is_http(struct bytes name)
 {
-    return bytes_is_nocase(name, "post") || bytes_is_nocase(name, "host:");
+    return bytes_equal_text_nocase(name, "post") || bytes_equal_text_nocase(name, "host:");
 }
 
 static void validate_and_call(struct client *client, const struct bytes *argv, size_t argc)
@@ -100,7 +101,7 @@ static void validate_and_call(struct client *client, const struct bytes *argv, s
     else if (!memory_evict_if_full(node) && (command->flags & CMD_DENYOOM) != 0)
         reply_error(&client->out, "OOM command not allowed when used memory > 'maxmemory'.");
     else
-        call(client, command, argv, argc);
+        call_command(client, command, argv, argc);
 }
 
 void command_run(struct client *client, const struct bytes *argv, size_t argc)
@@ -109,7 +110,7 @@ void command_run(struct client *client, const struct bytes *argv, size_t argc)
 
     assert(argc > 0 && !client_is_blocked(client) && !client->is_closing);
     /* QUIT is not in the command table and does not require authentication (§1.2). */
-    if (bytes_is_nocase(argv[0], "quit")) {
+    if (bytes_equal_text_nocase(argv[0], "quit")) {
         reply_status(&client->out, "OK");
         client->is_closing = true;
     } else {
@@ -141,9 +142,9 @@ void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
         reply_array(out, command_count);
         for (size_t i = 0; i < command_count; i++)
             reply_command_info(out, &command_table[i]);
-    } else if (bytes_is_nocase(argv[1], "count") && argc == 2) {
+    } else if (bytes_equal_text_nocase(argv[1], "count") && argc == 2) {
         reply_integer(out, (int64_t)command_count);
-    } else if (bytes_is_nocase(argv[1], "info")) {
+    } else if (bytes_equal_text_nocase(argv[1], "info")) {
         reply_array(out, argc - 2);
         for (size_t i = 2; i < argc; i++) {
             const struct command *command = command_find(argv[i]);
@@ -158,13 +159,13 @@ void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
     }
 }
 
-const struct bytes *command_queues(const struct bytes *argv, size_t argc, size_t *count)
+const struct bytes *command_get_queue_names(const struct bytes *argv, size_t argc, size_t *count)
 {
     const struct command *command = command_find(argv[0]);
     const char *option = command != NULL ? command->queue_keyword : NULL;
     size_t i = option != NULL ? 1 : argc;
 
-    while (i < argc && option[0] != '\0' && !bytes_is_nocase(argv[i++], option))
+    while (i < argc && option[0] != '\0' && !bytes_equal_text_nocase(argv[i++], option))
         continue;
     *count = i < argc && command->run != cmd_getjob ? 1 : argc - i;
     return argv + i;
@@ -173,7 +174,7 @@ const struct bytes *command_queues(const struct bytes *argv, size_t argc, size_t
 bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queue)
 {
     size_t count;
-    const struct bytes *queues = command_queues(argv, argc, &count);
+    const struct bytes *queues = command_get_queue_names(argv, argc, &count);
 
     while (count > 0 && !bytes_equal(queues[count - 1], queue))
         count--;
@@ -185,7 +186,7 @@ bool command_run_subcommand(const struct subcommand *subcommands, size_t count, 
 {
     for (size_t i = 0; i < count; i++) {
         if (argc >= subcommands[i].argc_min && argc <= subcommands[i].argc_max &&
-            bytes_is_nocase(argv[1], subcommands[i].name)) {
+            bytes_equal_text_nocase(argv[1], subcommands[i].name)) {
             subcommands[i].run(client, argv, argc);
             return true;
         }

@@ -39,7 +39,7 @@ struct command {
     unsigned flags;
     /* Keyword that precedes the queue names, "" if argv[1] is the queue, or NULL if no queue is named. */
     const char *queue_keyword;
-    command_job_fn *job_fn; /* callback that cmd_each_job invokes for each job ID */
+    command_job_fn *job_fn; /* callback that cmd_for_each_job invokes for each job ID */
 };
 
 /* All commands, sorted by name. */
@@ -69,7 +69,7 @@ bool command_is_http(struct bytes name);
 const char *addjob_option_name(size_t index);
 
 /* Returns a request's queue names and sets `*count`, which is 0 if there are none or argv[0] is unknown. */
-const struct bytes *command_queues(const struct bytes *argv, size_t argc, size_t *count);
+const struct bytes *command_get_queue_names(const struct bytes *argv, size_t argc, size_t *count);
 
 /* Returns true if `queue` is one of the request's queue name arguments. */
 bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queue);

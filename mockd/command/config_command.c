@@ -20,12 +20,12 @@ static void config_get(struct client *client, const struct bytes *argv, size_t a
         config_format(config, name, &value);
         reply_named_bytes(&client->out, config_parameter_name(name), buffer_bytes(&value));
     }
-    reply_array_since(&client->out, start);
+    reply_wrap_in_array(&client->out, start);
     buffer_fini(&pattern);
     buffer_fini(&value);
 }
 
-static void config_set_one(struct client *client, const struct bytes *argv, size_t argc)
+static void handle_config_set(struct client *client, const struct bytes *argv, size_t argc)
 {
     enum config_result result = config_set(&client->node->config, argv[2], argv[3]);
 
@@ -36,7 +36,7 @@ static void config_set_one(struct client *client, const struct bytes *argv, size
                     BYTES_ARG(argv[2]));
     } else {
         memory_update_level(client->node);
-        client_timeout_changed(client->node);
+        client_rearm_idle_timer(client->node);
         heartbeat_wake(client->node);
         if (aof_apply_config(client->node))
             reply_status(&client->out, "OK");
@@ -66,7 +66,7 @@ static void config_rewrite(struct client *client, const struct bytes *argv, size
 
 static const struct subcommand subcommands[] = {
     {"get", 3, 3, config_get},
-    {"set", 4, 4, config_set_one},
+    {"set", 4, 4, handle_config_set},
     {"resetstat", 2, 2, config_resetstat},
     {"rewrite", 2, 2, config_rewrite},
 };
@@ -77,7 +77,7 @@ void cmd_config(struct client *client, const struct bytes *argv, size_t argc)
 
     if (command_run_subcommand(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
         return;
-    while (i < ARRAY_LEN(subcommands) && !bytes_is_nocase(argv[1], subcommands[i].name))
+    while (i < ARRAY_LEN(subcommands) && !bytes_equal_text_nocase(argv[1], subcommands[i].name))
         i++;
     if (i < ARRAY_LEN(subcommands))
         reply_error(&client->out, "ERR Wrong number of arguments for CONFIG %.*s", BYTES_ARG(argv[1]));

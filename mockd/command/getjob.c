@@ -21,18 +21,18 @@ static const char *parse_getjob_options(struct getjob *get, const struct bytes *
     const char *error = NULL;
 
     for (size_t i = 1; i + 1 < argc && error == NULL; i++) {
-        if (bytes_is_nocase(argv[i], "from")) {
+        if (bytes_equal_text_nocase(argv[i], "from")) {
             get->queues = argv + i + 1;
             get->queue_count = argc - i - 1;
             return NULL;
         }
-        if (bytes_is_nocase(argv[i], "nohang"))
+        if (bytes_equal_text_nocase(argv[i], "nohang"))
             get->is_nohang = true;
-        else if (bytes_is_nocase(argv[i], "withcounters"))
+        else if (bytes_equal_text_nocase(argv[i], "withcounters"))
             get->with_counters = true;
-        else if (bytes_is_nocase(argv[i], "timeout"))
+        else if (bytes_equal_text_nocase(argv[i], "timeout"))
             error = command_parse_timeout(argv[++i], &get->timeout_ms);
-        else if (!bytes_is_nocase(argv[i], "count"))
+        else if (!bytes_equal_text_nocase(argv[i], "count"))
             return ERROR_SYNTAX;
         else if (!bytes_to_integer(argv[++i], &get->count) || get->count <= 0)
             error = "ERR COUNT must be a number greater than zero";
@@ -43,9 +43,9 @@ static const char *parse_getjob_options(struct getjob *get, const struct bytes *
 static void deliver(struct client *client, struct job *job, bool with_counters)
 {
     assert((job->flags & JOB_DELIVERED) != 0 && job->state == JOB_ACTIVE);
-    job_event(job, DELIVERED_TO_CLIENT);
+    job_emit_event(job, DELIVERED_TO_CLIENT);
     job->client = (uint32_t)client->number;
-    job_reply(&client->out, job, with_counters);
+    reply_job(&client->out, job, with_counters);
 }
 
 /* Fetches jobs from the queues in round-robin order until COUNT is reached or all queues are empty (S-14).
@@ -110,7 +110,7 @@ void cmd_getjob(struct client *client, const struct bytes *argv, size_t argc)
     }
     fetched = fetch_jobs(client, &get);
     if (fetched > 0) {
-        reply_array_at(&client->out, start, (size_t)fetched);
+        reply_insert_array_header(&client->out, start, (size_t)fetched);
     } else if (get.is_nohang) {
         reply_nil_array(&client->out);
     } else if (client->node->self->is_leaving) {

@@ -111,7 +111,7 @@ static const struct {
 void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct bytes section = argc > 1 ? argv[1] : bytes_of("default");
-    bool is_all = bytes_is_nocase(section, "all") || bytes_is_nocase(section, "default");
+    bool is_all = bytes_equal_text_nocase(section, "all") || bytes_equal_text_nocase(section, "default");
     struct buffer text = {0};
 
     if (argc > 2) {
@@ -119,7 +119,7 @@ void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
         return;
     }
     for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
-        if (!is_all && !bytes_is_nocase(section, sections[i].name))
+        if (!is_all && !bytes_equal_text_nocase(section, sections[i].name))
             continue;
         buffer_printf(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[i].name);
         sections[i].write(&text, client->node);

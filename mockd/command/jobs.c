@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-void job_reply(struct buffer *out, const struct job *job, bool with_counters)
+void reply_job(struct buffer *out, const struct job *job, bool with_counters)
 {
     reply_array(out, with_counters ? 7 : 3);
     reply_bulk(out, job_queue_name(job));
@@ -56,7 +56,7 @@ void reply_named_nodes(struct buffer *out, const char *name, const struct node *
     free(peers);
 }
 
-void job_reply_show(struct buffer *out, const struct job *job)
+void reply_job_details(struct buffer *out, const struct job *job)
 {
     const struct node *node = job_node(job);
     int64_t now_ms = node_now_ms(node);
@@ -74,7 +74,7 @@ void job_reply_show(struct buffer *out, const struct job *job)
     reply_named_clamped(out, "additional-deliveries", job->redeliveries);
     reply_named_nodes(out, "nodes-delivered", node, &job->holders);
     reply_named_nodes(out, "nodes-confirmed", node, &job->nodes_confirmed);
-    if (job_may_be_queued(job)) {
+    if (job_can_be_queued(job)) {
         reply_named_clamped(out, "next-requeue-within", job->qtime_ms - now_ms);
     } else {
         reply_text(out, "next-requeue-within");
@@ -82,12 +82,12 @@ void job_reply_show(struct buffer *out, const struct job *job)
     }
     reply_named_clamped(out, "next-awake-within", job_wakeup_ms(job) - now_ms);
     reply_named_or_nil(out, "body", !job->is_dummy, job_body(job));
-    reply_array_since(out, start);
+    reply_wrap_in_array(out, start);
 }
 
 /* ---- Commands ---- */
 
-bool deljob_one(struct node *node, const struct job_id *id)
+bool job_delete_by_id(struct node *node, const struct job_id *id)
 {
     struct job *job = node_find_job(node, id);
 
@@ -96,17 +96,17 @@ bool deljob_one(struct node *node, const struct job_id *id)
     return job != NULL;
 }
 
-bool enqueue_one(struct node *node, const struct job_id *id)
+bool job_enqueue_by_id(struct node *node, const struct job_id *id)
 {
-    return job_enqueue_by_command(node, id, QUEUED_BY_REQUEST);
+    return job_enqueue_if_active(node, id, QUEUED_BY_REQUEST);
 }
 
-bool nack_one(struct node *node, const struct job_id *id)
+bool job_nack_by_id(struct node *node, const struct job_id *id)
 {
-    return job_enqueue_by_command(node, id, QUEUED_BY_NACK);
+    return job_enqueue_if_active(node, id, QUEUED_BY_NACK);
 }
 
-bool dequeue_one(struct node *node, const struct job_id *id)
+bool job_dequeue_by_id(struct node *node, const struct job_id *id)
 {
     struct job *job = node_find_job(node, id);
 
@@ -115,7 +115,7 @@ bool dequeue_one(struct node *node, const struct job_id *id)
 
 /* Applies the command to each job ID argument and replies with the number of jobs affected. If any ID is
  * malformed, replies with an error and modifies no jobs (§4). */
-void cmd_each_job(struct client *client, const struct bytes *argv, size_t argc)
+void cmd_for_each_job(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct job_id id;
     int64_t count = 0;
@@ -168,5 +168,5 @@ void cmd_show(struct client *client, const struct bytes *argv, size_t argc)
     else if ((job = node_find_job(client->node, &id)) == NULL)
         reply_nil(&client->out);
     else
-        job_reply_show(&client->out, job);
+        reply_job_details(&client->out, job);
 }

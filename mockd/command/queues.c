@@ -27,7 +27,7 @@ void cmd_qpeek(struct client *client, const struct bytes *argv, size_t argc)
     reply_count = reply_count < queue_len ? reply_count : queue_len;
     reply_array(&client->out, reply_count);
     for (size_t i = 0; i < reply_count; i++)
-        job_reply(&client->out, queue_job(queue, count < 0 ? queue_len - 1 - i : i), false);
+        reply_job(&client->out, queue_get_job(queue, count < 0 ? queue_len - 1 - i : i), false);
 }
 
 void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
@@ -55,7 +55,7 @@ void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
     reply_named_integer(out, "jobs-in", (int64_t)queue->jobs_in);
     reply_named_integer(out, "jobs-out", (int64_t)queue->jobs_out);
     reply_named_text(out, "pause", queue_pause_name(queue->pause));
-    reply_array_since(out, start);
+    reply_wrap_in_array(out, start);
 }
 
 /* Implements PAUSE. Options are cumulative: "in out" is equivalent to "all", and "none" resets them. */
@@ -67,10 +67,10 @@ void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
     for (size_t i = 2; i < argc; i++) {
         unsigned flags = 0;
 
-        is_bcast |= bytes_is_nocase(argv[i], "bcast");
-        if (bytes_is_nocase(argv[i], "bcast") || bytes_is_nocase(argv[i], "state"))
+        is_bcast |= bytes_equal_text_nocase(argv[i], "bcast");
+        if (bytes_equal_text_nocase(argv[i], "bcast") || bytes_equal_text_nocase(argv[i], "state"))
             continue;
-        while (flags <= PAUSED_ALL && !bytes_is_nocase(argv[i], queue_pause_name(flags)))
+        while (flags <= PAUSED_ALL && !bytes_equal_text_nocase(argv[i], queue_pause_name(flags)))
             flags++;
         if (flags > PAUSED_ALL) {
             reply_error(&client->out, ERROR_SYNTAX);

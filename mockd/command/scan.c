@@ -49,18 +49,18 @@ static bool parse_jscan_option(struct scan *scan, const struct bytes *args, cons
 {
     unsigned state = 0;
 
-    if (bytes_is_nocase(args[0], "queue")) {
+    if (bytes_equal_text_nocase(args[0], "queue")) {
         scan->queue = args[1];
         scan->has_queue = true;
-    } else if (bytes_is_nocase(args[0], "state")) {
-        while (state < JOB_STATE_COUNT && !bytes_is_nocase(args[1], job_state_name(state)))
+    } else if (bytes_equal_text_nocase(args[0], "state")) {
+        while (state < JOB_STATE_COUNT && !bytes_equal_text_nocase(args[1], job_state_name(state)))
             state++;
         if (state == JOB_STATE_COUNT)
             *error = "ERR Invalid job state name";
         scan->states |= 1u << state;
-    } else if (bytes_is_nocase(args[0], "reply")) {
-        scan->reply_all = bytes_is_nocase(args[1], "all");
-        if (!scan->reply_all && !bytes_is_nocase(args[1], "id"))
+    } else if (bytes_equal_text_nocase(args[0], "reply")) {
+        scan->reply_all = bytes_equal_text_nocase(args[1], "all");
+        if (!scan->reply_all && !bytes_equal_text_nocase(args[1], "id"))
             *error = "ERR Invalid REPLY type, try ID or ALL";
     } else {
         return false;
@@ -80,12 +80,13 @@ static size_t parse_scan_option(struct scan *scan, const struct bytes *args, siz
                    {"maxlen", &scan->maxlen, true},
                    {"importrate", &scan->importrate, true}};
 
-    if (bytes_is_nocase(args[0], "busyloop")) {
+    if (bytes_equal_text_nocase(args[0], "busyloop")) {
         scan->is_busyloop = true;
         return 1;
     }
     for (size_t i = 0; i < ARRAY_LEN(numbers) && count > 1; i++) {
-        if (!bytes_is_nocase(args[0], numbers[i].name) || (numbers[i].is_qscan_only && scan->is_jscan))
+        if (!bytes_equal_text_nocase(args[0], numbers[i].name) ||
+            (numbers[i].is_qscan_only && scan->is_jscan))
             continue;
         if (!bytes_to_integer(args[1], numbers[i].value))
             *error = ERROR_NOT_AN_INTEGER;
@@ -119,7 +120,7 @@ static bool append_job_if_match(struct buffer *out, const struct scan *scan, con
         (scan->has_queue && !bytes_equal(scan->queue, job_queue_name(job))))
         return false;
     if (scan->reply_all)
-        job_reply_show(out, job);
+        reply_job_details(out, job);
     else
         reply_status_bytes(out, job_id_bytes(&job->id));
     return true;
@@ -144,7 +145,7 @@ static void scan_and_reply(struct client *client, const struct scan *scan, struc
              (matches < scan->count && visited / BUCKETS_PER_COUNT < scan->count));
     list->mark = entry;
     reply_array(&client->out, 2);
-    reply_number_text(&client->out, entry != NULL ? (int64_t)entry->number : 0);
+    reply_bulk_integer(&client->out, entry != NULL ? (int64_t)entry->number : 0);
     reply_array(&client->out, (size_t)matches);
     buffer_add_bytes(&client->out, buffer_bytes(&found));
     buffer_fini(&found);

@@ -34,15 +34,15 @@ void cmd_time(struct client *client, const struct bytes *argv, size_t argc)
     int64_t now_us = node_now_us(client->node);
 
     reply_array(&client->out, 2);
-    reply_number_text(&client->out, now_us / 1000000);
-    reply_number_text(&client->out, now_us % 1000000);
+    reply_bulk_integer(&client->out, now_us / 1000000);
+    reply_bulk_integer(&client->out, now_us % 1000000);
 }
 
 void cmd_shutdown(struct client *client, const struct bytes *argv, size_t argc)
 {
     if (argc == 1)
         node_exit(client->node, NULL);
-    else if (argc == 2 && bytes_is_nocase(argv[1], "rewrite-aof"))
+    else if (argc == 2 && bytes_equal_text_nocase(argv[1], "rewrite-aof"))
         cmd_unsupported_subcommand(client, argv, argc);
     else
         reply_error(&client->out, ERROR_SYNTAX);

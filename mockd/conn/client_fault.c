@@ -32,7 +32,7 @@ struct client_faults {
 };
 
 /* Replaces the reply with the rule's bytes, which are empty for `no-reply`. */
-static void act_reply(struct session *session, struct client_fault *fault, size_t start)
+static void inject_reply(struct session *session, struct client_fault *fault, size_t start)
 {
     struct buffer *out = &session->client.out;
 
@@ -40,19 +40,19 @@ static void act_reply(struct session *session, struct client_fault *fault, size_
     buffer_add_bytes(out, fault->rule.bytes);
 }
 
-static void act_reset(struct session *session, struct client_fault *fault, size_t start)
+static void inject_reset(struct session *session, struct client_fault *fault, size_t start)
 {
     session_reset(session);
 }
 
-static void act_hang(struct session *session, struct client_fault *fault, size_t start)
+static void inject_hang(struct session *session, struct client_fault *fault, size_t start)
 {
     session->client.out.size = start;
     session->end = SESSION_HUNG;
 }
 
 /* Truncates the reply to `count` bytes (0 for `close`) and closes the connection. */
-static void act_truncate(struct session *session, struct client_fault *fault, size_t start)
+static void inject_truncation(struct session *session, struct client_fault *fault, size_t start)
 {
     struct buffer *out = &session->client.out;
 
@@ -148,16 +148,16 @@ static void throttle_output(struct session *session, struct client_fault *fault,
     arm_throttle(throttle);
 }
 
-static void act_delay(struct session *session, struct client_fault *fault, size_t start)
+static void inject_delay(struct session *session, struct client_fault *fault, size_t start)
 {
     size_t size = session->client.out.size - start;
 
     throttle_output(session, fault, size, size);
 }
 
-static void act_late(struct session *session, struct client_fault *fault, size_t start)
+static void inject_late_reply(struct session *session, struct client_fault *fault, size_t start)
 {
-    act_delay(session, fault, start);
+    inject_delay(session, fault, start);
     if (session->throttle == NULL)
         return;
     clock_disarm(session->loop->clock, &session->throttle->timer);
@@ -165,7 +165,7 @@ static void act_late(struct session *session, struct client_fault *fault, size_t
     session->loop->timed_faults--;
 }
 
-static void act_dribble(struct session *session, struct client_fault *fault, size_t start)
+static void inject_slow_reply(struct session *session, struct client_fault *fault, size_t start)
 {
     size_t size = session->client.out.size - start, step = fault->rule.count;
 
@@ -177,24 +177,24 @@ static void act_dribble(struct session *session, struct client_fault *fault, siz
 
 static const struct client_fault_action actions[] = {
     /* clang-format off */
-    {"error",    NEEDS_REPLY,                  false, act_reply},
-    {"reply",    NEEDS_REPLY,                  false, act_reply},
-    {"close",    0,                            false, act_truncate},
-    {"reset",    0,                            false, act_reset},
-    {"no-reply", 0,                            false, act_reply},
-    {"hang",     0,                            false, act_hang},
-    {"truncate", NEEDS_COUNT,                  true,  act_truncate},
-    {"dribble",  NEEDS_COUNT | NEEDS_DURATION, true,  act_dribble},
-    {"delay",    NEEDS_DURATION,               true,  act_delay},
-    {"late",     0,                            true,  act_late},
+    {"error",    NEEDS_REPLY,                  false, inject_reply},
+    {"reply",    NEEDS_REPLY,                  false, inject_reply},
+    {"close",    0,                            false, inject_truncation},
+    {"reset",    0,                            false, inject_reset},
+    {"no-reply", 0,                            false, inject_reply},
+    {"hang",     0,                            false, inject_hang},
+    {"truncate", NEEDS_COUNT,                  true,  inject_truncation},
+    {"dribble",  NEEDS_COUNT | NEEDS_DURATION, true,  inject_slow_reply},
+    {"delay",    NEEDS_DURATION,               true,  inject_delay},
+    {"late",     0,                            true,  inject_late_reply},
     /* clang-format on */
 };
 
 /* A zero-length delay ensures that the step runs before the reply is sent. Both timers expire at the same
  * virtual time, and the step's timer is armed first. */
-const struct client_fault_action client_fault_step = {"step", NEEDS_STEP, true, act_delay};
+const struct client_fault_action client_fault_step = {"step", NEEDS_STEP, true, inject_delay};
 
-const struct client_fault_action *client_fault_action_find(const char *name)
+const struct client_fault_action *client_fault_find_action(const char *name)
 {
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
         if (strcasecmp(name, actions[i].name) == 0)
@@ -244,7 +244,7 @@ static bool matches_client_name(const struct session *session, const char *name)
     snprintf(number, sizeof(number), "%s%s%" PRIu64, session->name, session->name[0] != '\0' ? "." : "",
              session->client.number);
     return strcmp(name, session->name) == 0 || strcmp(name, number) == 0 ||
-           bytes_is(buffer_bytes(&session->client.name), name);
+           bytes_equal_text(buffer_bytes(&session->client.name), name);
 }
 
 /* Returns true if the request matches the rule. `argc` is 0 if the request is already blocked. */
@@ -304,7 +304,7 @@ static void inject_fault(struct client_faults *faults, struct client_fault *faul
     snprintf(by, sizeof(by), "fault %" PRIu64, fault->entry->number);
     log_event(session->client.node->log, EVENT_HIT, .node = session->client.node->name,
               .from = session->client.label, .word = action, .by = by);
-    activity_hit(fault->entry);
+    activity_record_hit(fault->entry);
     if (fault->rule.times != UINT64_MAX)
         fault->rule.times--;
     session->client_fault = fault;
@@ -319,7 +319,7 @@ static void inject_fault(struct client_faults *faults, struct client_fault *faul
 
 /* Injects a new fault into matching requests that are already blocked. Used only for rules with `on COMMAND`,
  * because other rules target the client's next request. */
-static void inject_into_blocked(struct loop *loop, struct client_fault *fault)
+static void inject_into_blocked_requests(struct loop *loop, struct client_fault *fault)
 {
     LIST_FOR_EACH (struct session, session, &loop->sessions, in_loop) {
         const struct client_fault *older = session->client_fault;
@@ -351,7 +351,7 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
     list_init(&fault->sessions);
     list_prepend(&faults->list, &fault->in_list);
     if (rule->command != NULL)
-        inject_into_blocked(loop, fault);
+        inject_into_blocked_requests(loop, fault);
 }
 
 void client_fault_check_request(struct client_faults *faults, struct session *session,
@@ -371,7 +371,7 @@ const char *client_fault_text(const struct client_fault *fault)
     return fault->text;
 }
 
-bool client_fault_runs_command(const struct client_fault *fault)
+bool client_fault_should_run_command(const struct client_fault *fault)
 {
     return fault->rule.run_command || fault->rule.action->sends_reply;
 }

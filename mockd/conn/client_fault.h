@@ -71,7 +71,7 @@ void client_faults_connect(struct client_faults *faults, struct session *session
 extern const struct client_fault_action client_fault_step;
 
 /* Returns the action with the given name (case-insensitive), or NULL. */
-const struct client_fault_action *client_fault_action_find(const char *name);
+const struct client_fault_action *client_fault_find_action(const char *name);
 
 /* Adds a client fault using a copy of `rule`. If several faults match a request, the newest applies. A rule
  * that names a command also applies to clients already blocked in that command.
@@ -93,7 +93,7 @@ const char *client_fault_text(const struct client_fault *fault);
 void client_fault_expand_step(const char *step, const char *node, struct buffer *out);
 
 /* Returns true if the command is executed despite the fault. */
-bool client_fault_runs_command(const struct client_fault *fault);
+bool client_fault_should_run_command(const struct client_fault *fault);
 
 /* Applies the session's fault to the completed reply. Detaches the fault from the session unless the fault
  * delays the reply. */

@@ -95,7 +95,7 @@ static size_t fire_timers(struct loop *loop)
 /* Serves the sessions currently in loop->woken and returns the number served. Sessions woken during the pass
  * wait for the next one. If `with_timers` is true, due timers fire after each session, so that the bus
  * traffic caused by one request completes before the next request, as it does in a replay. */
-static size_t serve_pass(struct loop *loop, bool with_timers)
+static size_t serve_woken_sessions(struct loop *loop, bool with_timers)
 {
     size_t served = 0;
 
@@ -119,7 +119,7 @@ static bool run_round(struct loop *loop)
 
     if (loop->host != NULL)
         loop->host->poll(loop->host);
-    served = serve_pass(loop, false);
+    served = serve_woken_sessions(loop, false);
     if (!list_is_empty(&loop->woken) || (served > 0 && loop->host != NULL))
         return true;
     return clock_fire(loop->clock) > 0;
@@ -198,7 +198,7 @@ static void catch_up(struct loop *loop, int64_t now_us)
         move_clock(loop, clock_next_us(loop->clock));
         do
             fire_timers(loop);
-        while (serve_pass(loop, true) > 0);
+        while (serve_woken_sessions(loop, true) > 0);
     }
     loop->is_catching_up = false;
     list_move_all(&loop->woken, &arrived);
@@ -236,7 +236,7 @@ bool loop_run_pass(struct loop *loop)
     loop->single_request_mode = !clock_is_real(loop->clock);
     for (round = 0; round < SERVED_ROUNDS_MAX && served < SERVED_MAX && moved > 0; round++) {
         /* Use the same order as a replay, which fires all due timers before each request. */
-        moved = serve_pass(loop, true);
+        moved = serve_woken_sessions(loop, true);
         served += moved;
         if (moved > 0)
             loop->idle_rounds = 0;
@@ -289,7 +289,7 @@ static int64_t advance_time(struct loop *loop)
         return loop->real_us;
     next_us = next_us < until_us ? next_us : until_us;
     if (clock_is_real(loop->clock))
-        return next_us != CLOCK_NEVER ? clock_real_us_at(loop->clock, next_us) : CLOCK_NEVER;
+        return next_us != CLOCK_NEVER ? clock_to_real_time_us(loop->clock, next_us) : CLOCK_NEVER;
     if (until_us == CLOCK_NEVER)
         return loop->tasks_at_real_us;
     catch_up(loop, next_us);

@@ -39,7 +39,7 @@ static void memory_send(struct session *session)
         client_count_output(&session->client, output.size);
     } else {
         buffer_add_bytes(received, output);
-        session_sent(session, output.size);
+        session_consume_output(session, output.size);
     }
     notify(session);
 }
@@ -79,7 +79,7 @@ ssize_t mockd_send(struct mockd_conn *conn, const void *bytes, size_t size)
 }
 
 /* Returns the result of mockd_recv when no data is buffered: MOCKD_RESET, 0 (EOF) or MOCKD_AGAIN. */
-static ssize_t empty_recv_result(const struct session *session)
+static ssize_t get_recv_status(const struct session *session)
 {
     if (session->is_closed && session->end == SESSION_RESET)
         return MOCKD_RESET;
@@ -92,7 +92,7 @@ ssize_t mockd_recv(struct mockd_conn *conn, void *bytes, size_t size)
 
     assert(conn->consumed <= conn->received.size);
     if (left == 0)
-        return empty_recv_result(&conn->session);
+        return get_recv_status(&conn->session);
     if (size == 0)
         return 0;
     size = size < left ? size : left;
@@ -105,7 +105,7 @@ ssize_t mockd_recv(struct mockd_conn *conn, void *bytes, size_t size)
 
 bool mockd_is_readable(const struct mockd_conn *conn)
 {
-    return conn->consumed < conn->received.size || empty_recv_result(&conn->session) != MOCKD_AGAIN;
+    return conn->consumed < conn->received.size || get_recv_status(&conn->session) != MOCKD_AGAIN;
 }
 
 void memory_watch(struct mockd_conn *conn, void (*on_readable)(void *ctx), void *ctx)

@@ -22,14 +22,14 @@ static void read_deferred_input(struct input *input);
 /* ---- Output ---- */
 
 /* Returns the session's output starting at offset `start`. */
-static struct bytes output_from(const struct session *session, size_t start)
+static struct bytes get_output_slice(const struct session *session, size_t start)
 {
     const struct buffer *out = &session->client.out;
 
     return out->size > start ? (struct bytes){out->data + start, out->size - start} : bytes_of("");
 }
 
-static size_t unsent(const struct session *session)
+static size_t get_unsent_size(const struct session *session)
 {
     return session->client.out.size - session->sent;
 }
@@ -49,17 +49,18 @@ static void rewind_offset(size_t *offset, size_t size)
 }
 
 /* Compacts the buffer only once half of it has been sent, which keeps the cost per byte constant. */
-void session_sent(struct session *session, size_t size)
+void session_consume_output(struct session *session, size_t size)
 {
     struct buffer *out = &session->client.out;
 
-    assert(size <= unsent(session) && (session->throttle == NULL || size <= session->throttle->open));
+    assert(size <= get_unsent_size(session) &&
+           (session->throttle == NULL || size <= session->throttle->open));
     if (session->throttle != NULL)
         session->throttle->open -= size;
     session->sent += size;
     if (session->sent == out->size) { /* common case: everything was sent */
         out->size = session->sent = session->finished = session->fault_offset = 0;
-    } else if (session->sent >= unsent(session)) {
+    } else if (session->sent >= get_unsent_size(session)) {
         buffer_consume(out, session->sent);
         rewind_offset(&session->finished, session->sent);
         rewind_offset(&session->fault_offset, session->sent);
@@ -72,7 +73,7 @@ void session_sent(struct session *session, size_t size)
 
 struct bytes session_output(const struct session *session)
 {
-    struct bytes output = output_from(session, session->sent);
+    struct bytes output = get_output_slice(session, session->sent);
 
     if (session->throttle != NULL && output.size > session->throttle->open)
         output.size = session->throttle->open;
@@ -181,7 +182,7 @@ void session_init(struct session *session, struct loop *loop, struct node *node,
     list_append(&loop->sessions, &session->in_loop);
     client_init(&session->client, node, session_on_wake);
     snprintf(session->name, sizeof(session->name), "%s", name);
-    if (node != NULL && log_is_on(node->log))
+    if (node != NULL && log_is_enabled(node->log))
         session->client.label = make_label(session);
     log_client(session, EVENT_CLIENT, "connected", "");
 }
@@ -255,7 +256,7 @@ void session_feed(struct session *session, const void *bytes, size_t size)
     if (client->is_closing)
         return;
     if (client->label != NULL && client_is_frozen(client) && !client_is_blocked(client) &&
-        session_unread(session) == 0)
+        session_unread_size(session) == 0)
         session_log_unread(client->node->log, client->node->name, client->label, "waits with",
                            (struct bytes){bytes, size});
     if (defer_to_inbox(session))
@@ -294,47 +295,47 @@ bool session_can_send(const struct session *session)
     return session->end < SESSION_LOST;
 }
 
-size_t session_unread(const struct session *session)
+size_t session_unread_size(const struct session *session)
 {
-    return resp_unread(&session->reader) + session->unread.size - session->unread_start;
+    return resp_unread_size(&session->reader) + session->unread.size - session->unread_start;
 }
 
 bool session_is_waiting(const struct session *session)
 {
     const struct client *client = &session->client;
     bool is_delayed = session->throttle != NULL && !session->throttle->ends_with_input;
-    bool has_work = session_unread(session) > 0 || unsent(session) > 0;
+    bool has_work = session_unread_size(session) > 0 || get_unsent_size(session) > 0;
 
     return client_is_blocked(client) || is_delayed || (has_work && client_is_suspended(client));
 }
 
-bool session_is_backed_up(const struct session *session)
+bool session_is_output_full(const struct session *session)
 {
-    return unsent(session) > SESSION_UNSENT_MAX;
+    return get_unsent_size(session) > SESSION_UNSENT_MAX;
 }
 
 bool session_accepts_input(const struct session *session)
 {
-    return !session_is_backed_up(session) && session->unread.size < SESSION_WAITING_MAX;
+    return !session_is_output_full(session) && session->unread.size < SESSION_WAITING_MAX;
 }
 
 /* Applies any fault to the new reply and logs the result. Runs after each request and on each wakeup. */
 static void finish_reply(struct session *session)
 {
     struct client *client = &session->client;
-    struct bytes reply = output_from(session, session->finished);
+    struct bytes reply = get_output_slice(session, session->finished);
 
     /* A command produces at most one reply, except for MONITOR, which streams replies. */
     assert(client->node == NULL || client->is_monitor || reply_size(reply) == (ssize_t)reply.size);
     if (session->client_fault != NULL && client_is_blocked(client) &&
-        !client_fault_runs_command(session->client_fault)) {
+        !client_fault_should_run_command(session->client_fault)) {
         log_begin_cause(client->node->log, client->label, bytes_of("fault"), 0);
         client_cancel_wait(client); /* the fault was added while the request was blocked */
         log_end_cause(client->node->log);
     }
     if (session->client_fault != NULL && session->throttle == NULL && !client_is_blocked(client))
         client_fault_finish(session);
-    reply = output_from(session, session->finished);
+    reply = get_output_slice(session, session->finished);
     if (reply.size == 0)
         return;
     session->finished += reply.size;
@@ -344,7 +345,7 @@ static void finish_reply(struct session *session)
     if (client->node == NULL)
         return;
     /* Disconnect a slow MONITOR client, because its output grows even when it sends no requests. */
-    if (client->is_monitor && session_is_backed_up(session))
+    if (client->is_monitor && session_is_output_full(session))
         client_kill(client);
 }
 
@@ -361,7 +362,7 @@ static void run_request(struct session *session, const struct bytes *argv, size_
     log_begin_cause(client->node->log, client->label, argv[0], 0);
     session->fault_offset = client->out.size;
     client_fault_check_request(session->loop->client_faults, session, argv, argc);
-    if (session->client_fault == NULL || client_fault_runs_command(session->client_fault))
+    if (session->client_fault == NULL || client_fault_should_run_command(session->client_fault))
         command_run(client, argv, argc);
     else
         command_find_and_count(client, argv[0]);
@@ -377,7 +378,7 @@ static void handle_parse_result(struct session *session, enum resp_result result
     if (result == RESP_ERROR) {
         if (session->observer != NULL)
             session->observer->on_bad_input(session->observer->ctx, session,
-                                            resp_bad_input(&session->reader));
+                                            resp_get_invalid_input(&session->reader));
         reply_error(&client->out, "%s", session->reader.error);
         client->is_closing = true;
     } else if (client->node == NULL) {
@@ -400,7 +401,7 @@ static bool run_buffered_requests(struct session *session)
 
     finish_reply(session); /* a blocked client may have received its reply */
     output_limit = client->out.size + (session->loop->single_request_mode ? 1 /* one reply */ : YIELD_BYTES);
-    while (!session_is_backed_up(session) && client->out.size < output_limit) {
+    while (!session_is_output_full(session) && client->out.size < output_limit) {
         if (client->is_closing || client->is_killed || client_is_suspended(client) ||
             session->throttle != NULL || session->end != SESSION_ACTIVE)
             return false;
@@ -422,7 +423,7 @@ static bool should_close(const struct session *session)
     /* Like Disque, drop a blocked client as soon as it closes its connection. */
     if (has_input_ended && (client_is_blocked(client) || session->throttle != NULL))
         return true;
-    return (client->is_closing || has_input_ended) && unsent(session) == 0;
+    return (client->is_closing || has_input_ended) && get_unsent_size(session) == 0;
 }
 
 void session_serve(struct session *session)
@@ -436,9 +437,9 @@ void session_serve(struct session *session)
         return;
     }
     session->transport->send(session);
-    if (unsent(session) == 0)
+    if (get_unsent_size(session) == 0)
         session_report_change(session, SESSION_SENT);
-    if (has_more && !session_is_backed_up(session))
+    if (has_more && !session_is_output_full(session))
         (session->loop->single_request_mode ? loop_wake_first : loop_wake)(session->loop, session);
     else if (should_close(session))
         session_close(session, false);
@@ -461,7 +462,7 @@ static void read_deferred_input(struct input *input)
         buffer_fini(&session->unread);
         session->unread_start = 0;
     }
-    while (run_buffered_requests(session) && !session_is_backed_up(session))
+    while (run_buffered_requests(session) && !session_is_output_full(session))
         continue;
     if (size == left && !session->has_input_ended)
         session_report_change(session, SESSION_READ);

@@ -18,8 +18,8 @@ enum {
 
 /* I/O callbacks for a session. See server/socket.h and memory_conn.h for the implementations. */
 struct transport {
-    /* Sends as much of session_output as possible and reports the amount with session_sent. If output
-     * remains, the transport must call loop_wake when it can send more. */
+    /* Sends as much of session_output as possible and reports the amount with session_consume_output. If
+     * output remains, the transport must call loop_wake when it can send more. */
     void (*send)(struct session *session);
     /* Frees the struct that contains the session. */
     void (*free)(struct session *session);
@@ -124,19 +124,20 @@ void session_reset(struct session *session);
 /* Returns true unless the connection has been lost or reset. */
 bool session_can_send(const struct session *session);
 
-/* Returns the output that can be sent now. Valid until the session is served or session_sent is called. */
+/* Returns the output that can be sent now. Valid until the session is served or session_consume_output is
+ * called. */
 struct bytes session_output(const struct session *session);
-void session_sent(struct session *session, size_t size);
+void session_consume_output(struct session *session, size_t size);
 
 /* Returns the number of request bytes received but not yet executed. */
-size_t session_unread(const struct session *session);
+size_t session_unread_size(const struct session *session);
 
 /* Returns true if the client is waiting for a reply that requires the clock to advance. */
 bool session_is_waiting(const struct session *session);
 
 /* Returns true if unsent replies exceed SESSION_UNSENT_MAX, in which case no more requests run until the
  * client reads some. Disque itself has no such limit. */
-bool session_is_backed_up(const struct session *session);
+bool session_is_output_full(const struct session *session);
 
 /* Returns true if the transport may read more input from the client. */
 bool session_accepts_input(const struct session *session);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Looks up the advice for a diagnosis. ADVICE contains the text of docs/troubleshooting.md, where an "advice: TOPIC" comment assigns the
- * next paragraph to a topic. The event log gives the topic of each diagnosis (see history_advise). */
+ * next paragraph to a topic. The event log gives the topic of each diagnosis (see history_set_advice). */
 
 const plainText = (markdown) => markdown.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').replace(/[`*]/g, '').replace(/\n/g, ' ').trim();
 

@@ -81,7 +81,7 @@ static void create_dummy_ack(struct node *node, const struct job_id *id)
     collect_and_rearm(job);
 }
 
-bool ack_by_command(struct node *node, const struct job_id *id)
+bool ack_job(struct node *node, const struct job_id *id)
 {
     struct job *job = node_find_job(node, id);
 
@@ -102,7 +102,7 @@ bool ack_by_command(struct node *node, const struct job_id *id)
     return true;
 }
 
-bool ack_fast(struct node *node, const struct job_id *id)
+bool ack_job_fast(struct node *node, const struct job_id *id)
 {
     struct job *job = node_find_job(node, id);
 

@@ -15,10 +15,10 @@
  * not have the job, or when the TTL expires. */
 
 /* Implements ACKJOB for one job (§5.3). Returns true if the job was known and not yet acknowledged. */
-bool ack_by_command(struct node *node, const struct job_id *id);
+bool ack_job(struct node *node, const struct job_id *id);
 
 /* Implements FASTACK for one job (§5.4). Returns true if the job was known. */
-bool ack_fast(struct node *node, const struct job_id *id);
+bool ack_job_fast(struct node *node, const struct job_id *id);
 
 /* Retries garbage collection when an acknowledged job's timer fires. May free the job. */
 void ack_on_timer(struct job *job);

@@ -20,7 +20,7 @@ static void write_loadjob(struct buffer *file, const struct job *job)
 
     assert(job->state == JOB_ACTIVE || job->state == JOB_QUEUED);
     wire_write_job(&record, job, job->etime_s);
-    reply_bulks(file, (struct bytes[]){bytes_of("LOADJOB"), buffer_bytes(&record)}, 2);
+    reply_bulk_array(file, (struct bytes[]){bytes_of("LOADJOB"), buffer_bytes(&record)}, 2);
     buffer_fini(&record);
 }
 
@@ -48,8 +48,8 @@ void aof_add(const struct job *job)
 void aof_remove(const struct job *job)
 {
     if (job_node(job)->aof.is_on)
-        reply_bulks(disk_buffer(job_node(job)->disk, DISK_JOBS),
-                    (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
+        reply_bulk_array(disk_buffer(job_node(job)->disk, DISK_JOBS),
+                         (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
 }
 
 void aof_flush(struct node *node)
@@ -110,9 +110,9 @@ static int replay_next_command(struct node *node, struct bytes *file)
         return rc;
     if (name.type != '$' || arg.type != '$')
         return -1;
-    if (bytes_is_nocase(name.text, "loadjob"))
+    if (bytes_equal_text_nocase(name.text, "loadjob"))
         return load_job(node, arg.text) ? 1 : -1;
-    if (!bytes_is_nocase(name.text, "deljob") || arg.text.size != JOB_ID_SIZE)
+    if (!bytes_equal_text_nocase(name.text, "deljob") || arg.text.size != JOB_ID_SIZE)
         return -1;
     if ((job = map_get(&node->jobs, arg.text)) != NULL)
         node_drop_job(job, GONE_BY_PEER);

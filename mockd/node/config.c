@@ -68,7 +68,7 @@ static bool parse_size(struct bytes text, int64_t *bytes)
     if (digits == 0 || !bytes_to_integer((struct bytes){text.data, digits}, bytes))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(units); i++)
-        if (bytes_is_nocase(bytes_after(text, digits), units[i].name))
+        if (bytes_equal_text_nocase(bytes_after(text, digits), units[i].name))
             return !__builtin_mul_overflow(*bytes, units[i].bytes, bytes);
     return false;
 }
@@ -90,7 +90,7 @@ static bool set_value(struct config *config, enum config_name name, struct bytes
     }
     if (parameter->values[0] != NULL) {
         while (number < VALUES_MAX && parameter->values[number] != NULL &&
-               !bytes_is_nocase(value, parameter->values[number]))
+               !bytes_equal_text_nocase(value, parameter->values[number]))
             number++;
         if (number == VALUES_MAX || parameter->values[number] == NULL)
             return false;
@@ -121,7 +121,7 @@ void config_fini(struct config *config)
 int config_find(struct bytes word)
 {
     for (int name = 0; name < CONFIG_COUNT; name++)
-        if (bytes_is_nocase(word, parameters[name].word))
+        if (bytes_equal_text_nocase(word, parameters[name].word))
             return name;
     return -1;
 }
@@ -158,7 +158,7 @@ bool config_is_default(const struct config *config, enum config_name name)
     const struct parameter *parameter = &parameters[name];
 
     return config->numbers[name] == parameter->number &&
-           (parameter->text == NULL || bytes_is(config_text(config, name), parameter->text));
+           (parameter->text == NULL || bytes_equal_text(config_text(config, name), parameter->text));
 }
 
 void config_format(const struct config *config, enum config_name name, struct buffer *out)
@@ -201,7 +201,7 @@ static bool is_ignored(struct bytes word)
                                         "watchdog-period"};
 
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (bytes_is_nocase(word, words[i]))
+        if (bytes_equal_text_nocase(word, words[i]))
             return true;
     return false;
 }
@@ -222,12 +222,13 @@ static int parse_line(struct bytes text, struct buffer *value, bool *is_valid)
     if (!bytes_has_prefix(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
         name = result == LINE_WORD ? config_find(word) : -1;
         /* Reject "yes" instead of ignoring it, because the jobs it should restore would be lost. */
-        must_be_off = result == LINE_WORD && bytes_is_nocase(word, "aof-enqueue-jobs-once");
+        must_be_off = result == LINE_WORD && bytes_equal_text_nocase(word, "aof-enqueue-jobs-once");
         *is_valid = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
         for (result = line_next_word(&line, &word), *is_valid &= result == LINE_WORD; result == LINE_WORD;
              result = line_next_word(&line, &word))
             buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
-        *is_valid &= result == LINE_END && (!must_be_off || bytes_is_nocase(buffer_bytes(value), "no"));
+        *is_valid &=
+            result == LINE_END && (!must_be_off || bytes_equal_text_nocase(buffer_bytes(value), "no"));
     }
     free(copy);
     return name;

@@ -3,7 +3,7 @@
 #define MOCKD_NODE_EVENT_H
 
 /* Job lifecycle events, which a node reports to its on_event callback. An event is raised either directly by
- * job_event or by a function that takes it as a reason, such as node_drop_job. */
+ * job_emit_event or by a function that takes it as a reason, such as node_drop_job. */
 enum node_event {
     REPLICATION_ABORTED, /* job dropped during replication; must be first (see events_end) */
     ADDED_BY_CLIENT,     /* created by ADDJOB; the ID passed to on_event is embedded in the job */

@@ -13,10 +13,10 @@ static void set_health(struct peer *peer, bool is_suspected, bool is_failed)
     peer->is_suspected = is_suspected;
     peer->is_failed = is_failed;
     peer_log(peer, is_failed ? "fail" : is_suspected ? "fail?" : "well");
-    membership_changed(peer->node);
+    membership_invalidate(peer->node);
 }
 
-void failure_suspect(struct peer *peer)
+void failure_mark_suspected(struct peer *peer)
 {
     if (!peer_is_failing(peer))
         set_health(peer, true, false);

@@ -10,7 +10,7 @@
  * majority suspects it. In both states, the node receives no new replicas and HELLO deprioritizes it. */
 
 /* Marks a peer as suspected. Called when the peer has not replied within the node timeout. */
-void failure_suspect(struct peer *peer);
+void failure_mark_suspected(struct peer *peer);
 
 /* Marks a peer as healthy. Called when the peer replies with PONG. */
 void failure_clear(struct peer *peer);

@@ -152,9 +152,9 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
         job_free(replica);
         if (job->state == JOB_WAIT_REPL || job->is_dummy)
             return;
-        job_event(job, ADDED_IMPORT);
+        job_emit_event(job, ADDED_IMPORT);
     }
-    if (!job_enqueue_import(job))
+    if (!job_enqueue_imported(job))
         return;
     assert(job->state == JOB_QUEUED);
     record_source(job->in_queue, sender->index);

@@ -28,7 +28,7 @@ void handshake_start(struct node *node, struct address address)
     heartbeat_wake(node);
 }
 
-bool handshake_is_below_limit(const struct node *node)
+bool handshake_can_start(const struct node *node)
 {
     return node->known_count - membership_size(node) < HANDSHAKES_MAX;
 }
@@ -37,7 +37,7 @@ void handshake_accept(struct node *node, int bus_index)
 {
     struct address address = address_from_bus_index(node->bus, bus_index);
 
-    if (!handshake_is_below_limit(node))
+    if (!handshake_can_start(node))
         return;
     peer_add(node, NULL, &address);
     heartbeat_wake(node);
@@ -60,7 +60,7 @@ bool handshake_complete(struct peer *peer, struct peer *sender, const struct nod
     if (sender == NULL && is_printable_id(id)) {
         peer_complete_handshake(peer, id);
         peer_log(peer, "known");
-        membership_changed(node);
+        membership_invalidate(node);
         return true;
     }
     if (sender != NULL && sender->address.bus_index != peer->address.bus_index)

@@ -19,7 +19,7 @@ bool handshake_start_with_ip(struct node *node, struct bytes host, int64_t port)
 void handshake_start(struct node *node, struct address address);
 
 /* Returns true if fewer than HANDSHAKES_MAX handshakes are in progress. */
-bool handshake_is_below_limit(const struct node *node);
+bool handshake_can_start(const struct node *node);
 
 /* Starts a handshake in response to a MEET from `bus_index`, unless the handshake limit is reached. */
 void handshake_accept(struct node *node, int bus_index);

@@ -62,9 +62,9 @@ static struct message *heartbeat_new(struct node *node, enum message_type type)
 
 /* Starts a handshake with a gossiped address. The handshake limit stops a malicious peer from triggering
  * unbounded connections. Addresses from other processes have no bus_index and must be validated. */
-static void meet_address(struct node *node, const struct address *address)
+static void start_gossip_handshake(struct node *node, const struct address *address)
 {
-    if (!handshake_is_below_limit(node))
+    if (!handshake_can_start(node))
         return;
     if (address->bus_index >= 0)
         handshake_start(node, *address);
@@ -81,7 +81,7 @@ static void process_gossip(struct peer *sender, const struct gossip *gossip)
         return;
     if (peer == NULL) {
         if (!membership_is_banned(node, &gossip->id))
-            meet_address(node, &gossip->address);
+            start_gossip_handshake(node, &gossip->address);
         return;
     }
     if ((gossip->flags & (GOSSIP_SUSPECTED | GOSSIP_FAILED)) != 0)
@@ -90,7 +90,7 @@ static void process_gossip(struct peer *sender, const struct gossip *gossip)
         failure_withdraw(peer, sender);
     /* If the gossip lists a different address for a failing peer, the peer may have moved. */
     if (peer_is_failing(peer) && !address_equal(&peer->address, &gossip->address))
-        meet_address(node, &gossip->address);
+        start_gossip_handshake(node, &gossip->address);
 }
 
 /* ---- Heartbeats ---- */
@@ -178,11 +178,11 @@ static void check_peer(struct peer *peer)
         bus_close(&peer->channel);
     }
     if (suspect_at_ms(peer) <= now_ms)
-        failure_suspect(peer);
+        failure_mark_suspected(peer);
 }
 
 /* Returns the time of the peer's next heartbeat event. A time in the past means the next tick. */
-static int64_t due_at_ms(const struct peer *peer)
+static int64_t next_deadline_ms(const struct peer *peer)
 {
     int64_t suspect_ms;
 
@@ -214,7 +214,7 @@ void heartbeat_on_timer(struct timer *timer)
     if (node->known_count == 1)
         return;
     for (size_t i = 0; i < node->known_count; i++) {
-        int64_t due_us = node_clock_us(node, due_at_ms(node->known[i]));
+        int64_t due_us = node_clock_us(node, next_deadline_ms(node->known[i]));
 
         next_us = due_us < next_us ? due_us : next_us;
     }
@@ -284,7 +284,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
     /* Ignore the leaving flag in a MEET that this node sent to itself, because it may be out of date. */
     if (sender != node->self && sender->is_leaving != message->sender_is_leaving) {
         sender->is_leaving = message->sender_is_leaving;
-        membership_changed(node);
+        membership_invalidate(node);
     }
     for (size_t i = 0; i < message->gossip_count; i++)
         process_gossip(sender, &message->gossip[i]);

@@ -84,7 +84,7 @@ int64_t job_wakeup_ms(const struct job *job)
 
     if (job->state == JOB_ACKED)
         wakeup_ms = job->gc_at_ms;
-    else if (job->state != JOB_WAIT_REPL && job_may_be_queued(job))
+    else if (job->state != JOB_WAIT_REPL && job_can_be_queued(job))
         wakeup_ms = job->qtime_ms - ((job->flags & JOB_BCAST_WILLQUEUE) != 0 ? JOB_WILLQUEUE_LEAD_MS : 0);
     return wakeup_ms < expire_ms ? wakeup_ms : expire_ms;
 }
@@ -121,7 +121,7 @@ void job_on_timer(struct timer *timer)
 
 /* ---- Job table ---- */
 
-bool node_keeps_new_jobs(const struct node *node)
+bool node_can_store_jobs(const struct node *node)
 {
     return !node->self->is_leaving && node->memory_level == MEMORY_OK;
 }
@@ -131,7 +131,7 @@ struct job *node_find_job(const struct node *node, const struct job_id *id)
     return map_get(&node->jobs, job_id_bytes(id));
 }
 
-static int64_t job_bytes(const struct job *job)
+static int64_t job_memory_usage(const struct job *job)
 {
     return MEMORY_JOB_BYTES + (int64_t)job->queue_size + job->body_size;
 }
@@ -141,7 +141,7 @@ void node_add_job(struct job *job, enum node_event reason)
     struct node *node = job_node(job);
 
     assert(job->state != JOB_QUEUED);
-    job_event(job, reason);
+    job_emit_event(job, reason);
     map_add(&node->jobs, job);
     age_list_add(&node->jobs_by_age, &job->by_age);
     /* This is the only log event for the job that includes its queue name. */
@@ -150,7 +150,7 @@ void node_add_job(struct job *job, enum node_event reason)
               .ttl_s = job->etime_s - node_now_s(node),
               .queue = job->queue_size > 0 ? job_queue_name(job) : (struct bytes){0});
     job_rearm(job);
-    memory_account(node, job_bytes(job));
+    memory_adjust_usage(node, job_memory_usage(job));
 }
 
 void job_notify_waiter(struct job *job, bool succeeded)
@@ -167,13 +167,13 @@ void node_drop_job(struct job *job, enum node_event reason)
 {
     struct node *node = job_node(job);
 
-    job_event(job, reason);
+    job_emit_event(job, reason);
     if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
         aof_remove(job);
     if (job->state == JOB_QUEUED) {
         queue_remove(job);
     } else if (job->state == JOB_WAIT_REPL) {
-        job_event(job, REPLICATION_ABORTED);
+        job_emit_event(job, REPLICATION_ABORTED);
         message_send_to_holders(job, MSG_DELJOB, 0);
         job_notify_waiter(job, false);
     }
@@ -181,6 +181,6 @@ void node_drop_job(struct job *job, enum node_event reason)
     clock_disarm(node->clock, &job->timer);
     map_remove(&node->jobs, job);
     age_list_remove(&node->jobs_by_age, &job->by_age);
-    memory_account(node, -job_bytes(job));
+    memory_adjust_usage(node, -job_memory_usage(job));
     job_free(job);
 }

@@ -43,7 +43,7 @@ struct replication_waiter {
 struct job {
     struct job_id id;
     int64_t ctime_ns;                /* creation time */
-    int64_t qtime_ms;                /* next enqueue time, or 0 for never (see job_may_be_queued) */
+    int64_t qtime_ms;                /* next enqueue time, or 0 for never (see job_can_be_queued) */
     struct node_set holders;         /* nodes that may hold a replica (nodes-delivered in SHOW) */
     struct node_set nodes_confirmed; /* nodes that have confirmed replication or the ACK */
     union {
@@ -92,7 +92,7 @@ void job_set_state(struct job *job, enum job_state to);
 /* Returns true if this node may still queue the job. A job with RETRY 0 is queued only once, by the node that
  * received ADDJOB or imported the job, and never by a node that merely holds a replica. Any other job is
  * requeued until it is acknowledged. */
-static inline bool job_may_be_queued(const struct job *job)
+static inline bool job_can_be_queued(const struct job *job)
 {
     return job->qtime_ms != 0;
 }
@@ -126,7 +126,7 @@ void job_notify_waiter(struct job *job, bool succeeded);
 
 /* Returns false if the node is leaving or low on memory. In that case, jobs added by its clients are stored
  * only on other nodes (§11.1, §11.2). */
-bool node_keeps_new_jobs(const struct node *node);
+bool node_can_store_jobs(const struct node *node);
 
 /* Returns the job with the given ID, or NULL if the node has no such job. */
 struct job *node_find_job(const struct node *node, const struct job_id *id);

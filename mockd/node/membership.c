@@ -32,7 +32,7 @@ void membership_join(struct node *node, const struct node *other)
     node->messages_sent += MESSAGES_TO_JOIN;
     node->messages_received += MESSAGES_TO_JOIN;
     peer_connect(peer);
-    membership_changed(node);
+    membership_invalidate(node);
 }
 
 bool membership_is_banned(const struct node *node, const struct node_id *id)
@@ -82,7 +82,7 @@ size_t membership_size(const struct node *node)
     return size;
 }
 
-void membership_changed(struct node *node)
+void membership_invalidate(struct node *node)
 {
     node->is_reachable_stale = true;
     heartbeat_wake(node);
@@ -105,7 +105,7 @@ void membership_refresh(struct node *node)
             node->reachable[node->reachable_count++] = node->known[i];
     /* If saving nodes.conf fails, retry on the next tick. */
     if (disk_path(node->disk, DISK_NODES_CONF) != NULL && nodes_conf_save(node) != 0)
-        membership_changed(node);
+        membership_invalidate(node);
 }
 
 struct peer **membership_shuffle(struct node *node, size_t *count)

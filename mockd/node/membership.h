@@ -22,7 +22,7 @@ void membership_reset(struct node *node, bool is_hard);
 size_t membership_size(const struct node *node);
 
 /* Marks the list of reachable nodes as stale, so that the next tick rebuilds it. */
-void membership_changed(struct node *node);
+void membership_invalidate(struct node *node);
 
 /* Rebuilds the list of reachable nodes and saves nodes.conf. Does nothing unless the list is stale. */
 void membership_refresh(struct node *node);

@@ -24,7 +24,7 @@ void memory_update_level(struct node *node)
     queues_rearm_idle_timers(node);
 }
 
-void memory_account(struct node *node, int64_t bytes)
+void memory_adjust_usage(struct node *node, int64_t bytes)
 {
     node->memory_bytes += bytes;
     assert(node->memory_bytes >= 0);

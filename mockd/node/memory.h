@@ -10,8 +10,8 @@ struct node;
 /* Memory accounting and eviction (§11.1). Usage is calculated rather than measured, so that maxmemory tests
  * do not depend on the host's allocator. The sizes below match a real Disque server.
  *
- * job.c and queue.c report their usage with memory_account. This module calls back into them to evict jobs
- * and to expire idle queues sooner when memory is low. */
+ * job.c and queue.c report their usage with memory_adjust_usage. This module calls back into them to evict
+ * jobs and to expire idle queues sooner when memory is low. */
 enum {
     MEMORY_NODE_BYTES = 900 * 1024,
     MEMORY_JOB_BYTES = 644,   /* per-job overhead, excluding the queue name and body */
@@ -26,7 +26,7 @@ enum memory_level {
 };
 
 /* Adds `bytes` to the node's memory usage. Pass a negative value when memory is freed. */
-void memory_account(struct node *node, int64_t bytes);
+void memory_adjust_usage(struct node *node, int64_t bytes);
 
 /* Recomputes node->memory_level. Call this after changing maxmemory. */
 void memory_update_level(struct node *node);

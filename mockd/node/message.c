@@ -26,7 +26,7 @@ const char *message_name(enum message_type type)
 int message_find(struct bytes name)
 {
     for (int type = 0; type < MSG_TYPE_COUNT; type++)
-        if (bytes_is_nocase(name, names[type]))
+        if (bytes_equal_text_nocase(name, names[type]))
             return type;
     return -1;
 }
@@ -105,7 +105,7 @@ static void log_message(struct log *log, enum event_kind kind, const char *from,
 /* Logs an outgoing message and assigns it a sequence number, which links it to its arrival in the log. */
 static void log_outgoing(struct log *log, const char *from, const char *to, struct message *message)
 {
-    if (!log_is_on(log) || message->type <= MSG_PONG)
+    if (!log_is_enabled(log) || message->type <= MSG_PONG)
         return;
     message->base.number = ++log->messages;
     log_message(log, EVENT_SENT, from, to, message);

@@ -47,7 +47,7 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
     age_list_init(&node->queues_by_age);
     age_list_init(&node->clients);
     list_init(&node->signalled);
-    memory_account(node, MEMORY_NODE_BYTES);
+    memory_adjust_usage(node, MEMORY_NODE_BYTES);
     node->self = peer_add(node, &id, &address);
     node->heartbeat = (struct timer){.fire = heartbeat_on_timer, .group = &node->group};
     bus_attach(node->bus, bus_index, message_dispatch, node);
@@ -70,7 +70,7 @@ const char *node_load(struct node *node)
     if (!is_new && !nodes_conf_load(node, disk_bytes(node->disk, DISK_NODES_CONF)))
         return "corrupted cluster config file";
     if (!is_new)
-        membership_changed(node);
+        membership_invalidate(node);
     /* A new node must persist its ID, but an existing node can start even if the disk is full. */
     if (disk_path(node->disk, DISK_NODES_CONF) != NULL && nodes_conf_save(node) != 0 && is_new)
         return "cannot write nodes.conf";
@@ -131,7 +131,7 @@ void node_free(struct node *node)
     while ((first = age_list_first(&node->jobs_by_age)) != NULL) {
         struct job *job = container_of(first, struct job, by_age);
 
-        job_event(job, GONE_DISCARDED);
+        job_emit_event(job, GONE_DISCARDED);
         age_list_remove(&node->jobs_by_age, first);
         clock_disarm(node->clock, &job->timer);
         job_free(job);
@@ -147,7 +147,7 @@ void node_free(struct node *node)
     free(node);
 }
 
-void node_skew(struct node *node, int64_t skew_us)
+void node_set_clock_skew(struct node *node, int64_t skew_us)
 {
     node->skew_us = skew_us;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)

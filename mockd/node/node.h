@@ -76,7 +76,7 @@ struct node {
 
     struct config config;
     enum memory_level memory_level;
-    int64_t memory_bytes; /* simulated memory usage; see memory_account */
+    int64_t memory_bytes; /* simulated memory usage; see memory_adjust_usage */
     int64_t memory_peak_bytes;
 
     struct map jobs;
@@ -145,7 +145,7 @@ static inline int64_t node_clock_us(const struct node *node, int64_t at_ms)
 }
 
 /* Sets the offset of the node's wall clock from the cluster clock and reschedules the node's timers. */
-void node_skew(struct node *node, int64_t skew_us);
+void node_set_clock_skew(struct node *node, int64_t skew_us);
 
 static inline int64_t node_timeout_ms(const struct node *node)
 {
@@ -184,7 +184,7 @@ static inline void node_event(const struct node *node, enum node_event event, co
         node->on_event(node->ctx, event, id);
 }
 
-static inline void job_event(const struct job *job, enum node_event event)
+static inline void job_emit_event(const struct job *job, enum node_event event)
 {
     node_event(job_node(job), event, &job->id);
 }

@@ -34,7 +34,7 @@ static void check_job(const struct node *node, const struct job *job)
     case JOB_QUEUED:
         assert(job->in_queue->node == node);
         assert(bytes_equal(queue_name(job->in_queue), job_queue_name(job)));
-        assert(job->retry_s == 0 || job_may_be_queued(job));
+        assert(job->retry_s == 0 || job_can_be_queued(job));
         break;
     case JOB_ACTIVE:
         break;
@@ -53,7 +53,7 @@ static void check_queue(struct node *node, const struct queue *queue)
 
     assert(queue->node == node && queue_find(node, queue_name(queue)) == queue);
     for (size_t i = 0; i < queue->jobs.count; i++) {
-        const struct job *job = queue_job(queue, i);
+        const struct job *job = queue_get_job(queue, i);
 
         assert(job->state == JOB_QUEUED && job->in_queue == queue);
         assert(previous == NULL || previous->ctime_ns <= job->ctime_ns);

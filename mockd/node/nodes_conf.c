@@ -116,7 +116,7 @@ bool nodes_conf_load(struct node *node, struct bytes text)
     return has_self;
 }
 
-uint64_t nodes_conf_run(struct bytes text)
+uint64_t nodes_conf_get_run_number(struct bytes text)
 {
     const char *line = memmem(text.data, text.size, VARS RUN, strlen(VARS RUN));
 

@@ -18,6 +18,6 @@ int nodes_conf_save(struct node *node);
 bool nodes_conf_load(struct node *node, struct bytes text);
 
 /* Returns the zero-based run number recorded in a nodes.conf file. `text` must be NUL-terminated. */
-uint64_t nodes_conf_run(struct bytes text);
+uint64_t nodes_conf_get_run_number(struct bytes text);
 
 #endif

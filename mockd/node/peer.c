@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 /* Returns the index of `id` in node->known, or its insertion point if the ID is not present. */
-static size_t find_known(const struct node *node, const char *id)
+static size_t find_peer_index(const struct node *node, const char *id)
 {
     size_t low = 0, high = node->known_count;
 
@@ -31,10 +31,10 @@ static struct peer **grow_peer_array(struct peer **array, size_t count)
     return xrealloc(array, (count > 0 ? 2 * count : 1) * sizeof(*array));
 }
 
-static void insert_known(struct peer *peer)
+static void insert_known_peer(struct peer *peer)
 {
     struct node *node = peer->node;
-    size_t at = find_known(node, peer->id.text);
+    size_t at = find_peer_index(node, peer->id.text);
 
     node->known = grow_peer_array(node->known, node->known_count);
     memmove(node->known + at + 1, node->known + at, (node->known_count - at) * sizeof(peer));
@@ -42,10 +42,10 @@ static void insert_known(struct peer *peer)
     node->known_count++;
 }
 
-static void remove_known(const struct peer *peer)
+static void remove_known_peer(const struct peer *peer)
 {
     struct node *node = peer->node;
-    size_t at = find_known(node, peer->id.text);
+    size_t at = find_peer_index(node, peer->id.text);
 
     assert(at < node->known_count);
     while (node->known[at] != peer) /* nodes.conf may contain duplicate IDs */
@@ -87,7 +87,7 @@ struct peer *peer_add(struct node *node, const struct node_id *id, const struct 
     peer->address = *address;
     peer->created_at_ms = node_now_ms(node);
     peer->channel.on_lost = on_channel_lost;
-    insert_known(peer);
+    insert_known_peer(peer);
     if (id != NULL)
         assign_index(peer);
     return peer;
@@ -95,9 +95,9 @@ struct peer *peer_add(struct node *node, const struct node_id *id, const struct 
 
 void peer_set_id(struct peer *peer, const struct node_id *id)
 {
-    remove_known(peer);
+    remove_known_peer(peer);
     peer->id = *id;
-    insert_known(peer);
+    insert_known_peer(peer);
 }
 
 void peer_complete_handshake(struct peer *peer, const struct node_id *id)
@@ -117,7 +117,7 @@ static void peer_free(struct peer *peer)
 void peer_remove(struct peer *peer)
 {
     assert(peer != peer->node->self);
-    remove_known(peer);
+    remove_known_peer(peer);
     bus_close(&peer->channel);
     if (peer->index == PEER_NO_INDEX)
         peer_free(peer);
@@ -144,7 +144,7 @@ void peers_free(struct node *node)
 
 struct peer *peer_find(const struct node *node, const char *id)
 {
-    size_t at = find_known(node, id);
+    size_t at = find_peer_index(node, id);
 
     return at < node->known_count && memcmp(node->known[at]->id.text, id, NODE_ID_SIZE) == 0 ? node->known[at]
                                                                                              : NULL;

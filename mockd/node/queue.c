@@ -9,7 +9,7 @@
 /* Idle time in seconds after which an unused queue is dropped, indexed by memory level (§5.8). */
 static const int idle_s[] = {[MEMORY_OK] = 300, [MEMORY_LOW] = 10, [MEMORY_FULL] = 2};
 
-struct job *queue_job(const struct queue *queue, size_t index)
+struct job *queue_get_job(const struct queue *queue, size_t index)
 {
     assert(index < queue->jobs.count);
     return queue->jobs.slots[queue->jobs.start + index];
@@ -27,7 +27,7 @@ struct queue *queue_find(struct node *node, struct bytes name)
     return map_get(&node->queues, name);
 }
 
-static int64_t queue_bytes(const struct queue *queue)
+static int64_t queue_memory_usage(const struct queue *queue)
 {
     return MEMORY_QUEUE_BYTES + (int64_t)queue->name_size;
 }
@@ -40,7 +40,7 @@ static void queue_free(struct queue *queue)
     map_remove(&node->queues, queue);
     age_list_remove(&node->queues_by_age, &queue->by_age);
     list_remove(&queue->signal);
-    memory_account(node, -queue_bytes(queue));
+    memory_adjust_usage(node, -queue_memory_usage(queue));
     free(queue->imports.sources);
     free(queue->jobs.slots);
     free(queue);
@@ -115,7 +115,7 @@ struct queue *queue_find_or_create(struct node *node, struct bytes name)
     queue->imports.current_start_at_ms = queue->imports.previous_start_at_ms = queue->ctime_ms;
     log_event(node->log, EVENT_QUEUE, .node = node->name, .word = "made", .queue = queue_name(queue));
     touch_queue(queue);
-    memory_account(node, queue_bytes(queue));
+    memory_adjust_usage(node, queue_memory_usage(queue));
     return queue;
 }
 
@@ -158,7 +158,7 @@ struct job *queue_fetch(struct queue *queue)
 
     if (queue->jobs.count == 0 || queue_is_paused(queue, PAUSED_OUT))
         return NULL;
-    job = queue_job(queue, 0);
+    job = queue_get_job(queue, 0);
     queue->jobs_out++;
     queue->atime_ms = node_now_ms(queue->node);
     queue_remove(job);

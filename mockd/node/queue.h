@@ -39,7 +39,7 @@ struct queue *queue_find_or_create(struct node *node, struct bytes name);
 struct bytes queue_name(const struct queue *queue);
 
 /* Returns the job at `index` in the queue. Index 0 is the oldest job. */
-struct job *queue_job(const struct queue *queue, size_t index);
+struct job *queue_get_job(const struct queue *queue, size_t index);
 
 /* Adds a job to the queue and sets its state to JOB_QUEUED. If a client is blocked on the queue, the next
  * call to waiters_serve delivers the job. */

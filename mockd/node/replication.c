@@ -60,7 +60,7 @@ void replication_on_repljob(struct node *node, struct peer *sender, const struct
     struct job *replica = wire_read_job(node, &bytes, node_now_s(node));
     struct job *job = node_find_job(node, &message->job_id);
 
-    if (!node_keeps_new_jobs(node) || is_input_paused(replica)) {
+    if (!node_can_store_jobs(node) || is_input_paused(replica)) {
         job_free(replica);
         return;
     }
@@ -130,7 +130,7 @@ void replication_on_enqueue(struct node *node, struct peer *sender, const struct
     job->flags &= (uint8_t)~JOB_WAS_QUEUED; /* the sender delegated the initial enqueue to this node */
     if (message->number == 0) {
         job_enqueue(job, QUEUED_BY_REQUEST);
-    } else if (job_may_be_queued(job)) { /* false for a replica with RETRY 0 (S-08) */
+    } else if (job_can_be_queued(job)) { /* false for a replica with RETRY 0 (S-08) */
         job->qtime_ms = node_now_ms(node) + job_seconds_to_ms(message->number);
         job_rearm(job);
     }
@@ -153,13 +153,13 @@ static void reset_retry_timer(struct job *job)
 bool job_enqueue(struct job *job, enum node_event reason)
 {
     assert(job->state != JOB_WAIT_REPL);
-    if (job->state == JOB_QUEUED || !job_may_be_queued(job))
+    if (job->state == JOB_QUEUED || !job_can_be_queued(job))
         return false;
     if (job->retry_s > 0)
         reset_retry_timer(job);
     else
         job->qtime_ms = 0;
-    job_event(job, reason);
+    job_emit_event(job, reason);
     if (reason == QUEUED_BY_NACK) {
         job->nacks++;
         message_send_to_holders(job, MSG_QUEUED, MSG_INCR_NACKS);
@@ -181,7 +181,7 @@ void job_start(struct job *job)
     aof_add(job);
 }
 
-bool job_enqueue_import(struct job *job)
+bool job_enqueue_imported(struct job *job)
 {
     job->flags &= (uint8_t)~JOB_WAS_QUEUED;
     if (job->retry_s == 0 && job->state != JOB_QUEUED && (job->flags & JOB_DELIVERED) == 0)
@@ -189,7 +189,7 @@ bool job_enqueue_import(struct job *job)
     return job_enqueue(job, QUEUED_BY_REQUEST);
 }
 
-bool job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event reason)
+bool job_enqueue_if_active(struct node *node, const struct job_id *id, enum node_event reason)
 {
     struct job *job = node_find_job(node, id);
 
@@ -225,7 +225,7 @@ void job_add_replica(struct job *job, enum node_event reason)
 void replication_on_timer(struct job *job)
 {
     int64_t now_ms = node_now_ms(job_node(job));
-    bool is_due = job_may_be_queued(job) && job->qtime_ms <= now_ms;
+    bool is_due = job_can_be_queued(job) && job->qtime_ms <= now_ms;
 
     assert(job->state == JOB_ACTIVE || job->state == JOB_QUEUED);
     if ((job->flags & JOB_BCAST_WILLQUEUE) != 0 && job->qtime_ms - JOB_WILLQUEUE_LEAD_MS <= now_ms) {
@@ -246,7 +246,7 @@ void replication_on_timer(struct job *job)
 }
 
 /* Returns the job that a message refers to, or NULL. For an acked job, replies SETACK and returns NULL. */
-static struct job *find_or_send_setack(struct node *node, struct peer *sender, const struct message *message)
+static struct job *resolve_unacked_job(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
 
@@ -258,7 +258,7 @@ static struct job *find_or_send_setack(struct node *node, struct peer *sender, c
 
 void replication_on_willqueue(struct node *node, struct peer *sender, const struct message *message)
 {
-    struct job *job = find_or_send_setack(node, sender, message);
+    struct job *job = resolve_unacked_job(node, sender, message);
 
     if (job == NULL || job->state == JOB_WAIT_REPL)
         return;
@@ -284,14 +284,14 @@ static bool sender_wins_tiebreak(const struct job *job, const struct node_id *se
 
 void replication_on_queued_or_working(struct node *node, struct peer *sender, const struct message *message)
 {
-    struct job *job = find_or_send_setack(node, sender, message);
+    struct job *job = resolve_unacked_job(node, sender, message);
     bool is_queued = message->type == MSG_QUEUED;
 
     if (job == NULL)
         return;
     if (!is_queued || sender_wins_tiebreak(job, &sender->id))
         job_dequeue(job);
-    if (job->retry_s > 0 && job_may_be_queued(job))
+    if (job->retry_s > 0 && job_can_be_queued(job))
         reset_retry_timer(job);
     job_rearm(job);
     job->nacks += is_queued && (message->flags & MSG_INCR_NACKS) != 0;

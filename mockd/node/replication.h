@@ -39,17 +39,17 @@ void job_schedule_replica(struct job *job);
 
 /* Queues a job and resets its retry timer (§6.3). NACKs and redeliveries are counted and announced to the
  * other holders, but the initial enqueue is not. `reason` is a QUEUED_BY_* value. Returns false if the job is
- * already queued or job_may_be_queued returns false. */
+ * already queued or job_can_be_queued returns false. */
 bool job_enqueue(struct job *job, enum node_event reason);
 
 /* Queues a new job, or arms its timer if it has a DELAY. Call once, on the holder that replied to ADDJOB. */
 void job_start(struct job *job);
 
 /* Queues an imported job. No client has received the job, so this counts as its initial enqueue. */
-bool job_enqueue_import(struct job *job);
+bool job_enqueue_imported(struct job *job);
 
 /* Implements ENQUEUE and NACK: like job_enqueue, but only for active jobs (§5.5). */
-bool job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event reason);
+bool job_enqueue_if_active(struct node *node, const struct job_id *id, enum node_event reason);
 
 /* Removes a job from its queue. Returns false if it is not queued. */
 bool job_dequeue(struct job *job);

@@ -110,14 +110,14 @@ static struct host *host_new(struct loop *loop, struct event_base *base)
     return host;
 }
 
-static struct host *host_of(struct loop *loop)
+static struct host *get_or_create_host(struct loop *loop)
 {
     return loop->host != NULL ? container_of(loop->host, struct host, in_loop) : host_new(loop, NULL);
 }
 
 struct event_base *host_base(struct loop *loop)
 {
-    return host_of(loop)->base;
+    return get_or_create_host(loop)->base;
 }
 
 /* ---- Serving in real time ---- */
@@ -128,7 +128,7 @@ static void on_work(evutil_socket_t fd, short what, void *ctx)
     int64_t wait_us;
 
     host->loop->is_idle = host->is_base_borrowed && ++host->idle_iterations >= IDLE_ITERATIONS;
-    wait_us = host_serve_now(host->loop) - host_real_us();
+    wait_us = host_serve_now(host->loop) - host_monotonic_us();
 
     wait_us = wait_us < 0 ? 0 : wait_us > WAIT_MAX_US ? WAIT_MAX_US : wait_us;
     event_add(host->work, &(struct timeval){wait_us / 1000000, wait_us % 1000000});
@@ -197,10 +197,10 @@ static void advance_clock(struct host *host)
     int active = event_base_get_num_events(host->base, EVENT_BASE_COUNT_ACTIVE);
     int64_t next_us;
 
-    if (max_active > 1 || active > 0 || host->wakeup_at_us <= host_real_us()) {
+    if (max_active > 1 || active > 0 || host->wakeup_at_us <= host_monotonic_us()) {
         host->is_flushed = false;
         if (++host->busy_iterations > BUSY_ITERATIONS)
-            host->set_clock(host_real_us() + ITERATION_US, 0);
+            host->set_clock(host_monotonic_us() + ITERATION_US, 0);
         return;
     }
     if (!host->is_flushed) {
@@ -209,7 +209,7 @@ static void advance_clock(struct host *host)
     }
     next_us = next_timer_us(host->base);
     next_us = next_us < host->wakeup_at_us ? next_us : host->wakeup_at_us;
-    if (next_us != INT64_MAX && next_us > host_real_us())
+    if (next_us != INT64_MAX && next_us > host_monotonic_us())
         host->set_clock(next_us, 0);
     host->is_flushed = false;
     host->busy_iterations = 0;
@@ -223,7 +223,7 @@ static void on_iteration(evutil_socket_t fd, short what, void *ctx)
     struct host *host = ctx;
 
     advance_clock(host);
-    host->wakeup_at_us = loop_serve_at(host->loop, host_real_us());
+    host->wakeup_at_us = loop_serve_at(host->loop, host_monotonic_us());
     event_add(host->work, &(struct timeval){0});
 }
 
@@ -243,7 +243,7 @@ static const char *start_virtual_clock(struct host *host, host_set_clock *set_cl
     host->work = evtimer_new(host->base, on_iteration, host);
     event_priority_set(host->work, event_base_get_npriorities(host->base) - 1);
     event_add(host->work, &(struct timeval){0});
-    if (host_real_us() != MOCKD_EPOCH_US)
+    if (host_monotonic_us() != MOCKD_EPOCH_US)
         return "set_clock: clock_gettime still returns real time; link the program with -lmockd-clock, "
                "and do not hide its symbols from shared libraries";
     if (next_timer_us(host->base) != MOCKD_EPOCH_US)
@@ -254,7 +254,7 @@ static const char *start_virtual_clock(struct host *host, host_set_clock *set_cl
 
 void host_set_quickack(struct loop *loop, int fd)
 {
-    if (host_of(loop)->set_clock != NULL)
+    if (get_or_create_host(loop)->set_clock != NULL)
         setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 }
 
@@ -272,7 +272,7 @@ const char *host_attach(struct loop *loop, struct event_base *base, host_set_clo
 
 void host_serve(struct loop *loop)
 {
-    struct host *host = host_of(loop);
+    struct host *host = get_or_create_host(loop);
 
     start_serving(host);
     while (!host->is_stopped)
@@ -281,16 +281,16 @@ void host_serve(struct loop *loop)
 
 void host_enter(struct loop *loop)
 {
-    struct host *host = host_of(loop);
+    struct host *host = get_or_create_host(loop);
 
     host->idle_iterations = 0;
     if (host->work == NULL)
         return;
-    loop_sync_clock(loop, host_real_us());
+    loop_sync_clock(loop, host_monotonic_us());
     event_active(host->work, EV_TIMEOUT, 0);
 }
 
 void host_stop(struct loop *loop)
 {
-    host_of(loop)->is_stopped = true;
+    get_or_create_host(loop)->is_stopped = true;
 }

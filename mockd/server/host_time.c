@@ -18,7 +18,7 @@ static int64_t read_clock_us(clockid_t id)
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-int64_t host_real_us(void)
+int64_t host_monotonic_us(void)
 {
     return read_clock_us(CLOCK_MONOTONIC);
 }
@@ -26,15 +26,15 @@ int64_t host_real_us(void)
 struct real_time host_time(double speed)
 {
     return (struct real_time){
-        .speed = speed, .unix_time_us = read_clock_us(CLOCK_REALTIME), .real_us = host_real_us()};
+        .speed = speed, .unix_time_us = read_clock_us(CLOCK_REALTIME), .real_us = host_monotonic_us()};
 }
 
 int64_t host_serve_now(struct loop *loop)
 {
-    int64_t now_us = host_real_us(), wakeup_at_us = loop_serve_at(loop, now_us);
+    int64_t now_us = host_monotonic_us(), wakeup_at_us = loop_serve_at(loop, now_us);
 
     for (int i = 0; i < SPINS_MAX && wakeup_at_us > now_us && wakeup_at_us - now_us < SPIN_US; i++) {
-        while ((now_us = host_real_us()) < wakeup_at_us)
+        while ((now_us = host_monotonic_us()) < wakeup_at_us)
             continue;
         wakeup_at_us = loop_serve_at(loop, now_us);
     }

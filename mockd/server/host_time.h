@@ -9,7 +9,7 @@
 struct loop;
 
 /* Returns the monotonic system time in microseconds. */
-int64_t host_real_us(void);
+int64_t host_monotonic_us(void);
 
 /* Runs the cluster's pending work, and busy-waits for any messages between nodes that are due within a few
  * microseconds. Returns the monotonic time of the next wakeup. */

@@ -47,7 +47,7 @@ int js_pid(void);
 
 void host_enter(struct loop *loop)
 {
-    loop_sync_clock(loop, host_real_us());
+    loop_sync_clock(loop, host_monotonic_us());
 }
 
 void host_stop(struct loop *loop)
@@ -73,7 +73,7 @@ int listener_add_host(struct listener *listener, const char *host, int port, con
 {
     int result;
 
-    if (!listener_is_address(host)) {
+    if (!listener_is_ip_address(host)) {
         *reason = "expected an IP address; host names require the native build";
         return EADDRNOTAVAIL;
     }
@@ -117,7 +117,7 @@ void listener_open(struct listener *listener, void *ctx)
 }
 
 /* Does nothing, because Node.js cannot make a listening port drop connection attempts. */
-void listener_ignore(struct listener *listener)
+void listener_drop_new_connections(struct listener *listener)
 {
 }
 
@@ -143,7 +143,7 @@ static void socket_send(struct session *session)
     struct bytes output = session_output(session);
 
     if (session_can_send(session) && output.size > 0)
-        session_sent(session, js_send(socket->fd, output.data, output.size));
+        session_consume_output(session, js_send(socket->fd, output.data, output.size));
     if (session_can_send(session))
         js_set_reading(socket->fd, !session->has_input_ended && session_accepts_input(session));
 }
@@ -386,7 +386,7 @@ EMSCRIPTEN_KEEPALIVE double on_tick(struct js_host *host)
 {
     int64_t wakeup_at_us = host_serve_now(host->service.loop);
 
-    return (double)(wakeup_at_us - host_real_us()) / 1000;
+    return (double)(wakeup_at_us - host_monotonic_us()) / 1000;
 }
 
 /* Saves the recording and stops the service. Returns the process exit status. */

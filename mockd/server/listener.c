@@ -45,7 +45,7 @@ static socklen_t get_local_address(int fd, struct sockaddr_storage *address, cha
     return size;
 }
 
-static in_port_t *port_of(struct sockaddr_storage *address)
+static in_port_t *get_port_field(struct sockaddr_storage *address)
 {
     return address->ss_family == AF_INET ? &((struct sockaddr_in *)address)->sin_port
                                          : &((struct sockaddr_in6 *)address)->sin6_port;
@@ -145,7 +145,7 @@ int listener_add_host(struct listener *listener, const char *host, int port, con
         get_local_address(fd, &bound, listener->host);
         if (is_wildcard_address(listener->host))
             strcpy(listener->host, bound.ss_family == AF_INET ? "127.0.0.1" : "::1");
-        listener->port = ntohs(*port_of(&bound));
+        listener->port = ntohs(*get_port_field(&bound));
     }
     add_socket(listener, fd);
     return 0;
@@ -198,7 +198,7 @@ bool listener_is_bound_to(const struct listener *listener, const char *host)
     bool is_bound = false;
     int probe;
 
-    if (!listener_is_address(host) || resolve(host, 0, &address) != NULL)
+    if (!listener_is_ip_address(host) || resolve(host, 0, &address) != NULL)
         return false;
     probe = bind_socket(address->ai_addr, address->ai_addrlen);
     freeaddrinfo(address);
@@ -216,7 +216,7 @@ bool listener_is_bound_to(const struct listener *listener, const char *host)
 
 /* Opens or closes the Unix socket. Reopening creates a new socket, since listen(2) fails after
  * shutdown(2). */
-static void set_path_open(struct listener *listener, bool is_open)
+static void set_unix_socket_open(struct listener *listener, bool is_open)
 {
     int error;
 
@@ -239,7 +239,7 @@ void listener_open(struct listener *listener, void *ctx)
         return;
     for (size_t i = 0; i < listener->socket_count && (was_open || listener->is_ignoring); i++)
         shutdown(evconnlistener_get_fd(listener->sockets[i]), SHUT_RDWR);
-    set_path_open(listener, !was_open);
+    set_unix_socket_open(listener, !was_open);
     for (size_t i = 0; i < listener->socket_count; i++) {
         struct evconnlistener *socket = listener->sockets[i];
 
@@ -261,7 +261,7 @@ static int bind_source(const struct listener *listener, int family)
 
         if (local.ss_family != family || is_wildcard_address(host))
             continue;
-        *port_of(&local) = 0;
+        *get_port_field(&local) = 0;
         return bind_socket((struct sockaddr *)&local, size);
     }
     return socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -273,7 +273,7 @@ int listener_connect(const struct listener *listener, const char *host, int port
     int fd = -1;
 
     errno = EADDRNOTAVAIL;
-    if (port <= UINT16_MAX && listener_is_address(host) && resolve(host, port, &address) == NULL)
+    if (port <= UINT16_MAX && listener_is_ip_address(host) && resolve(host, port, &address) == NULL)
         fd = bind_source(listener, address->ai_family);
     if (fd >= 0)
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
@@ -286,7 +286,7 @@ int listener_connect(const struct listener *listener, const char *host, int port
 }
 
 /* Fills the accept queue with a dummy connection, so that the kernel drops further SYN packets. */
-void listener_ignore(struct listener *listener)
+void listener_drop_new_connections(struct listener *listener)
 {
     for (size_t i = 0; i < listener->socket_count; i++) {
         struct sockaddr_storage local;

@@ -28,7 +28,7 @@ struct listener {
     /* The remaining fields are private to listener.c. */
     const char *path;  /* path of the Unix socket, or NULL */
     bool is_path_open; /* true if the Unix socket is listening; it is then the last entry in `sockets` */
-    bool is_ignoring;  /* true if connection attempts are being dropped; see listener_ignore */
+    bool is_ignoring;  /* true if connection attempts are being dropped; see listener_drop_new_connections */
     size_t socket_count;
     struct evconnlistener *sockets[LISTENER_HOSTS_MAX];
 };
@@ -54,7 +54,7 @@ void listener_open(struct listener *listener, void *ctx);
 
 /* Makes a closed listener drop connection attempts instead of refusing them, so that clients time out. This
  * lasts until listener_open reopens the listener. */
-void listener_ignore(struct listener *listener);
+void listener_drop_new_connections(struct listener *listener);
 
 /* Starts connecting to an IP address and port, using the listener's first address of the same family as the
  * source address. Returns a non-blocking socket, or -1 with errno set. */
@@ -74,6 +74,6 @@ int listener_add_host(struct listener *listener, const char *host, int port, con
 /* Closes all of the listener's sockets and releases its port. */
 void listener_close(struct listener *listener);
 
-bool listener_is_address(const char *host);
+bool listener_is_ip_address(const char *host);
 
 #endif

@@ -25,7 +25,7 @@ static bool next_host(const char **hosts, char host[LISTENER_HOST_SIZE], bool *i
     return true;
 }
 
-bool listener_is_address(const char *host)
+bool listener_is_ip_address(const char *host)
 {
     struct in6_addr address;
 

@@ -140,7 +140,7 @@ void node_ports_configure_cluster(struct node_ports *ports, struct cluster_optio
 }
 
 /* Returns true if clients have shut down every node and no node will restart. */
-static bool all_nodes_shut_down(const struct mockd *cluster)
+static bool is_cluster_shut_down(const struct mockd *cluster)
 {
     for (int i = 0; i < cluster->process_count; i++)
         if (!cluster->processes[i].has_exited)
@@ -162,12 +162,12 @@ static void on_accepting(void *ctx, int index, bool is_accepting)
                 cluster->processes[index].error);
     listener_open(entry->port, is_accepting ? node : NULL);
     if (node != NULL && !is_accepting && node->is_ignoring)
-        listener_ignore(entry->port);
+        listener_drop_new_connections(entry->port);
     if (entry->bus != NULL)
         listener_open(entry->bus, node);
     if (entry->bus != NULL && node == NULL)
         remote_links_close_unidentified(ports->remote_links, index);
-    if (ports->config->stop_on_shutdown && all_nodes_shut_down(cluster))
+    if (ports->config->stop_on_shutdown && is_cluster_shut_down(cluster))
         host_stop(ports->loop);
 }
 

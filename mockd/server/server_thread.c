@@ -326,7 +326,7 @@ struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char
     return NULL;
 }
 
-static void stop(struct mockd *cluster, void *loop)
+static void stop_host_loop(struct mockd *cluster, void *loop)
 {
     host_stop(loop);
 }
@@ -339,7 +339,7 @@ int mockd_server_free(struct mockd_server *server)
         return 0;
     assert(!server->has_thread || !pthread_equal(pthread_self(), server->thread));
     if (server->has_thread) {
-        mockd_server_call(server, stop, server->loop);
+        mockd_server_call(server, stop_host_loop, server->loop);
         pthread_join(server->thread, NULL);
         /* Wake any threads that are blocked on a request, so that their calls return MOCKD_RESET. */
         pthread_mutex_lock(&server->mutex);

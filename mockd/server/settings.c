@@ -89,7 +89,7 @@ static bool parse_cluster_option(const char *name, const char *text, void *field
     return true;
 }
 
-static bool parse_joined(const char *text, void *field)
+static bool parse_joined_option(const char *text, void *field)
 {
     return parse_cluster_option("joined", text, field);
 }
@@ -118,7 +118,7 @@ static const struct cli_option option_table[] = {
     {"--bind",             "ADDR",             "IP addresses or host names",  "comma-separated addresses for the nodes to listen on (default 127.0.0.1 and ::1)", parse_host_list, FIELD(listening.hosts)},
     {"--announce",         "HOST",             "a host name or IP address without a port", "host to advertise in HELLO and CLUSTER NODES (default: the first --bind address)", parse_host, FIELD(listening.announced)},
     {"--bus",              "yes|no",           "yes or no",                   "open the cluster bus on PORT + 10000 so that remote nodes can join (default yes with --clock wall)", parse_yes_no, FIELD(bus)},
-    {"--joined",           "yes|no",           "yes or no",                   "start with the nodes already joined into a cluster (default yes)", parse_joined, FIELD(cluster)},
+    {"--joined",           "yes|no",           "yes or no",                   "start with the nodes already joined into a cluster (default yes)", parse_joined_option, FIELD(cluster)},
     {"--seed",             "S",                "a number from 1 to 2^64 - 1", "random seed (default 1, but IDs vary between runs if the cluster bus is open)", parse_seed, FIELD(cluster)},
     {"--control",          "PORT",             "a number from 0 to 65535",    "control port for injecting faults and running checks with redis-cli, or 0 to pick a free port", parse_port, FIELD(control_port)},
     {"--web",              "PORT",             "a number from 0 to 65535",    "port for the web UI, or 0 to pick a free port", parse_port, FIELD(web_port)},

@@ -79,7 +79,7 @@ static void socket_send(struct session *session)
     if (session_can_send(session) && output.size > 0) {
         size = send(socket->fd, output.data, output.size, MSG_NOSIGNAL);
         if (size >= 0)
-            session_sent(session, (size_t)size);
+            session_consume_output(session, (size_t)size);
         else if (!is_transient_error(errno))
             session->end = SESSION_LOST;
         if (session_output(session).size > 0 && session_can_send(session))

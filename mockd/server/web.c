@@ -114,7 +114,7 @@ static void run_step(void *ctx, struct http_response *response, struct bytes bod
         .task.run = web_step_run, .response = response, .conn = control_connect(service->control)};
     list_init(&step->task.in_loop);
     http_response_set_abort_cb(response, web_step_free, step);
-    reply_bulks(&request, &body, 1);
+    reply_bulk_array(&request, &body, 1);
     mockd_send(step->conn, request.data, request.size);
     buffer_fini(&request);
     loop_start_task(service->loop, &step->task);

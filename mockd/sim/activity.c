@@ -59,7 +59,7 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     return entry;
 }
 
-void activity_hit(struct activity *entry)
+void activity_record_hit(struct activity *entry)
 {
     entry->hits++;
     entry->unfinished = NULL;

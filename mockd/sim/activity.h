@@ -40,7 +40,7 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
                               const char *unfinished, void *owner, void (*stop)(void *owner));
 
 /* Records a hit and clears `unfinished`, which allows the test to end. */
-void activity_hit(struct activity *entry);
+void activity_record_hit(struct activity *entry);
 
 /* Stops the fault or background client if it is still running. May free the entry. */
 void activity_stop(struct activity *entry);

@@ -108,7 +108,7 @@ void bus_free(struct bus *bus)
 }
 
 /* Returns true if both endpoints are local nodes. Faults do not apply to other links. */
-static bool can_have_fault(const struct bus_message *message)
+static bool is_local_message(const struct bus_message *message)
 {
     int count = message->bus->node_count;
 
@@ -117,7 +117,7 @@ static bool can_have_fault(const struct bus_message *message)
 
 static const void *find_holding_fault(const struct bus *bus, const struct bus_message *message)
 {
-    return bus->faults.find_holder != NULL && can_have_fault(message)
+    return bus->faults.find_holder != NULL && is_local_message(message)
                ? bus->faults.find_holder(bus->faults.ctx, message)
                : NULL;
 }
@@ -136,7 +136,7 @@ static int64_t normal_delay_us(const struct bus_message *message)
 
 /* Arms the message's arrival timer. To preserve ordering, a message is never scheduled earlier than its
  * predecessor. Equal times are safe because timers fire in the order they were armed. */
-static void schedule(struct bus_message *message)
+static void schedule_arrival(struct bus_message *message)
 {
     int64_t *last_at_us = &receiving_end(message)->last_at_us;
 
@@ -176,7 +176,7 @@ static void transmit_message(struct bus_message *message)
     const struct bus_faults *faults = &message->bus->faults;
     struct message_verdict verdict = {.is_lost = message->to < 0};
 
-    if (faults->apply != NULL && can_have_fault(message))
+    if (faults->apply != NULL && is_local_message(message))
         verdict = faults->apply(faults->ctx, message, normal_delay_us(message));
     if (verdict.is_lost) {
         drop_message(message);
@@ -184,7 +184,7 @@ static void transmit_message(struct bus_message *message)
     }
     message->late = verdict.late;
     message->due_us = clock_now_us(message->bus->clock) + normal_delay_us(message) + verdict.late.us;
-    schedule(message);
+    schedule_arrival(message);
 }
 
 void bus_send(struct connection *connection, struct bus_message *message, bool is_reverse)
@@ -248,7 +248,7 @@ static void message_on_arrival(struct timer *timer)
     inbox_add(inbox, &receiving_end(message)->input);
 }
 
-static struct bus_message *first_unread(const struct bus_end *end)
+static struct bus_message *first_unread_message(const struct bus_end *end)
 {
     LIST_FOR_EACH (struct bus_message, message, &end->connection->messages, on_connection)
         if (receiving_end(message) == end && message->held_by == NULL && !timer_is_armed(&message->timer))
@@ -263,7 +263,7 @@ static void read_pending_messages(struct input *input)
     struct bus_message *message;
 
     end->connection->refcount++;
-    while ((message = first_unread(end)) != NULL)
+    while ((message = first_unread_message(end)) != NULL)
         deliver_message(message);
     unref_connection(end->connection);
 }
@@ -325,7 +325,7 @@ void bus_update_holds(struct bus *bus)
             }
             if (message->due_us < earliest_us)
                 message->due_us = earliest_us;
-            schedule(message);
+            schedule_arrival(message);
         }
     }
 }
@@ -349,7 +349,7 @@ void bus_cancel_delay(struct bus *bus, const void *cause)
 
         if (message->held_by != NULL || has_arrived(message))
             continue;
-        schedule(message);
+        schedule_arrival(message);
         if (message->timer.at_us < at_us)
             bus_log_message(message, "released", NULL);
     }

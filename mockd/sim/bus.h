@@ -200,7 +200,7 @@ static inline bool bus_is_open(const struct channel *channel)
 }
 
 /* Returns true if the channel is still open although the peer is down. */
-static inline bool bus_is_dead(const struct channel *channel)
+static inline bool bus_is_peer_down(const struct channel *channel)
 {
     return channel->connection != NULL && channel->connection->state >= CONNECTION_REFUSED;
 }

@@ -33,7 +33,7 @@ static struct timer *heap_top(const struct heap *heap)
     return heap->count > 0 ? heap->slots[1].timer : NULL;
 }
 
-static bool slot_is_before(const struct heap_slot *a, const struct heap_slot *b)
+static bool is_slot_earlier(const struct heap_slot *a, const struct heap_slot *b)
 {
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->timer->order < b->timer->order;
 }
@@ -57,7 +57,7 @@ static size_t first_due_child(const struct heap *heap, size_t index)
     if (first > heap->count)
         return 0;
     for (size_t child = first + 1; child < first + CHILDREN && child <= heap->count; child++)
-        if (slot_is_before(&heap->slots[child], &heap->slots[due]))
+        if (is_slot_earlier(&heap->slots[child], &heap->slots[due]))
             due = child;
     return due;
 }
@@ -68,9 +68,9 @@ static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
     size_t child;
 
     assert(index > 0 && index <= heap->count);
-    for (; index > 1 && slot_is_before(&slot, &heap->slots[parent_of(index)]); index = parent_of(index))
+    for (; index > 1 && is_slot_earlier(&slot, &heap->slots[parent_of(index)]); index = parent_of(index))
         set_slot(heap, index, heap->slots[parent_of(index)]);
-    while ((child = first_due_child(heap, index)) != 0 && slot_is_before(&heap->slots[child], &slot)) {
+    while ((child = first_due_child(heap, index)) != 0 && is_slot_earlier(&heap->slots[child], &slot)) {
         set_slot(heap, index, heap->slots[child]);
         index = child;
     }
@@ -124,7 +124,7 @@ void clock_move(struct clock *clock, int64_t now_us)
         clock->now_us = now_us;
 }
 
-void clock_follow(struct clock *clock, int64_t now_us, int64_t real_us, double speed)
+void clock_follow_real_time(struct clock *clock, int64_t now_us, int64_t real_us, double speed)
 {
     assert(clock_is_valid_speed(speed));
     clock->base_us = now_us;
@@ -154,7 +154,7 @@ int64_t clock_read(struct clock *clock, int64_t real_us)
     return exact_us - clock->behind_us;
 }
 
-int64_t clock_real_us_at(const struct clock *clock, int64_t at_us)
+int64_t clock_to_real_time_us(const struct clock *clock, int64_t at_us)
 {
     double left_us = (double)(at_us + clock->behind_us - clock->base_us) / clock->speed;
 
@@ -162,7 +162,7 @@ int64_t clock_real_us_at(const struct clock *clock, int64_t at_us)
     return clock->base_real_us + (int64_t)left_us + !clock->is_exact;
 }
 
-static struct heap *timer_heap_of(struct clock *clock, const struct timer *timer)
+static struct heap *get_timer_heap(struct clock *clock, const struct timer *timer)
 {
     return timer->heap == TIMER_DUE ? &timer->group->due : &clock->timers[timer->heap];
 }
@@ -170,9 +170,9 @@ static struct heap *timer_heap_of(struct clock *clock, const struct timer *timer
 static void move_timer(struct clock *clock, struct timer *timer, enum timer_heap heap)
 {
     if (timer_is_armed(timer) && timer->heap != heap)
-        heap_remove(timer_heap_of(clock, timer), timer);
+        heap_remove(get_timer_heap(clock, timer), timer);
     timer->heap = (uint8_t)heap;
-    heap_put(timer_heap_of(clock, timer), timer);
+    heap_put(get_timer_heap(clock, timer), timer);
 }
 
 void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
@@ -186,7 +186,7 @@ void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
 void clock_disarm(struct clock *clock, struct timer *timer)
 {
     if (timer_is_armed(timer))
-        heap_remove(timer_heap_of(clock, timer), timer);
+        heap_remove(get_timer_heap(clock, timer), timer);
 }
 
 struct timer *clock_next(const struct clock *clock)
@@ -195,7 +195,7 @@ struct timer *clock_next(const struct clock *clock)
 
     if (soon->count == 0 || later->count == 0)
         return heap_top(soon->count > 0 ? soon : later);
-    return heap_top(slot_is_before(&later->slots[1], &soon->slots[1]) ? later : soon);
+    return heap_top(is_slot_earlier(&later->slots[1], &soon->slots[1]) ? later : soon);
 }
 
 int64_t clock_next_us(const struct clock *clock)

@@ -50,7 +50,7 @@ struct clock {
     int64_t now_us;
     uint64_t armed; /* total number of clock_arm calls */
 
-    /* State for following real time (see clock_follow). */
+    /* State for following real time (see clock_follow_real_time). */
     double speed; /* multiple of real-time speed, or 0 for virtual time */
     int64_t base_us;
     int64_t base_real_us;
@@ -82,7 +82,7 @@ void clock_move(struct clock *clock, int64_t now_us);
 
 /* Makes the clock follow real time, which the caller supplies in microseconds from an arbitrary origin. From
  * then on, cluster time is `now_us` plus `speed` times the real time elapsed since `real_us`. */
-void clock_follow(struct clock *clock, int64_t now_us, int64_t real_us, double speed);
+void clock_follow_real_time(struct clock *clock, int64_t now_us, int64_t real_us, double speed);
 bool clock_is_valid_speed(double speed);
 
 /* Returns true if the clock follows real time. A virtual clock advances only through clock_move. */
@@ -93,7 +93,7 @@ bool clock_is_real(const struct clock *clock);
 int64_t clock_read(struct clock *clock, int64_t real_us);
 
 /* Returns the real time at which the clock will reach `at_us`. */
-int64_t clock_real_us_at(const struct clock *clock, int64_t at_us);
+int64_t clock_to_real_time_us(const struct clock *clock, int64_t at_us);
 
 /* Arms a timer, or reschedules it if it is already armed. A time in the past is treated as now. */
 void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us);

@@ -94,7 +94,8 @@ static struct rule *find_rule(const struct link_faults *faults, enum link_effect
     return NULL;
 }
 
-static uint64_t link_random(struct link_faults *faults, const struct bus_message *message, uint64_t bound)
+static uint64_t draw_link_random(struct link_faults *faults, const struct bus_message *message,
+                                 uint64_t bound)
 {
     size_t count = (size_t)faults->bus->node_count;
 
@@ -116,7 +117,7 @@ static void record_hit(const struct rule *rule, enum link_effect effect, const s
                                         [LINK_PARTITION] = "held"};
     char cause[32];
 
-    activity_hit(rule->entry);
+    activity_record_hit(rule->entry);
     snprintf(cause, sizeof(cause), "fault %" PRIu64, rule->entry->number);
     bus_log_message(message, words[effect], cause);
 }
@@ -129,7 +130,7 @@ static struct rule *try_trigger(struct link_faults *faults, enum link_effect eff
     uint32_t probability = effect == LINK_LOSS && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
 
     if (rule == NULL || probability == 0 ||
-        (probability < PROBABILITY_ONE && link_random(faults, message, PROBABILITY_ONE) >= probability))
+        (probability < PROBABILITY_ONE && draw_link_random(faults, message, PROBABILITY_ONE) >= probability))
         return NULL;
     record_hit(rule, effect, message);
     return rule;
@@ -172,7 +173,7 @@ static struct message_verdict apply_rules(void *ctx, const struct bus_message *m
         late_us = rule->spec.delay_min_us - delay_us;
         range_us = rule->spec.delay_max_us - rule->spec.delay_min_us;
         if (range_us > 0)
-            late_us += (int64_t)link_random(faults, message, (uint64_t)range_us + 1);
+            late_us += (int64_t)draw_link_random(faults, message, (uint64_t)range_us + 1);
         verdict.late = (struct message_delay){rule, late_us};
     }
     return verdict;
@@ -210,7 +211,7 @@ bool link_is_blocked(const struct link_faults *faults, int from, int to)
            (loss != NULL && loss->spec.loss == PROBABILITY_ONE);
 }
 
-bool link_faults_inactive_since(const struct link_faults *faults, int64_t since_us)
+bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t since_us)
 {
     return list_is_empty(&faults->rules) && faults->ended_at_us < since_us;
 }

@@ -57,6 +57,6 @@ void link_fault_heal(struct link_faults *faults);
 bool link_is_blocked(const struct link_faults *faults, int from, int to);
 
 /* Returns true if no link fault has been active since `since_us`. */
-bool link_faults_inactive_since(const struct link_faults *faults, int64_t since_us);
+bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t since_us);
 
 #endif

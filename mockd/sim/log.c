@@ -175,7 +175,7 @@ static void add_request(const struct event *event, struct buffer *out)
 }
 
 /* Appends `text`, replacing each node's port number with a placeholder such as $A.port. */
-static void add_with_named_ports(const struct log *log, const char *text, struct buffer *out)
+static void substitute_port_names(const struct log *log, const char *text, struct buffer *out)
 {
     char name[NODE_NAME_SIZE];
 
@@ -206,7 +206,7 @@ void log_add(struct log *log, const struct event *event)
     const struct event *events = log_events(log, &count);
     struct buffer text = {0}, named = {0};
 
-    assert(log_is_on(log) && !log->in_callback);
+    assert(log_is_enabled(log) && !log->in_callback);
     copy.at_us = clock_now_us(log->clock);
     if (copy.kind == EVENT_JOB && log->cause_count > 0) {
         const struct event_cause *cause = &log->causes[log->cause_count - 1];
@@ -221,7 +221,7 @@ void log_add(struct log *log, const struct event *event)
     if (text.size > 0)
         copy.text = text.data;
     if (log->ports != NULL && copy.text != NULL && copy.text[0] != '\0') {
-        add_with_named_ports(log, copy.text, &named);
+        substitute_port_names(log, copy.text, &named);
         copy.text = named.data;
     }
     log->newer_size += copy_strings(&copy, &log->strings[1]);

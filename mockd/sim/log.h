@@ -88,7 +88,7 @@ struct log {
 
 void log_fini(struct log *log);
 
-static inline bool log_is_on(const struct log *log)
+static inline bool log_is_enabled(const struct log *log)
 {
     return log->on_event != NULL;
 }
@@ -111,11 +111,11 @@ void log_pop_cause(struct log *log);
 
 /* Logs an event, as in log_event(log, KIND, .node = NAME, ...). Strings are copied, and NULL is treated as
  * "". The event arguments are evaluated only if logging is enabled. */
-#define log_event(log, ...) (log_is_on(log) ? log_add(log, &(struct event){__VA_ARGS__}) : (void)0)
+#define log_event(log, ...) (log_is_enabled(log) ? log_add(log, &(struct event){__VA_ARGS__}) : (void)0)
 
 /* Attributes job events to the given cause until log_end_cause. `from` is borrowed. Calls can be nested. */
 #define log_begin_cause(log, from, by, message)                                                              \
-    (log_is_on(log) ? log_push_cause(log, from, by, message) : (void)0)
-#define log_end_cause(log) (log_is_on(log) ? log_pop_cause(log) : (void)0)
+    (log_is_enabled(log) ? log_push_cause(log, from, by, message) : (void)0)
+#define log_end_cause(log) (log_is_enabled(log) ? log_pop_cause(log) : (void)0)
 
 #endif

@@ -53,30 +53,30 @@ bool args_fail(const struct args *args, const char *format, ...)
     return false;
 }
 
-bool args_expected(const struct args *args, const char *what)
+bool args_fail_expected(const struct args *args, const char *what)
 {
     if (args->index == args->argc)
         return args_fail(args, "expected %s", what);
     return args_fail(args, "expected %s, got \"%s\"", what, args->argv[args->index]);
 }
 
-bool args_unknown(const struct args *args, const char *what, const char *(*usage)(int index))
+bool args_fail_unknown(const struct args *args, const char *what, const char *(*usage)(int index))
 {
     struct bytes word = peek_bytes(args);
 
-    args_expected(args, what);
+    args_fail_expected(args, what);
     error_add_suggestion(args->outcome->text, sizeof(args->outcome->text), bytes_cut(&word, '='), usage);
     return false;
 }
 
-bool args_is_next(const struct args *args, const char *word)
+bool args_next_equals(const struct args *args, const char *word)
 {
     return args_peek(args) != NULL && strcasecmp(args_peek(args), word) == 0;
 }
 
 bool args_accept(struct args *args, const char *word)
 {
-    return args_advance_if(args, args_is_next(args, word));
+    return args_advance_if(args, args_next_equals(args, word));
 }
 
 bool args_accept_key(struct args *args, const char *key)
@@ -120,7 +120,7 @@ bool args_split_at(struct args *args, const char *word, struct args *rest)
 
 bool args_expect_end(const struct args *args)
 {
-    return args_peek(args) == NULL || args_expected(args, "no more arguments");
+    return args_peek(args) == NULL || args_fail_expected(args, "no more arguments");
 }
 
 /* Parses the leading digits of `text`. Returns the digit count, or 0 if there are none or more than 15. */
@@ -151,7 +151,7 @@ bool args_convert_node(const struct args *args, struct bytes name, int *node)
 {
     *node = node_name_parse(name);
     if (*node < 0)
-        return args_expected(args, "a node name such as A");
+        return args_fail_expected(args, "a node name such as A");
     return *node < args->nodes ||
            args_fail(args, "no node '%.*s' in a %d-node cluster", BYTES_ARG(name), args->nodes);
 }
@@ -191,7 +191,7 @@ bool args_parse_address(struct args *args, struct address *address)
 
     if (!split_address(peek_bytes(args), &host, &port) || !address_is_valid_host(host) || port < 1 ||
         port > UINT16_MAX)
-        return args_expected(args, "an address such as 127.0.0.1:32768");
+        return args_fail_expected(args, "an address such as 127.0.0.1:32768");
     *address = (struct address){.port = (int)port};
     memcpy(address->host, host.data, host.size);
     return args_advance_if(args, true);
@@ -201,7 +201,7 @@ bool args_parse_address(struct args *args, struct address *address)
 static bool parse_endpoint(const struct args *args, struct bytes name, int *node)
 {
     *node = -1;
-    return bytes_is(name, "*") || args_convert_node(args, name, node);
+    return bytes_equal_text(name, "*") || args_convert_node(args, name, node);
 }
 
 bool args_parse_link(struct args *args, int *from, int *to, bool *is_bidirectional)
@@ -210,21 +210,22 @@ bool args_parse_link(struct args *args, int *from, int *to, bool *is_bidirection
 
     *is_bidirectional = split_once(text, "<->", &left, &right);
     if (!*is_bidirectional && !split_once(text, "->", &left, &right))
-        return args_expected(args, "a link such as A->B, A<->B or *->B");
+        return args_fail_expected(args, "a link such as A->B, A<->B or *->B");
     return parse_endpoint(args, left, from) && parse_endpoint(args, right, to) &&
-           (args_advance_if(args, *from != *to || *from < 0) || args_expected(args, "two different nodes"));
+           (args_advance_if(args, *from != *to || *from < 0) ||
+            args_fail_expected(args, "two different nodes"));
 }
 
 /* ---- Names ---- */
 
 bool args_is_name(const char *text)
 {
-    return text[0] != '\0' && text[lowercase_name_size(text)] == '\0';
+    return text[0] != '\0' && text[scan_lowercase_name(text)] == '\0';
 }
 
 bool args_is_conn_name(const char *text)
 {
-    size_t size = lowercase_name_size(text);
+    size_t size = scan_lowercase_name(text);
     const char *number = text + size + (size > 0 && text[size] == '.');
 
     return args_is_name(text) || (*number != '\0' && number[strspn(number, "0123456789")] == '\0');
@@ -235,7 +236,7 @@ bool args_parse_name(struct args *args, const char **name)
     const char *next = args_peek(args);
 
     if (next == NULL || !args_is_name(next))
-        return args_expected(args, "a name consisting of lowercase letters, digits, _ and -");
+        return args_fail_expected(args, "a name consisting of lowercase letters, digits, _ and -");
     return args_parse_text(args, name);
 }
 
@@ -255,7 +256,7 @@ static bool parse_number(struct bytes text, uint64_t *number)
 
 bool args_convert_number(const struct args *args, struct bytes text, uint64_t *number)
 {
-    return parse_number(text, number) || args_expected(args, "a number");
+    return parse_number(text, number) || args_fail_expected(args, "a number");
 }
 
 bool args_parse_number(struct args *args, uint64_t *number)
@@ -271,8 +272,8 @@ bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times)
     if (text.size == 0 || (text.data[0] != 'x' && text.data[0] != 'X'))
         return true;
     if (!parse_number((struct bytes){text.data + 1, text.size - 1}, times))
-        return args_expected(args, "a repeat count such as x2");
-    return args_advance_if(args, *times >= min) || args_expected(args, "x1 or more");
+        return args_fail_expected(args, "a repeat count such as x2");
+    return args_advance_if(args, *times >= min) || args_fail_expected(args, "x1 or more");
 }
 
 bool range_parse(struct bytes text, struct range *range)
@@ -286,7 +287,7 @@ bool range_parse(struct bytes text, struct range *range)
 bool args_parse_range(struct args *args, struct range *range)
 {
     return args_advance_if(args, range_parse(peek_bytes(args), range)) ||
-           args_expected(args, "a number or range such as 3 or 3..5");
+           args_fail_expected(args, "a number or range such as 3 or 3..5");
 }
 
 bool args_parse_probability(struct args *args, uint32_t *probability)
@@ -304,13 +305,13 @@ bool args_parse_probability(struct args *args, uint32_t *probability)
     *probability = (uint32_t)(whole * 10000 + part);
     return args_advance_if(args, size > 0 && size + 1 == text.size && text.data[size] == '%' &&
                                      whole <= 100 && *probability <= 1000000) ||
-           args_expected(args, "a probability from 0% to 100%, such as 0.5%");
+           args_fail_expected(args, "a probability from 0% to 100%, such as 0.5%");
 }
 
 bool args_parse_bool(struct args *args, bool *yes)
 {
     *yes = args_accept(args, "yes");
-    return *yes || args_accept(args, "no") || args_expected(args, "yes or no");
+    return *yes || args_accept(args, "no") || args_fail_expected(args, "yes or no");
 }
 
 /* ---- Durations ---- */
@@ -318,7 +319,7 @@ bool args_parse_bool(struct args *args, bool *yes)
 bool args_convert_duration(const struct args *args, struct bytes text, int64_t *duration_us)
 {
     return duration_parse(text, duration_us) ||
-           args_expected(args, "a duration such as 50ms, 10s, 5m, 2h or 1d");
+           args_fail_expected(args, "a duration such as 50ms, 10s, 5m, 2h or 1d");
 }
 
 bool args_parse_duration(struct args *args, int64_t *duration_us)
@@ -329,7 +330,7 @@ bool args_parse_duration(struct args *args, int64_t *duration_us)
 bool args_parse_positive_duration(struct args *args, int64_t *duration_us)
 {
     return args_convert_duration(args, peek_bytes(args), duration_us) &&
-           (args_advance_if(args, *duration_us > 0) || args_expected(args, "a positive duration"));
+           (args_advance_if(args, *duration_us > 0) || args_fail_expected(args, "a positive duration"));
 }
 
 bool args_parse_duration_range(struct args *args, int64_t *min_us, int64_t *max_us)
@@ -339,5 +340,5 @@ bool args_parse_duration_range(struct args *args, int64_t *min_us, int64_t *max_
     split_once(low, "..", &low, &high);
     return args_convert_duration(args, low, min_us) && args_convert_duration(args, high, max_us) &&
            (args_advance_if(args, *min_us <= *max_us) ||
-            args_expected(args, "an ascending range such as 1ms..5ms"));
+            args_fail_expected(args, "an ascending range such as 1ms..5ms"));
 }

@@ -29,7 +29,7 @@ int args_split(const char *line, struct arena *arena, const char *const **argv,
 const char *args_peek(const struct args *args);
 
 /* Returns true if the next argument equals `word`, ignoring case. */
-bool args_is_next(const struct args *args, const char *word);
+bool args_next_equals(const struct args *args, const char *word);
 
 /* Consumes the next argument and returns true if it equals `word`, ignoring case. Never reports an error. */
 bool args_accept(struct args *args, const char *word);
@@ -56,10 +56,10 @@ bool args_expect_end(const struct args *args);
 /* ---- Error reporting ---- */
 
 /* Reports the error `expected WHAT, got "ARG"` for the next argument and returns false. */
-bool args_expected(const struct args *args, const char *what);
+bool args_fail_expected(const struct args *args, const char *what);
 
-/* Like args_expected, but also suggests a similar name from `usage` (see error_add_suggestion). */
-bool args_unknown(const struct args *args, const char *what, const char *(*usage)(int index));
+/* Like args_fail_expected, but also suggests a similar name from `usage` (see error_add_suggestion). */
+bool args_fail_unknown(const struct args *args, const char *what, const char *(*usage)(int index));
 
 /* Moves the cursor back by one argument so that an error can refer to that argument. Returns `args`. */
 static inline struct args *args_unget(struct args *args)

@@ -61,7 +61,7 @@ static void stop_client(void *owner)
     free(client);
 }
 
-static void pause_for(struct background_client *client, int64_t duration_us)
+static void delay_next_request(struct background_client *client, int64_t duration_us)
 {
     client->next_at_us = clock_now_us(client->cluster->clock) + duration_us;
 }
@@ -73,9 +73,9 @@ static void write_request(struct background_client *client, struct buffer *reque
     struct bytes queue = bytes_of(config->queue);
 
     if (client->has_job) {
-        reply_bulks(request, (struct bytes[]){bytes_of("ACKJOB"), job_id_bytes(&client->job)}, 2);
+        reply_bulk_array(request, (struct bytes[]){bytes_of("ACKJOB"), job_id_bytes(&client->job)}, 2);
     } else if (config->is_consumer) {
-        reply_bulks(request, (struct bytes[]){bytes_of("GETJOB"), bytes_of("FROM"), queue}, 3);
+        reply_bulk_array(request, (struct bytes[]){bytes_of("GETJOB"), bytes_of("FROM"), queue}, 3);
     } else {
         reply_array(request, 4 + config->option_count);
         reply_named_bytes(request, "ADDJOB", queue);
@@ -83,10 +83,10 @@ static void write_request(struct background_client *client, struct buffer *reque
         if (config->body != NULL)
             reply_text(request, config->body);
         else
-            reply_number_text(request, (int64_t)client->count);
-        reply_number_text(request, config->timeout_us / 1000);
+            reply_bulk_integer(request, (int64_t)client->count);
+        reply_bulk_integer(request, config->timeout_us / 1000);
         buffer_add_text(request, config->options);
-        pause_for(client, config->pause_us);
+        delay_next_request(client, config->pause_us);
     }
 }
 
@@ -108,14 +108,14 @@ static void handle_reply(struct background_client *client, struct bytes reply)
     if (!client->config.is_consumer) {
         client->entry->hits += reply.data[0] == '+';
     } else if (reply.data[0] == '-') {
-        pause_for(client, RETRY_US);
+        delay_next_request(client, RETRY_US);
     } else if (client->has_job) {
         client->has_job = false;
     } else if (parse_job_id(reply, &client->job)) {
         client->count++;
         client->entry->hits++;
         client->has_job = client->config.acks;
-        pause_for(client, client->config.pause_us);
+        delay_next_request(client, client->config.pause_us);
     }
 }
 
@@ -154,7 +154,7 @@ static void send_request(struct background_client *client)
     if (client->conn == NULL) {
         client->conn = process_connect(&client->cluster->processes[client->config.node], name);
         if (client->conn == NULL) {
-            pause_for(client, RETRY_US);
+            delay_next_request(client, RETRY_US);
             return;
         }
         memory_watch(client->conn, on_readable, client);
@@ -175,7 +175,7 @@ static void on_timer(struct timer *timer)
         client->conn = NULL;
         client->is_waiting = false;
         client->in.size = 0;
-        pause_for(client, RETRY_US);
+        delay_next_request(client, RETRY_US);
     }
     if (client->is_waiting)
         return;
@@ -244,7 +244,7 @@ const char *background_find_producer(const struct mockd *cluster, const char *co
 bool background_has_consumer(const struct mockd *cluster, struct bytes queue)
 {
     LIST_FOR_EACH (struct background_client, client, &cluster->background_clients, in_list)
-        if (client->config.is_consumer && bytes_is(queue, client->config.queue))
+        if (client->config.is_consumer && bytes_equal_text(queue, client->config.queue))
             return true;
     return false;
 }
@@ -270,14 +270,15 @@ static bool parse_producer_option(struct args *args, struct client_config *confi
         config->option_count += 2;
         return args_parse_number(args, &number);
     }
-    return args_expected(args, "queue=, count=, body=, every=, timeout= or an ADDJOB option such as retry=");
+    return args_fail_expected(args,
+                              "queue=, count=, body=, every=, timeout= or an ADDJOB option such as retry=");
 }
 
 static bool parse_consumer_option(struct args *args, struct client_config *config)
 {
     return args_accept_key(args, "work")  ? args_parse_positive_duration(args, &config->pause_us)
            : args_accept_key(args, "ack") ? args_parse_bool(args, &config->acks)
-                                          : args_expected(args, "queue=, count=, ack= or work=");
+                                          : args_fail_expected(args, "queue=, count=, ack= or work=");
 }
 
 bool step_background_parse(struct args *args, struct mockd_step *step)
@@ -299,5 +300,5 @@ bool step_background_parse(struct args *args, struct mockd_step *step)
              : is_consumer                    ? parse_consumer_option(args, config)
                                               : parse_producer_option(args, config, &options);
     config->options = arena_move_buffer(args->arena, &options).data;
-    return ok && (config->queue != NULL || args_expected(args, "queue=QUEUE"));
+    return ok && (config->queue != NULL || args_fail_expected(args, "queue=QUEUE"));
 }

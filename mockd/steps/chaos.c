@@ -105,12 +105,12 @@ static bool parse_rate(struct args *args, uint64_t *interval_ms)
     int64_t period_us;
 
     if (!bytes_split(&time, '/', &number))
-        return args_expected(args, "a rate such as 1/10s");
+        return args_fail_expected(args, "a rate such as 1/10s");
     if (!args_convert_number(args, number, &times) || !args_convert_duration(args, time, &period_us))
         return false;
     *interval_ms = times > 0 ? (uint64_t)period_us / 1000 / times : 0;
     return args_advance_if(args, *interval_ms > 0 && *interval_ms <= MEAN_MAX_MS) ||
-           args_expected(args, "a rate from 1/1h to 1/1ms");
+           args_fail_expected(args, "a rate from 1/1h to 1/1ms");
 }
 
 static bool parse_option(struct args *args, struct chaos *chaos)
@@ -121,11 +121,12 @@ static bool parse_option(struct args *args, struct chaos *chaos)
         if (args_accept_key(args, kinds[i].name))
             return parse_rate(args, &chaos->intervals_ms[i]);
     if (!args_accept_key(args, "duration"))
-        return args_expected(args, "crash=, stop=, freeze=, partition=, link= or duration=");
+        return args_fail_expected(args, "crash=, stop=, freeze=, partition=, link= or duration=");
     if (!args_parse_positive_duration(args, &fault_us))
         return false;
     chaos->mean_fault_ms = (uint64_t)fault_us / 1000;
-    return chaos->mean_fault_ms <= MEAN_MAX_MS || args_expected(args_unget(args), "a duration of at most 1h");
+    return chaos->mean_fault_ms <= MEAN_MAX_MS ||
+           args_fail_expected(args_unget(args), "a duration of at most 1h");
 }
 
 bool step_chaos_parse(struct args *args, struct mockd_step *step)
@@ -136,7 +137,7 @@ bool step_chaos_parse(struct args *args, struct mockd_step *step)
     chaos->mean_fault_ms = DEFAULT_FAULT_MS;
     list_init(&chaos->faults);
     if (!args_accept(args, "for"))
-        return args_expected(args, "for DURATION");
+        return args_fail_expected(args, "for DURATION");
     if (!args_parse_duration(args, &chaos->duration_us))
         return false;
     while (args_peek(args) != NULL)
@@ -147,7 +148,7 @@ bool step_chaos_parse(struct args *args, struct mockd_step *step)
         if (chaos->intervals_ms[i] > 0 && args->nodes == 1 && kinds[i].format != NULL)
             return args_fail(args, "%s= requires a cluster of at least two nodes", kinds[i].name);
     }
-    return has_rate || args_expected(args, "a fault rate such as crash=1/10s");
+    return has_rate || args_fail_expected(args, "a fault rate such as crash=1/10s");
 }
 
 /* ---- Execution ---- */

@@ -35,7 +35,7 @@ static bool parse_check_delivery(struct args *args, struct range *allowed)
         while (i < DELIVERY_FINDING_COUNT && !args_accept_key(args, findings[i].name))
             i++;
         if (i == DELIVERY_FINDING_COUNT)
-            return args_expected(args, "FINDING=N, where FINDING is one of" DELIVERY_WORDS);
+            return args_fail_expected(args, "FINDING=N, where FINDING is one of" DELIVERY_WORDS);
         if (!args_parse_range(args, &allowed[i]))
             return false;
     }
@@ -87,7 +87,7 @@ static bool parse_check_why(struct args *args, const char **diagnosis)
     struct buffer text = {0};
 
     if (args->argc - args->index != 3)
-        return args_expected(args, "JOB KIND DIAGNOSIS, as shown at the end of the event log");
+        return args_fail_expected(args, "JOB KIND DIAGNOSIS, as shown at the end of the event log");
     buffer_printf(&text, "%s %s: %s", words[1], words[0], words[2]);
     *diagnosis = arena_move_buffer(args->arena, &text).data;
     args->index = args->argc;
@@ -102,12 +102,12 @@ static int run_check_why(struct mockd *cluster, struct mockd_step *step, struct 
     struct bytes rest, got;
     int rc = 0;
 
-    if (!log_is_on(&cluster->log))
+    if (!log_is_enabled(&cluster->log))
         return step_fail(outcome, MOCKD_FAILED, "check why requires an event log (set on_event)");
     why_explain(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &diagnosis);
     rest = buffer_bytes(&diagnosis);
     got = bytes_cut(&rest, '\n');
-    if (!bytes_is(got, expected)) {
+    if (!bytes_equal_text(got, expected)) {
         rc = step_fail(outcome, MOCKD_FAILED, "%s", expected);
         snprintf(outcome->got, sizeof(outcome->got), "%.*s", BYTES_ARG(got));
     }
@@ -147,7 +147,7 @@ bool step_check_parse(struct args *args, struct mockd_step *step)
     data->run = run_check_why;
     step->is_unlogged = true;
     return args_accept(args, "why") ? parse_check_why(args, &data->diagnosis)
-                                    : args_expected(args, "delivery, converged, finished or why");
+                                    : args_fail_expected(args, "delivery, converged, finished or why");
 }
 
 int step_check_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

@@ -93,7 +93,7 @@ static bool parse_option(struct args *args, struct mockd_options *options, struc
         return parse_bool_option(args, "yes", "no", &options->no_join, false);
     if (args_accept_key(args, "check_delivery"))
         return parse_bool_option(args, "yes", "no", &options->check_delivery, true);
-    return args_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, option_usage);
+    return args_fail_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, option_usage);
 }
 
 static bool parse_node_count(struct args *args, struct mockd_options *options)
@@ -102,7 +102,7 @@ static bool parse_node_count(struct args *args, struct mockd_options *options)
     uint64_t nodes;
 
     if (!args_parse_number(args, &nodes))
-        return args_expected(args, "the number of nodes as the first argument");
+        return args_fail_expected(args, "the number of nodes as the first argument");
     options->nodes = nodes > 0 && nodes < INT_MAX ? (int)nodes : -1;
     error = mockd_options_check(options);
     return error == NULL || args_fail(args_unget(args), "%s", error);

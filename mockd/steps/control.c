@@ -132,7 +132,7 @@ static bool cmd_save(struct control *control, struct client *client, struct args
     bool is_saved;
 
     if (args_peek(args) == NULL)
-        return args_expected(args, "a file name");
+        return args_fail_expected(args, "a file name");
     path = args_next(args);
     if (!args_expect_end(args))
         return false;
@@ -205,7 +205,7 @@ static bool cmd_advance(struct control *control, struct client *client, struct a
     if (control->options.clock == MOCKD_WALL)
         return args_fail(args, "cannot advance the wall clock; use --clock manual or --clock auto");
     if (words[1] == NULL)
-        return args_expected(args, "a duration");
+        return args_fail_expected(args, "a duration");
     args_next(args);
     if (!args_expect_end(args))
         return false;
@@ -248,7 +248,7 @@ static bool cmd_help(struct control *control, struct client *client, struct args
         reply_text(out, commands[count].usage);
     for (int i = 0; mockd_step_usage(i) != NULL; i++, count++)
         reply_text(out, mockd_step_usage(i));
-    reply_array_at(out, at, count);
+    reply_insert_array_header(out, at, count);
     return true;
 }
 
@@ -326,26 +326,26 @@ static bool handle_redis_command(struct client *client, const struct bytes *argv
         {"select", "0", "+OK\r\n"},  {"command", NULL, "*0\r\n"},      {"quit", NULL, "+OK\r\n"},
     };
 
-    if (bytes_is_nocase(argv[0], "hello")) {
+    if (bytes_equal_text_nocase(argv[0], "hello")) {
         reply_to_hello(&client->out, argv, argc);
         return true;
     }
-    if (bytes_is_nocase(argv[0], "info")) { /* some client libraries poll INFO until `loading` is 0 */
+    if (bytes_equal_text_nocase(argv[0], "info")) { /* some client libraries poll INFO until `loading` is 0 */
         reply_text(&client->out, "# Server\r\nmockd_version:" MOCKD_VERSION "\r\nloading:0\r\n");
         return true;
     }
-    if (bytes_is_nocase(argv[0], "ping") && argc > 1) {
+    if (bytes_equal_text_nocase(argv[0], "ping") && argc > 1) {
         reply_bulk(&client->out, argv[1]);
         return true;
     }
     for (size_t i = 0; i < ARRAY_LEN(redis_commands); i++) {
         const char *subcommand = redis_commands[i].subcommand;
 
-        if (!bytes_is_nocase(argv[0], redis_commands[i].name) ||
-            (subcommand != NULL && (argc < 2 || !bytes_is_nocase(argv[1], subcommand))))
+        if (!bytes_equal_text_nocase(argv[0], redis_commands[i].name) ||
+            (subcommand != NULL && (argc < 2 || !bytes_equal_text_nocase(argv[1], subcommand))))
             continue;
         buffer_add_text(&client->out, redis_commands[i].reply);
-        client->is_closing = bytes_is_nocase(argv[0], "quit");
+        client->is_closing = bytes_equal_text_nocase(argv[0], "quit");
         return true;
     }
     return false;

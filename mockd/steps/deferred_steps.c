@@ -99,8 +99,8 @@ bool step_after_parse(struct args *args, struct mockd_step *step)
     if (!args_parse_duration(args, &step->for_us))
         return false;
     if (!step_is_cluster_action(args_peek(args)))
-        return args_unknown(args, "a node or link step such as crash A", mockd_step_usage);
-    *line = step_join(args->argc - args->index, args->argv + args->index, args->arena);
+        return args_fail_unknown(args, "a node or link step such as crash A", mockd_step_usage);
+    *line = step_join_args(args->argc - args->index, args->argv + args->index, args->arena);
     return step_parse_deferred(args, *line);
 }
 

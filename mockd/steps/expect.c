@@ -27,7 +27,7 @@ static bool argument_matches(const char *pattern, struct bytes word)
     bool is_same;
 
     if (pattern[0] != '"')
-        return strcmp(pattern, "_") == 0 || bytes_is(word, pattern);
+        return strcmp(pattern, "_") == 0 || bytes_equal_text(word, pattern);
     is_same = string_parse(pattern, &arena, &text) && bytes_equal(text, word);
     arena_fini(&arena);
     return is_same;
@@ -52,7 +52,8 @@ static bool node_matches(const struct expect_step *expected, int node)
     return expected->node < 0 || expected->node == node;
 }
 
-static uint64_t *received_counter(const struct mockd *cluster, const struct expect_step *expected, int node)
+static uint64_t *get_command_counter(const struct mockd *cluster, const struct expect_step *expected,
+                                     int node)
 {
     return &cluster->processes[node].command_counts[expected->command - command_table];
 }
@@ -69,7 +70,7 @@ static uint64_t count_recorded(struct mockd *cluster, const struct expect_step *
             continue;
         count++;
         event->is_expected = consume;
-        *received_counter(cluster, expected, event->conn->node) -= consume;
+        *get_command_counter(cluster, expected, event->conn->node) -= consume;
     }
     return count;
 }
@@ -82,9 +83,9 @@ static uint64_t count_received(struct mockd *cluster, const struct expect_step *
     for (int i = 0; i < cluster->process_count; i++) {
         if (!node_matches(expected, i))
             continue;
-        count += *received_counter(cluster, expected, i);
+        count += *get_command_counter(cluster, expected, i);
         if (consume)
-            *received_counter(cluster, expected, i) = 0;
+            *get_command_counter(cluster, expected, i) = 0;
     }
     return count;
 }
@@ -103,7 +104,7 @@ static bool parse_argument(struct args *args, struct expect_step *expected)
     struct bytes text;
 
     if (pattern[0] == '"' && !string_parse(pattern, args->arena, &text))
-        return args_expected(args, "a valid quoted string");
+        return args_fail_expected(args, "a valid quoted string");
     return args_parse_text(args, &expected->patterns[expected->pattern_count++]);
 }
 

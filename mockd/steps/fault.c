@@ -24,7 +24,7 @@ static bool parse_scope(struct args *args, struct client_fault_rule *rule)
 
     rule->node = -1;
     if (scope == NULL)
-        return args_expected(args, what);
+        return args_fail_expected(args, what);
     if (args_accept(args, "any"))
         return true;
     size = isupper((unsigned char)scope[0]) ? strcspn(scope, ".") : 0;
@@ -32,7 +32,7 @@ static bool parse_scope(struct args *args, struct client_fault_rule *rule)
     if (size > 0 && !args_convert_node(args, (struct bytes){scope, size}, &rule->node))
         return false;
     if (scope[size] != '\0' && (size > 0 ? !args_is_conn_name(name) : !args_is_name(name)))
-        return args_expected(args, what);
+        return args_fail_expected(args, what);
     if (strlen(name) >= sizeof(rule->client))
         return args_fail(args, "client name is longer than %zu characters", sizeof(rule->client) - 1);
     memcpy(rule->client, name, strlen(name) + 1);
@@ -44,7 +44,7 @@ bool step_parse_command(struct args *args, const struct command **command)
     const char *name = args_peek(args);
 
     *command = command_find(bytes_of(name != NULL ? name : ""));
-    return args_advance_if(args, *command != NULL) || args_expected(args, "a Disque command");
+    return args_advance_if(args, *command != NULL) || args_fail_expected(args, "a Disque command");
 }
 
 static bool parse_condition(struct args *args, struct client_fault_rule *rule)
@@ -57,7 +57,7 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
         return args_parse_text(args, &rule->queue);
     if (args_accept_key(args, "conn"))
         return args_parse_number(args, &rule->connection) &&
-               (rule->connection > 0 || args_expected(args_unget(args), "a positive connection number"));
+               (rule->connection > 0 || args_fail_expected(args_unget(args), "a positive connection number"));
     if (args_accept(args, "after"))
         return args_parse_number(args, &rule->after);
     if (next != NULL && tolower((unsigned char)next[0]) == 'x')
@@ -71,8 +71,8 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
     if (next != NULL && isdigit((unsigned char)next[0]))
         return args_parse_probability(args, &rule->probability);
     return args_accept(args, "optional") ||
-           args_expected(args,
-                         "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
+           args_fail_expected(
+               args, "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
 }
 
 /* Parses the conditions between the scope and the colon. They may appear in any order. */
@@ -101,7 +101,7 @@ static bool parse_reply(struct args *args, struct client_fault_rule *rule)
     struct pattern pattern;
 
     if (text == NULL || (is_error && (text[0] != '-' || !isupper((unsigned char)text[1]))))
-        return args_expected(args, is_error ? "an error such as \"-LEAVING shutting down\"" : "a reply");
+        return args_fail_expected(args, is_error ? "an error such as \"-LEAVING shutting down\"" : "a reply");
     cursor.at = text;
     cursor.end = text + strlen(text);
     if (is_error)
@@ -120,7 +120,7 @@ static bool parse_byte_count(struct args *args, struct client_fault_rule *rule)
 
     return args_parse_number(args, &rule->count) &&
            ((rule->count >= min && rule->count <= BYTES_MAX) ||
-            args_expected(args_unget(args), "a byte count up to 1048576"));
+            args_fail_expected(args_unget(args), "a byte count up to 1048576"));
 }
 
 static void schedule_action_step(void *cluster, const char *line)
@@ -134,7 +134,7 @@ static bool parse_step_action(struct args *args, struct client_fault_rule *rule)
     struct buffer expanded = {0};
     bool is_valid;
 
-    rule->bytes = bytes_of(step_join(args->argc - args->index, args->argv + args->index, args->arena));
+    rule->bytes = bytes_of(step_join_args(args->argc - args->index, args->argv + args->index, args->arena));
     rule->run_step = schedule_action_step;
     client_fault_expand_step(rule->bytes.data, "A", &expanded);
     is_valid = step_parse_deferred(args, expanded.data);
@@ -153,7 +153,7 @@ static bool parse_action_args(struct args *args, struct client_fault_rule *rule)
     if ((needs & NEEDS_COUNT) != 0 && !parse_byte_count(args, rule))
         return false;
     if (needs == (NEEDS_COUNT | NEEDS_DURATION) && !args_accept(args, "every"))
-        return args_expected(args, "every DURATION");
+        return args_fail_expected(args, "every DURATION");
     return (needs & NEEDS_DURATION) == 0 ||
            args_parse_duration_range(args, &rule->duration_min_us, &rule->duration_max_us);
 }
@@ -165,13 +165,13 @@ bool step_fault_parse(struct args *args, struct mockd_step *step)
     if (!parse_scope(args, rule) || !parse_conditions(args, rule))
         return false;
     rule->run_command = args_accept(args, "execute-then");
-    rule->action = client_fault_action_find(args_peek(args) != NULL ? args_peek(args) : "");
+    rule->action = client_fault_find_action(args_peek(args) != NULL ? args_peek(args) : "");
     if (rule->action != NULL)
         args_next(args);
     else if (step_is_cluster_action(args_peek(args)))
         rule->action = &client_fault_step;
     else
-        return args_unknown(
+        return args_fail_unknown(
             args,
             "error TEXT, reply TEXT, close, reset, no-reply, hang, truncate N, dribble N every DURATION, "
             "delay DURATION, late or a step such as crash A",

@@ -32,7 +32,7 @@ static struct job_status get_job_status(const struct mockd *cluster, const struc
         int index = node->self->address.bus_index;
 
         is_held |= job != NULL;
-        if (job != NULL && job->state == JOB_ACTIVE && job_may_be_queued(job) &&
+        if (job != NULL && job->state == JOB_ACTIVE && job_can_be_queued(job) &&
             node_clock_us(node, job->qtime_ms) < status.queued_at_us)
             status.queued_at_us = node_clock_us(node, job->qtime_ms);
         if (job == NULL || job->state != JOB_QUEUED || (is_queued && index != tracked->node))
@@ -78,9 +78,9 @@ bool query_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
         reply_named_text(out, "node", mockd_node_name(cluster, status.node));
         reply_named_integer(out, "deliveries", (int64_t)job->deliveries);
         reply_named_integer(out, "nacks", (int64_t)job->nacks);
-        reply_array_since(out, job_at);
+        reply_wrap_in_array(out, job_at);
     }
-    reply_array_since(out, at);
+    reply_wrap_in_array(out, at);
     return true;
 }
 
@@ -94,7 +94,7 @@ bool step_drain_parse(struct args *args, struct mockd_step *step)
     struct drain_step *data =
         step_data_new(step, sizeof(*data) + (size_t)args->argc * sizeof(data->queues[0]));
 
-    while (args_peek(args) != NULL && !args_is_next(args, "within"))
+    while (args_peek(args) != NULL && !args_next_equals(args, "within"))
         args_parse_text(args, &data->queues[data->count++]);
     return true;
 }
@@ -108,7 +108,7 @@ static bool drain_includes_job(const struct drain_step *drain, const struct trac
 }
 
 /* Returns true if a job was ever added to `queue`, or to any queue if `queue` is NULL. */
-static bool queue_was_used(const struct delivery_check *check, const char *queue)
+static bool has_queue_been_used(const struct delivery_check *check, const char *queue)
 {
     LIST_FOR_EACH (const struct tracked_job, job, &check->jobs, in_list)
         if (queue == NULL || bytes_equal(buffer_bytes(&job->queue), bytes_of(queue)))
@@ -118,7 +118,7 @@ static bool queue_was_used(const struct delivery_check *check, const char *queue
 }
 
 /* Returns true if a lost job could reappear from an in-flight message or the AOF of a node that is down. */
-static bool jobs_may_reappear(const struct mockd *cluster)
+static bool has_recoverable_jobs(const struct mockd *cluster)
 {
     for (int i = 0; i < mockd_node_count(cluster); i++)
         if (cluster->processes[i].node == NULL && disk_bytes(cluster->processes[i].disk, DISK_JOBS).size > 0)
@@ -203,15 +203,15 @@ int step_drain_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
         return step_wait(cluster, step, outcome);
     }
     snprintf(outcome->got, sizeof(outcome->got), "none");
-    if (!queue_was_used(cluster->delivery_check, NULL))
+    if (!has_queue_been_used(cluster->delivery_check, NULL))
         return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB");
     for (int i = 0; i < drain->count; i++)
-        if (!queue_was_used(cluster->delivery_check, drain->queues[i]))
+        if (!has_queue_been_used(cluster->delivery_check, drain->queues[i]))
             return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB to queue %s", drain->queues[i]);
     if (list_unfinished_jobs(cluster, step, &is_lost, &first, outcome) == 0)
         return 0;
     step_fail(outcome, 0, "all jobs to be done");
-    rc = is_lost && !jobs_may_reappear(cluster) ? MOCKD_FAILED : step_wait(cluster, step, outcome);
+    rc = is_lost && !has_recoverable_jobs(cluster) ? MOCKD_FAILED : step_wait(cluster, step, outcome);
     if (rc == MOCKD_FAILED)
         append_diagnosis(cluster, &first, outcome);
     return rc;

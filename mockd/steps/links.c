@@ -39,7 +39,7 @@ static bool parse_option(struct args *args, struct link_rule *rule)
         return args_parse_duration_range(args, &rule->delay_min_us, &rule->delay_max_us);
     }
     if (!args_accept_key(args, "loss"))
-        return args_expected(args, "delay=, loss= or only=");
+        return args_fail_expected(args, "delay=, loss= or only=");
     rule->effects |= LINK_EFFECT(LOSS);
     return args_parse_probability(args, &rule->loss);
 }
@@ -50,10 +50,10 @@ bool step_link_parse(struct args *args, struct mockd_step *step)
 
     if (rule == NULL)
         return false;
-    while (args_peek(args) != NULL && !args_is_next(args, "for"))
+    while (args_peek(args) != NULL && !args_next_equals(args, "for"))
         if (!parse_option(args, rule))
             return false;
-    return rule->effects != 0 || args_expected(args, "a link effect such as loss=10%");
+    return rule->effects != 0 || args_fail_expected(args, "a link effect such as loss=10%");
 }
 
 bool step_hold_parse(struct args *args, struct mockd_step *step)
@@ -78,7 +78,7 @@ bool step_drop_parse(struct args *args, struct mockd_step *step)
     if (rule == NULL)
         return false;
     if (args_peek(args) == NULL)
-        return args_expected(args, "a message type such as SETACK");
+        return args_fail_expected(args, "a message type such as SETACK");
     rule->effects = LINK_EFFECT(DROP);
     return parse_message_types(args, &rule->kinds) && args_parse_repeat(args, 1, &rule->left);
 }
@@ -104,8 +104,8 @@ bool step_partition_parse(struct args *args, struct mockd_step *step)
     rule->kinds = LINK_ALL_KINDS;
     rule->effects = LINK_EFFECT(PARTITION);
     rule->groups = arena_new(args->arena, (size_t)args->nodes, sizeof(*rule->groups));
-    while (args_peek(args) != NULL && !(group > 1 && size > 0 && args_is_next(args, "for"))) {
-        if (size == 0 && args_is_next(args, "|"))
+    while (args_peek(args) != NULL && !(group > 1 && size > 0 && args_next_equals(args, "for"))) {
+        if (size == 0 && args_next_equals(args, "|"))
             return args_fail(args, "expected a node before |");
         if (args_accept(args, "|")) {
             group++;
@@ -117,7 +117,7 @@ bool step_partition_parse(struct args *args, struct mockd_step *step)
         rule->groups[node] = group;
         size++;
     }
-    return (group > 1 && size > 0) || args_expected(args, "groups of nodes such as A B | C");
+    return (group > 1 && size > 0) || args_fail_expected(args, "groups of nodes such as A B | C");
 }
 
 int step_heal_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

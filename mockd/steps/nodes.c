@@ -62,10 +62,11 @@ bool step_nodes_parse(struct args *args, struct mockd_step *step)
         data->action++;
     do {
         if (data->count > 0 && data->action->undo != NULL && isdigit((unsigned char)args_peek(args)[0]))
-            return args_expected(args, "another node, or `for` before the duration, as in crash A for 1s");
+            return args_fail_expected(args,
+                                      "another node, or `for` before the duration, as in crash A for 1s");
         if (!args_parse_node(args, &data->nodes[data->count++]) || !args_check_unique(args, 1))
             return false;
-    } while (args_peek(args) != NULL && !(data->action->undo != NULL && args_is_next(args, "for")));
+    } while (args_peek(args) != NULL && !(data->action->undo != NULL && args_next_equals(args, "for")));
     return true;
 }
 
@@ -107,11 +108,11 @@ bool step_skew_parse(struct args *args, struct mockd_step *step)
         return false;
     offset = args_peek(args);
     if (offset == NULL || (offset[0] != '+' && offset[0] != '-'))
-        return args_expected(args, "a clock offset such as +3s or -3s");
+        return args_fail_expected(args, "a clock offset such as +3s or -3s");
     if (!args_convert_duration(args, bytes_of(offset + 1), &data->skew_us))
         return false;
     if (data->skew_us > SKEW_MAX_US)
-        return args_expected(args, "a skew of at most 3650d");
+        return args_fail_expected(args, "a skew of at most 3650d");
     if (offset[0] == '-')
         data->skew_us = -data->skew_us;
     return args_advance_if(args, true);
@@ -123,7 +124,7 @@ int step_skew_run(struct mockd *cluster, struct mockd_step *step, struct mockd_o
 
     if (!mockd_node_is_up(cluster, data->node))
         return step_fail(outcome, MOCKD_FAILED, "%s is down", mockd_node_name(cluster, data->node));
-    process_skew(&cluster->processes[data->node], data->skew_us);
+    process_set_clock_skew(&cluster->processes[data->node], data->skew_us);
     return 0;
 }
 

@@ -47,7 +47,7 @@ bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
         reply_named_integer(out, "hits", (int64_t)entry->hits);
         count++;
     }
-    reply_array_at(out, at, count);
+    reply_insert_array_header(out, at, count);
     return true;
 }
 
@@ -80,7 +80,7 @@ bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
     else if (id.size == 0)
         why_explain_clients(cluster, &diagnoses);
     ok = as_events || why_explain(&cluster->log, id, &diagnoses) ||
-         args_expected(args_unget(args), "a job ID");
+         args_fail_expected(args_unget(args), "a job ID");
     if (ok)
         reply_lines(out, buffer_bytes(&diagnoses));
     buffer_fini(&diagnoses);
@@ -125,7 +125,7 @@ bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args
         reply_named_text(out, "fault", event->failure != NULL ? event->failure : "");
         count++;
     }
-    reply_array_at(out, at, count);
+    reply_insert_array_header(out, at, count);
     return true;
 }
 

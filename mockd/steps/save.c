@@ -133,7 +133,7 @@ static void add_line(struct writer *writer, const char *before, const char *text
 
 /* Returns true if the reply depends on the time, the hash order or the machine. The scenario accepts any
  * non-error reply to such a request. */
-static bool accepts_any_reply(const struct recorded_event *request)
+static bool has_nondeterministic_reply(const struct recorded_event *request)
 {
     static const char *const commands[][2] = {
         {"client", "list"}, {"cluster", "info"}, {"cluster", "nodes"}, {"command", NULL}, {"debug", NULL},
@@ -141,9 +141,9 @@ static bool accepts_any_reply(const struct recorded_event *request)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-        if (bytes_is_nocase(request->words[0], commands[i][0]) &&
+        if (bytes_equal_text_nocase(request->words[0], commands[i][0]) &&
             (commands[i][1] == NULL ||
-             (request->word_count > 1 && bytes_is_nocase(request->words[1], commands[i][1]))))
+             (request->word_count > 1 && bytes_equal_text_nocase(request->words[1], commands[i][1]))))
             return true;
     return false;
 }
@@ -186,8 +186,9 @@ static void add_result(struct writer *writer, const struct recorded_event *resul
     static const char *const volatile_fields[] = {
         "ctime", "age", "idle", "next-requeue-within", "next-awake-within", "port", "requirepass", NULL};
     struct recorded_conn *conn = result->conn;
-    bool is_any = result->data[0] != '-' && ((conn->oldest != NULL && accepts_any_reply(conn->oldest)) ||
-                                             (follows_request && accepts_any_reply(conn->request)));
+    bool is_any =
+        result->data[0] != '-' && ((conn->oldest != NULL && has_nondeterministic_reply(conn->oldest)) ||
+                                   (follows_request && has_nondeterministic_reply(conn->request)));
 
     if (result->kind == RECORDED_END && !conn->is_waiting) {
         conn->is_open = false;
@@ -348,8 +349,9 @@ static bool is_library_setup_command(const struct recorded_event *request)
 {
     const struct bytes *words = request->words;
 
-    return request->word_count > 1 && bytes_is_nocase(words[0], "client") &&
-           (bytes_is_nocase(words[1], "setinfo") || bytes_is_nocase(words[1], "maint_notifications"));
+    return request->word_count > 1 && bytes_equal_text_nocase(words[0], "client") &&
+           (bytes_equal_text_nocase(words[1], "setinfo") ||
+            bytes_equal_text_nocase(words[1], "maint_notifications"));
 }
 
 static void filter_events(const struct recording *recording)
@@ -359,7 +361,7 @@ static void filter_events(const struct recording *recording)
             event->is_running || (event->kind == RECORDED_OPEN && !event->conn->needs_explicit_open);
         if (event->conn != NULL) {
             event->conn->is_monitor |=
-                event->kind == RECORDED_REQUEST && bytes_is_nocase(event->words[0], "monitor");
+                event->kind == RECORDED_REQUEST && bytes_equal_text_nocase(event->words[0], "monitor");
             event->is_omitted |= event->conn->is_monitor;
         }
         if (event->kind == RECORDED_REQUEST && is_library_setup_command(event)) {
@@ -426,7 +428,7 @@ static void add_cluster(struct writer *writer, struct buffer *out)
         struct bytes name = bytes_cut(&value, ' ');
 
         buffer_printf(out, " config.%.*s=", BYTES_ARG(name));
-        if (bytes_is_nocase(name, "requirepass") && value.size > 0)
+        if (bytes_equal_text_nocase(name, "requirepass") && value.size > 0)
             password_print_placeholder(&writer->passwords, value, out);
         else if (value.size > 0)
             word_print(value, out);

@@ -55,7 +55,7 @@ static const char *check_peer_view(const struct mockd *cluster, const struct nod
     if (peer->has_no_address)
         return "does not know the address of";
     if (!bus_is_open(&peer->channel) ||
-        bus_is_dead(&peer->channel)) /* the channel is dead if the peer restarted */
+        bus_is_peer_down(&peer->channel)) /* the channel is dead if the peer restarted */
         return "has no connection to";
     if (peer->is_leaving != other->self->is_leaving)
         return "has an outdated leaving flag for";
@@ -63,8 +63,8 @@ static const char *check_peer_view(const struct mockd *cluster, const struct nod
                                                                               : NULL;
 }
 
-static bool knows_all_peers(const struct mockd *cluster, const struct node *node,
-                            struct mockd_outcome *outcome)
+static bool check_all_peers_known(const struct mockd *cluster, const struct node *node,
+                                  struct mockd_outcome *outcome)
 {
     static const char expected[] = "every node to know every other";
 
@@ -79,8 +79,8 @@ static bool knows_all_peers(const struct mockd *cluster, const struct node *node
            fail_check(outcome, expected, "%s has not yet updated its list of reachable nodes", node->name);
 }
 
-static bool has_no_matching_job(const struct node *node, bool (*predicate)(const struct job *job),
-                                const char *what, struct mockd_outcome *outcome)
+static bool check_no_job_matches(const struct node *node, bool (*predicate)(const struct job *job),
+                                 const char *what, struct mockd_outcome *outcome)
 {
     AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
         if (predicate(job))
@@ -97,11 +97,11 @@ static bool is_transient(const struct job *job)
 /* Returns true if the job may still be delivered. A delivered RETRY 0 job is stored but never redelivered. */
 static bool is_deliverable(const struct job *job)
 {
-    return is_transient(job) || job->state == JOB_QUEUED || job_may_be_queued(job);
+    return is_transient(job) || job->state == JOB_QUEUED || job_can_be_queued(job);
 }
 
 /* Returns false if an in-flight heartbeat has an outdated leaving flag, which would mislead its receiver. */
-static bool heartbeats_are_current(const struct mockd *cluster, struct mockd_outcome *outcome)
+static bool check_heartbeats_current(const struct mockd *cluster, struct mockd_outcome *outcome)
 {
     LIST_FOR_EACH (const struct bus_message, next, &cluster->bus->messages, on_bus) {
         const struct message *message = container_of(next, struct message, base);
@@ -122,18 +122,18 @@ static bool is_converged(const struct mockd *cluster, struct mockd_outcome *outc
         if (node->group.paused > 0)
             return fail_check(outcome, "every node to be running", "%s is frozen or in DEBUG SLEEP",
                               node->name);
-        if (!knows_all_peers(cluster, node, outcome) ||
-            !has_no_matching_job(node, is_transient, "no job in a transient state", outcome))
+        if (!check_all_peers_known(cluster, node, outcome) ||
+            !check_no_job_matches(node, is_transient, "no job in a transient state", outcome))
             return false;
     }
-    return heartbeats_are_current(cluster, outcome);
+    return check_heartbeats_current(cluster, outcome);
 }
 
 /* Returns true if no job is awaiting delivery or redelivery. */
 static bool is_drained(const struct mockd *cluster, struct mockd_outcome *outcome)
 {
     FOR_EACH_NODE_UP (node, cluster)
-        if (!has_no_matching_job(node, is_deliverable, "no job left to be delivered", outcome))
+        if (!check_no_job_matches(node, is_deliverable, "no job left to be delivered", outcome))
             return false;
     return true;
 }
@@ -162,7 +162,7 @@ run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *forma
 
 static bool heal_all(struct mockd *cluster, struct mockd_outcome *outcome)
 {
-    if (!link_faults_inactive_since(cluster->link_faults, INT64_MAX))
+    if (!link_faults_are_inactive_since(cluster->link_faults, INT64_MAX))
         run_line(cluster, outcome, "heal");
     for (int i = 0; i < mockd_node_count(cluster); i++) {
         const struct process *process = &cluster->processes[i];

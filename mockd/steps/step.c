@@ -99,12 +99,12 @@ int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
 /* Returns true if argv[i] is a `reply` value or a quoted `expect` argument, which must not be requoted. */
 static bool is_pattern(const char *const *argv, int i)
 {
-    if (i > 0 && bytes_is_nocase(bytes_of(argv[i - 1]), "reply"))
+    if (i > 0 && bytes_equal_text_nocase(bytes_of(argv[i - 1]), "reply"))
         return true;
-    return bytes_is_nocase(bytes_of(argv[0]), "expect") && argv[i][0] == '"';
+    return bytes_equal_text_nocase(bytes_of(argv[0]), "expect") && argv[i][0] == '"';
 }
 
-const char *step_join(int argc, const char *const *argv, struct arena *arena)
+const char *step_join_args(int argc, const char *const *argv, struct arena *arena)
 {
     struct buffer text = {0};
 
@@ -124,10 +124,10 @@ static bool parse_step(struct args *args, struct mockd_step *step)
 
     while (kind < end && !args_accept(args, kind->name))
         kind++;
-    if (kind == end && args_is_next(args, "advance"))
+    if (kind == end && args_next_equals(args, "advance"))
         return args_fail(args, "advance is a control port command, not a step; use `wait`, as in `wait 3h`");
     if (kind == end)
-        return args_unknown(args, "a step such as crash A", mockd_step_usage);
+        return args_fail_unknown(args, "a step such as crash A", mockd_step_usage);
     step->kind = kind;
     step->within_us = (kind->flags & WAITS_BY_DEFAULT) != 0 ? MINUTE_US : 0;
     if ((kind->flags & STARTS_FAULT) != 0 && !args_parse_label(args, &step->name))
@@ -151,7 +151,7 @@ struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, 
 
     *outcome = (struct mockd_outcome){0};
     if (parse_step(&args, step)) {
-        step->text = step_join(argc, argv, &step->arena);
+        step->text = step_join_args(argc, argv, &step->arena);
         return step;
     }
     mockd_step_free(step);

@@ -75,7 +75,7 @@ step_run_fn step_wait;
 step_run_fn step_run_with_clients;
 
 /* Joins the arguments into one scenario line, quoting them as needed. The result is allocated in `arena`. */
-const char *step_join(int argc, const char *const *argv, struct arena *arena);
+const char *step_join_args(int argc, const char *const *argv, struct arena *arena);
 
 /* Parses a step like mockd_step_parse, but takes a node count instead of a cluster. */
 struct mockd_step *step_parse_line(int nodes, const char *line, struct mockd_outcome *outcome);

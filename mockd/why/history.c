@@ -15,7 +15,7 @@ void history_printf(const struct job_history *history, const char *format, ...)
     va_end(args);
 }
 
-void history_advise(const struct job_history *history, const char *topic)
+void history_set_advice(const struct job_history *history, const char *topic)
 {
     if (history->advice != NULL)
         *history->advice = topic;
@@ -38,7 +38,7 @@ void history_cite(const struct job_history *history, const struct event *event)
 /* Returns the start of the fault that caused `event`, or NULL if it is not in the log. */
 static const struct event *find_fault_start(const struct job_history *history, const struct event *event)
 {
-    return event_last(history->events, event, FILTER(EVENT_FAULT, "begins", .from = event->by));
+    return event_find_last(history->events, event, FILTER(EVENT_FAULT, "begins", .from = event->by));
 }
 
 static const char *cause_text(const struct job_history *history, const struct event *event)
@@ -60,7 +60,8 @@ const char *history_cite_cause(const struct job_history *history, const struct e
 
 void history_print_clock(const struct job_history *history, const char *node, const struct event *before)
 {
-    history_report(history, event_last(history->events, before, FILTER(EVENT_NODE, "skew", .node = node)),
+    history_report(history,
+                   event_find_last(history->events, before, FILTER(EVENT_NODE, "skew", .node = node)),
                    "%s's clock was changed", node);
 }
 
@@ -68,22 +69,22 @@ const struct event *history_find_outage(const struct job_history *history, const
                                         const struct event *before)
 {
     const struct event *event =
-        event_last(history->events, before, FILTER(EVENT_NODE, "down up frozen thawed", .node = node));
+        event_find_last(history->events, before, FILTER(EVENT_NODE, "down up frozen thawed", .node = node));
 
     return event != NULL && is_one_of(event->word, "down frozen") ? event : NULL;
 }
 
-const struct event *history_next_down(const struct job_history *history, const struct event *event)
+const struct event *history_find_next_down_event(const struct job_history *history, const struct event *event)
 {
-    return event_first(event, history->end, FILTER(EVENT_NODE, "down", .node = event->node));
+    return event_find_first(event, history->end, FILTER(EVENT_NODE, "down", .node = event->node));
 }
 
-const char *history_outage_verb(const struct event *outage)
+const char *history_describe_outage(const struct event *outage)
 {
     return strcmp(outage->word, "frozen") == 0 ? "was frozen" : outage->is_crash ? "crashed" : "shut down";
 }
 
-int64_t history_jump_us(const char *node, const struct event *begin, const struct event *end)
+int64_t history_clock_shift_us(const char *node, const struct event *begin, const struct event *end)
 {
     int64_t jump_us = 0;
 
@@ -96,7 +97,7 @@ int64_t history_jump_us(const char *node, const struct event *begin, const struc
 
 /* Returns the next event after `from` in which the same message was lost or held, or NULL. While a fault is
  * holding the message, all causes except other faults are ignored, including a closed connection. */
-static const struct event *next_stop(const struct event *from, const struct event *before)
+static const struct event *find_next_drop_or_hold(const struct event *from, const struct event *before)
 {
     bool is_released = from->kind == EVENT_SENT;
 
@@ -121,11 +122,12 @@ static int64_t arrival_us(const struct job_history *history, const struct event 
     int64_t end_us, delay_us;
 
     if (begin == NULL)
-        return event_first(sent, stop, FILTER(EVENT_NODE, "down", .node = stop->node)) == NULL ? INT64_MAX
-                                                                                               : 0;
-    end = event_first(begin, history->end,
-                      begin == stop ? FILTER(EVENT_NODE, "thawed down", .node = stop->node)
-                                    : FILTER(EVENT_FAULT, "ends", .from = begin->from));
+        return event_find_first(sent, stop, FILTER(EVENT_NODE, "down", .node = stop->node)) == NULL
+                   ? INT64_MAX
+                   : 0;
+    end = event_find_first(begin, history->end,
+                           begin == stop ? FILTER(EVENT_NODE, "thawed down", .node = stop->node)
+                                         : FILTER(EVENT_FAULT, "ends", .from = begin->from));
     end_us = end != NULL ? end->at_us + MESSAGE_US : INT64_MAX;
     if (begin > sent || (end != NULL && end <= sent))
         return 0;
@@ -141,9 +143,10 @@ static int64_t arrival_us(const struct job_history *history, const struct event 
 static const struct event *message_outcome(const struct job_history *history, const struct event *sent,
                                            const struct event *before)
 {
-    const struct event *first = next_stop(sent, before),
+    const struct event *first = find_next_drop_or_hold(sent, before),
                        *outage = history_find_outage(history, sent->node, sent);
-    const struct event *next = event_first(before, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
+    const struct event *next =
+        event_find_first(before, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
     /* If the event `before` is an enqueue, a freeze matters only if a client was already blocked in GETJOB.
      * Otherwise, the thawed node reads the message before it serves the next GETJOB. */
     bool is_frozen = outage != NULL && strcmp(outage->word, "frozen") == 0 &&
@@ -151,26 +154,27 @@ static const struct event *message_outcome(const struct job_history *history, co
                      (strcmp(before->word, "queued") != 0 ||
                       (next != NULL && next->at_us - before->at_us < 20 * MESSAGE_US));
 
-    if (event_first(sent, before, FILTER(EVENT_ARRIVED, .message = sent->message)) != NULL)
+    if (event_find_first(sent, before, FILTER(EVENT_ARRIVED, .message = sent->message)) != NULL)
         return NULL;
     /* Blame the freeze if it started before the other fault. */
     if (first != NULL && is_frozen &&
         (find_fault_start(history, first) == NULL || outage < find_fault_start(history, first)))
         return outage;
-    for (const struct event *stop = first; stop != NULL; stop = next_stop(stop, before))
+    for (const struct event *stop = first; stop != NULL; stop = find_next_drop_or_hold(stop, before))
         if (arrival_us(history, stop, sent) >= before->at_us)
             return stop;
     if (outage == NULL) /* an outage may have started and ended while the message was in flight */
-        outage = event_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
+        outage = event_find_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
     return is_frozen || (first == NULL && outage != NULL) ? outage : first != NULL ? first : sent;
 }
 
-const struct event *history_find_missing(const struct job_history *history, struct event_filter filter,
-                                         const struct event *begin, const struct event *end)
+const struct event *history_find_missing_message(const struct job_history *history,
+                                                 struct event_filter filter, const struct event *begin,
+                                                 const struct event *end)
 {
     const struct event *found = NULL;
 
-    for (const struct event *sent = begin; (sent = event_first(sent, end, filter)) != NULL; sent++) {
+    for (const struct event *sent = begin; (sent = event_find_first(sent, end, filter)) != NULL; sent++) {
         const struct event *outcome = message_outcome(history, sent, end);
 
         if (outcome != NULL && outcome != sent)
@@ -181,29 +185,29 @@ const struct event *history_find_missing(const struct job_history *history, stru
     return found;
 }
 
-bool history_blocks(const struct job_history *history, struct event_filter filter, const struct event *begin,
-                    const struct event *then, const struct event *end)
+bool history_would_block_message(const struct job_history *history, struct event_filter filter,
+                                 const struct event *begin, const struct event *then, const struct event *end)
 {
-    const struct event *sent = history_find_missing(history, filter, begin, end);
+    const struct event *sent = history_find_missing_message(history, filter, begin, end);
     const struct event *outcome = sent != NULL ? message_outcome(history, sent, end) : NULL, *fault_end;
 
     while (outcome != NULL) {
-        fault_end = event_first(outcome, history->end, FILTER(EVENT_FAULT, "ends", .from = outcome->by));
+        fault_end = event_find_first(outcome, history->end, FILTER(EVENT_FAULT, "ends", .from = outcome->by));
         /* A fault that expired after stopping this message would not have stopped the next one. */
         if (outcome != sent && arrival_us(history, outcome, then) >= end->at_us &&
             (fault_end == NULL || fault_end->at_us > outcome->at_us))
             break;
-        outcome = next_stop(outcome, history->end);
+        outcome = find_next_drop_or_hold(outcome, history->end);
     }
     return outcome != NULL;
 }
 
 /* Returns true if `outcome` was the only fault that would have kept this message from arriving. */
-static bool is_decisive(const struct job_history *history, const struct event *sent,
-                        const struct event *outcome, struct event_filter filter, const struct event *begin,
-                        const struct event *end)
+static bool is_sole_cause(const struct job_history *history, const struct event *sent,
+                          const struct event *outcome, struct event_filter filter, const struct event *begin,
+                          const struct event *end)
 {
-    for (const struct event *other = begin; (other = event_first(other, end, filter)) != NULL; other++) {
+    for (const struct event *other = begin; (other = event_find_first(other, end, filter)) != NULL; other++) {
         const struct event *stopped = message_outcome(history, other, end);
 
         if (stopped != NULL && stopped != other && strcmp(stopped->by, outcome->by) != 0 &&
@@ -224,14 +228,14 @@ static void print_stop_cause(const struct job_history *history, const struct eve
         history_report(history, lost, "%s was frozen", lost->node);
     } else if (strcmp(lost->by, "unknown") == 0) {
         history_printf(history, "%s did not know %s", lost->node, lost->from);
-        history_advise(history, "forgotten-node");
+        history_set_advice(history, "forgotten-node");
     } else if (is_one_of(lost->by, "down closed") && outage != NULL) {
         history_report(history, outage, "%s was %s", lost->node, outage->word);
         buffer_printf(named, "%s\n", outage->word);
     } else if (strcmp(lost->by, "closed") == 0 &&
-               event_last(history->events, lost, FILTER(EVENT_NODE, "up", .node = lost->node)) != NULL) {
+               event_find_last(history->events, lost, FILTER(EVENT_NODE, "up", .node = lost->node)) != NULL) {
         history_report(history,
-                       event_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node)),
+                       event_find_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node)),
                        "%s was down earlier", lost->node);
         buffer_add_text(named, "down\n");
     } else if (is_one_of(lost->by, "down closed")) {
@@ -260,23 +264,25 @@ static void print_missing_message(const struct job_history *history, const struc
                    : strcmp(outcome->word, "held") == 0 ? "blocked"
                                                         : "delayed");
     print_stop_cause(history, outcome, named);
-    while (arrival_us(history, outcome, sent) < end->at_us && (outcome = next_stop(outcome, end)) != NULL) {
+    while (arrival_us(history, outcome, sent) < end->at_us &&
+           (outcome = find_next_drop_or_hold(outcome, end)) != NULL) {
         history_printf(history, ", then ");
         print_stop_cause(history, outcome, named);
     }
     history_printf(history, ")");
 }
 
-bool history_print_missing(const struct job_history *history, const char *prefix, struct event_filter filter,
-                           const struct event *begin, const struct event *end)
+bool history_print_missing_messages(const struct job_history *history, const char *prefix,
+                                    struct event_filter filter, const struct event *begin,
+                                    const struct event *end)
 {
-    const struct event *last = history_find_missing(history, filter, begin, end), *printed = NULL;
+    const struct event *last = history_find_missing_message(history, filter, begin, end), *printed = NULL;
     struct buffer named = {0};
 
     if (last == NULL)
         return false;
     history_printf(history, "%s", prefix);
-    for (const struct event *sent = begin; (sent = event_first(sent, end, filter)) != NULL; sent++) {
+    for (const struct event *sent = begin; (sent = event_find_first(sent, end, filter)) != NULL; sent++) {
         const struct event *outcome = message_outcome(history, sent, end);
 
         if (outcome == NULL || outcome == sent)
@@ -286,7 +292,7 @@ bool history_print_missing(const struct job_history *history, const char *prefix
              (strcmp(printed->by, outcome->by) == 0 ||
               (outcome->kind != EVENT_NODE &&
                strstr(buffer_bytes(&named).data, cause_text(history, outcome)) != NULL))) ||
-            !is_decisive(history, sent, outcome, filter, begin, end))
+            !is_sole_cause(history, sent, outcome, filter, begin, end))
             continue;
         history_printf(history, printed != NULL ? ", and " : "");
         print_missing_message(history, sent, end, &named);
@@ -298,38 +304,38 @@ bool history_print_missing(const struct job_history *history, const char *prefix
     return true;
 }
 
-bool history_is_stopped(const struct job_history *history, struct event_filter filter,
-                        const struct event *begin, const struct event *end)
+bool history_has_blocked_message(const struct job_history *history, struct event_filter filter,
+                                 const struct event *begin, const struct event *end)
 {
-    const struct event *missing = history_find_missing(history, filter, begin, end);
+    const struct event *missing = history_find_missing_message(history, filter, begin, end);
 
     return missing != NULL && message_outcome(history, missing, end) != missing;
 }
 
 /* ---- Requests ---- */
 
-const struct event *history_result(const struct job_history *history, const struct event *request,
-                                   enum event_kind kind)
+const struct event *history_find_result(const struct job_history *history, const struct event *request,
+                                        enum event_kind kind)
 {
     const struct event *next =
-        event_first(request + 1, history->end, FILTER(EVENT_REQUEST, .from = request->from));
+        event_find_first(request + 1, history->end, FILTER(EVENT_REQUEST, .from = request->from));
 
-    return event_first(request, next != NULL ? next : history->end, FILTER(kind, .from = request->from));
+    return event_find_first(request, next != NULL ? next : history->end, FILTER(kind, .from = request->from));
 }
 
-const struct event *history_unread(const struct job_history *history, const struct event *request)
+const struct event *history_find_unread_event(const struct job_history *history, const struct event *request)
 {
     const struct event *last =
-        event_last(history->events, request, FILTER(EVENT_REQUEST, .from = request->from));
+        event_find_last(history->events, request, FILTER(EVENT_REQUEST, .from = request->from));
 
-    return event_last(last != NULL ? last : history->events, request,
-                      FILTER(EVENT_UNREAD, request->word, .from = request->from));
+    return event_find_last(last != NULL ? last : history->events, request,
+                           FILTER(EVENT_UNREAD, request->word, .from = request->from));
 }
 
-bool history_was_run(const struct job_history *history, const struct event *request)
+bool history_request_was_executed(const struct job_history *history, const struct event *request)
 {
-    const struct event *fault = history_result(history, request, EVENT_HIT),
-                       *reply = history_result(history, request, EVENT_REPLY);
+    const struct event *fault = history_find_result(history, request, EVENT_HIT),
+                       *reply = history_find_result(history, request, EVENT_REPLY);
 
     if (request->kind == EVENT_UNREAD)
         return false;
@@ -338,7 +344,7 @@ bool history_was_run(const struct job_history *history, const struct event *requ
     return reply == NULL || reply->text[0] != '-';
 }
 
-bool history_is_ack(const struct job_history *history, const struct event *event)
+bool history_event_is_ack(const struct job_history *history, const struct event *event)
 {
     const struct event *query;
 
@@ -347,7 +353,7 @@ bool history_is_ack(const struct job_history *history, const struct event *event
     for (query = event; query-- > history->events;)
         if ((query->kind == EVENT_REQUEST || query->kind == EVENT_UNREAD) &&
             is_one_of(query->word, "GETJOB") && strcmp(query->from, event->from) == 0)
-            return history_result(history, query, EVENT_REPLY) != NULL;
+            return history_find_result(history, query, EVENT_REPLY) != NULL;
     return true;
 }
 
@@ -355,8 +361,8 @@ bool history_print_lost_reply(const struct job_history *history, const struct ev
                               const struct event *end)
 {
     const struct event *request =
-        event_last(history->events, job, FILTER(EVENT_REQUEST, job->by, .from = job->from));
-    const struct event *fault = request != NULL ? history_result(history, request, EVENT_HIT) : NULL;
+        event_find_last(history->events, job, FILTER(EVENT_REQUEST, job->by, .from = job->from));
+    const struct event *fault = request != NULL ? history_find_result(history, request, EVENT_HIT) : NULL;
     bool is_late = fault != NULL && is_one_of(fault->word, "delay late dribble");
     bool is_add = is_one_of(job->by, "ADDJOB");
     const struct event *reply, *outage;
@@ -364,16 +370,16 @@ bool history_print_lost_reply(const struct job_history *history, const struct ev
     while (end < history->end &&
            end->at_us == job->at_us) /* replies are logged last among events with the same timestamp */
         end++;
-    reply = event_first(job, end, FILTER(is_late ? EVENT_CONTINUED : EVENT_REPLY, .from = job->from));
+    reply = event_find_first(job, end, FILTER(is_late ? EVENT_CONTINUED : EVENT_REPLY, .from = job->from));
     if (reply != NULL && (fault == NULL || is_late || is_one_of(fault->word, "step")))
         return false;
     history_report(history, job, "%s's reply %s %s did not reach %s%s (", job->node, is_add ? "with" : "to",
                    is_add ? job->job : "GETJOB", job->from, is_late ? " in time" : "");
-    history_advise(history, is_late ? "reply-late" : "reply-lost");
+    history_set_advice(history, is_late ? "reply-late" : "reply-lost");
     if (fault != NULL)
         history_printf(history, "%s)", history_cite_cause(history, fault));
     else if ((outage = history_find_outage(history, job->node, end)) != NULL)
-        history_report(history, outage, "%s %s)", job->node, history_outage_verb(outage));
+        history_report(history, outage, "%s %s)", job->node, history_describe_outage(outage));
     else
         history_printf(history, "the connection was closed)");
     return true;
@@ -401,11 +407,11 @@ static void print_unread_cause(const struct job_history *history, const struct e
     history_report(history, outage, "%s was frozen and did not read the request in time", unread->node);
 }
 
-void history_print_not_run(const struct job_history *history, const struct event *request)
+void history_print_unexecuted_request(const struct job_history *history, const struct event *request)
 {
-    const struct event *fault = history_result(history, request, EVENT_HIT),
-                       *reply = history_result(history, request, EVENT_REPLY);
-    const struct event *sent = history_unread(history, request);
+    const struct event *fault = history_find_result(history, request, EVENT_HIT),
+                       *reply = history_find_result(history, request, EVENT_REPLY);
+    const struct event *sent = history_find_unread_event(history, request);
 
     history_cite(history, request);
     if (request->kind == EVENT_UNREAD) {
@@ -420,22 +426,22 @@ void history_print_not_run(const struct job_history *history, const struct event
         history_report(history, reply, "%s rejected the request (%s)", request->node, reply->text);
 }
 
-bool history_print_not_notified(const struct job_history *history, const char *prefix,
-                                struct event_filter filter, const struct event *request,
-                                const struct event *end)
+bool history_print_missed_notification(const struct job_history *history, const char *prefix,
+                                       struct event_filter filter, const struct event *request,
+                                       const struct event *end)
 {
-    const struct event *unread = history_unread(history, request);
+    const struct event *unread = history_find_unread_event(history, request);
     /* A WILLQUEUE that arrived while the request was unread was a missed chance to notify its sender. */
     const struct event_filter query = FILTER(EVENT_ARRIVED, "WILLQUEUE", .from = filter.node);
 
-    if (unread != NULL && history_find_missing(history, filter, request, end) != NULL &&
-        (event_first(unread, request, query) != NULL ||
-         !history_blocks(history, filter, request, unread, end))) {
+    if (unread != NULL && history_find_missing_message(history, filter, request, end) != NULL &&
+        (event_find_first(unread, request, query) != NULL ||
+         !history_would_block_message(history, filter, request, unread, end))) {
         history_printf(history, "%s", prefix);
-        history_print_not_run(history, unread);
+        history_print_unexecuted_request(history, unread);
         prefix = ", and ";
     }
-    return history_print_missing(history, prefix, filter, request, end);
+    return history_print_missing_messages(history, prefix, filter, request, end);
 }
 
 /* Describes the matching messages that were stopped before any of them got through. */
@@ -445,10 +451,10 @@ static bool print_initial_failures(const struct job_history *history, struct eve
     struct event_filter arrived = sent;
 
     arrived.kind = EVENT_ARRIVED;
-    if (event_first(request, end, arrived) != NULL)
-        end = event_first(request, end, arrived);
-    return history_is_stopped(history, sent, request, end) &&
-           history_print_missing(history, "", sent, request, end);
+    if (event_find_first(request, end, arrived) != NULL)
+        end = event_find_first(request, end, arrived);
+    return history_has_blocked_message(history, sent, request, end) &&
+           history_print_missing_messages(history, "", sent, request, end);
 }
 
 bool history_print_getjob_fault(const struct job_history *history, const struct event *request,
@@ -457,8 +463,8 @@ bool history_print_getjob_fault(const struct job_history *history, const struct 
     const struct event_filter needjobs = FILTER(EVENT_SENT, "NEEDJOBS", .from = request->node, .node = node);
     const struct event_filter yourjobs = FILTER(EVENT_SENT, "YOURJOBS", .from = node, .node = request->node);
 
-    if (!history_was_run(history, request)) {
-        history_print_not_run(history, request);
+    if (!history_request_was_executed(history, request)) {
+        history_print_unexecuted_request(history, request);
         return true;
     }
     return print_initial_failures(history, needjobs, request, end) ||
@@ -481,28 +487,29 @@ bool history_print_stopped_getjob(const struct job_history *history, const struc
 
 /* ---- The job ---- */
 
-const struct event *history_creation(const struct job_history *history)
+const struct event *history_find_creation_event(const struct job_history *history)
 {
     for (const struct event *replica = history->events;
-         (replica = event_first(replica, history->end, FILTER(EVENT_JOB))) != NULL; replica++)
+         (replica = event_find_first(replica, history->end, FILTER(EVENT_JOB))) != NULL; replica++)
         if (replica->queue.data != NULL)
             return replica;
     return NULL;
 }
 
-const struct event *history_lost_replica(const struct job_history *history, const char *node,
-                                         const struct event *end)
+const struct event *history_find_replica_loss(const struct job_history *history, const char *node,
+                                              const struct event *end)
 {
-    const struct event *down = event_last(history->events, end, FILTER(EVENT_NODE, "down", .node = node));
+    const struct event *down =
+        event_find_last(history->events, end, FILTER(EVENT_NODE, "down", .node = node));
     const struct event *replica =
-        down != NULL ? event_last(history->events, down, FILTER(EVENT_JOB, .node = node)) : NULL;
+        down != NULL ? event_find_last(history->events, down, FILTER(EVENT_JOB, .node = node)) : NULL;
 
     return replica != NULL && strcmp(replica->word, "gone") != 0 ? down : NULL;
 }
 
 int64_t history_retry_s(const struct job_history *history)
 {
-    const struct event *replica = history_creation(history);
+    const struct event *replica = history_find_creation_event(history);
 
     return replica != NULL ? replica->retry_s : 0;
 }

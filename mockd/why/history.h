@@ -13,12 +13,12 @@ struct job_history {
     bool has_start;                   /* false if early deliveries may have been dropped from the log */
     struct buffer *out;               /* diagnosis text */
     struct buffer *citations;         /* cited events, as written by history_cite */
-    const char **advice;              /* set by history_advise; NULL if the caller needs no advice */
+    const char **advice;              /* set by history_set_advice; NULL if the caller needs no advice */
 };
 
 /* Selects the advice that reports show with the diagnosis. `topic` is a string constant that matches an
  * "advice:" comment in docs/troubleshooting.md. Each call overrides the previous one. */
-void history_advise(const struct job_history *history, const char *topic);
+void history_set_advice(const struct job_history *history, const char *topic);
 
 void history_printf(const struct job_history *history, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -51,49 +51,53 @@ const struct event *history_find_outage(const struct job_history *history, const
                                         const struct event *before);
 
 /* Returns the next "down" event of the node on which `event` occurred, or NULL. */
-const struct event *history_next_down(const struct job_history *history, const struct event *event);
+const struct event *history_find_next_down_event(const struct job_history *history,
+                                                 const struct event *event);
 
 /* Returns "crashed", "shut down" or "was frozen" to describe a "down" or "frozen" event. */
-const char *history_outage_verb(const struct event *outage);
+const char *history_describe_outage(const struct event *outage);
 
 /* Returns the net change to the node's clock in [begin, end). The result is negative if it was set back. */
-int64_t history_jump_us(const char *node, const struct event *begin, const struct event *end);
+int64_t history_clock_shift_us(const char *node, const struct event *begin, const struct event *end);
 
 /* ---- Messages ---- */
 
 /* Returns a matching message that was sent in [begin, end) but had not arrived by `end`, or NULL. A message
  * stopped by a fault takes precedence over one that was merely in flight. */
-const struct event *history_find_missing(const struct job_history *history, struct event_filter filter,
-                                         const struct event *begin, const struct event *end);
+const struct event *history_find_missing_message(const struct job_history *history,
+                                                 struct event_filter filter, const struct event *begin,
+                                                 const struct event *end);
 
 /* Writes `prefix`, then describes the matching messages that did not arrive and the faults responsible.
  * Writes nothing and returns false if no message is missing. */
-bool history_print_missing(const struct job_history *history, const char *prefix, struct event_filter filter,
-                           const struct event *begin, const struct event *end);
+bool history_print_missing_messages(const struct job_history *history, const char *prefix,
+                                    struct event_filter filter, const struct event *begin,
+                                    const struct event *end);
 
 /* Returns true if a matching message was lost, delayed or left unread, rather than merely in flight. */
-bool history_is_stopped(const struct job_history *history, struct event_filter filter,
-                        const struct event *begin, const struct event *end);
+bool history_has_blocked_message(const struct job_history *history, struct event_filter filter,
+                                 const struct event *begin, const struct event *end);
 
 /* Returns true if a fault that stopped a matching message would also block one sent at `then` until `end`. */
-bool history_blocks(const struct job_history *history, struct event_filter filter, const struct event *begin,
-                    const struct event *then, const struct event *end);
+bool history_would_block_message(const struct job_history *history, struct event_filter filter,
+                                 const struct event *begin, const struct event *then,
+                                 const struct event *end);
 
 /* ---- Requests ---- */
 
 /* Returns the request's EVENT_REPLY or EVENT_HIT, as selected by `kind`, or NULL if there is none. */
-const struct event *history_result(const struct job_history *history, const struct event *request,
-                                   enum event_kind kind);
+const struct event *history_find_result(const struct job_history *history, const struct event *request,
+                                        enum event_kind kind);
 
 /* Returns the EVENT_UNREAD that marks the request's arrival if the node read it late, or NULL otherwise. */
-const struct event *history_unread(const struct job_history *history, const struct event *request);
+const struct event *history_find_unread_event(const struct job_history *history, const struct event *request);
 
 /* Returns true if the node executed the request, and false if it was unread, intercepted or rejected. */
-bool history_was_run(const struct job_history *history, const struct event *request);
+bool history_request_was_executed(const struct job_history *history, const struct event *request);
 
 /* Returns true if the event acknowledges the job. An unread acknowledgment is ignored if the client was still
  * blocked in GETJOB, because it must have been pipelined before the job was delivered. */
-bool history_is_ack(const struct job_history *history, const struct event *event);
+bool history_event_is_ack(const struct job_history *history, const struct event *event);
 
 /* Reports that the reply to GETJOB or ADDJOB did not reach the client. `job` is the state change caused by
  * that command. Writes nothing and returns false if the client received the reply. */
@@ -103,14 +107,15 @@ bool history_print_lost_reply(const struct job_history *history, const struct ev
 /* Writes a request and its sender, for example "PAUSE mail out by A.admin". */
 void history_print_request(const struct job_history *history, const struct event *request);
 
-/* Explains why the node did not execute a request. Call only if history_was_run returned false. */
-void history_print_not_run(const struct job_history *history, const struct event *request);
+/* Explains why the node did not execute a request. Call only if history_request_was_executed returned false.
+ */
+void history_print_unexecuted_request(const struct job_history *history, const struct event *request);
 
-/* Like history_print_missing, but for the messages triggered by `request`. If those messages were missing
- * only because the node read the request late, also reports that delay. */
-bool history_print_not_notified(const struct job_history *history, const char *prefix,
-                                struct event_filter filter, const struct event *request,
-                                const struct event *end);
+/* Like history_print_missing_messages, but for the messages triggered by `request`. If those messages were
+ * missing only because the node read the request late, also reports that delay. */
+bool history_print_missed_notification(const struct job_history *history, const char *prefix,
+                                       struct event_filter filter, const struct event *request,
+                                       const struct event *end);
 
 /* Describes the fault that kept a GETJOB from receiving a job from `node` (any node if NULL) before `end`.
  * Writes nothing and returns false if there was no such fault. */
@@ -124,11 +129,11 @@ bool history_print_stopped_getjob(const struct job_history *history, const struc
 /* ---- The job ---- */
 
 /* Returns the event that created the job, which records its RETRY and DELAY, or NULL if it was not logged. */
-const struct event *history_creation(const struct job_history *history);
+const struct event *history_find_creation_event(const struct job_history *history);
 
 /* Returns the node's last "down" event before `end`, or NULL if the node held no replica at that time. */
-const struct event *history_lost_replica(const struct job_history *history, const char *node,
-                                         const struct event *end);
+const struct event *history_find_replica_loss(const struct job_history *history, const char *node,
+                                              const struct event *end);
 
 /* Returns the job's RETRY in seconds, or 0 if it is unknown or the job is an at-most-once job. */
 int64_t history_retry_s(const struct job_history *history);

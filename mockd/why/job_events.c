@@ -14,10 +14,10 @@ bool is_one_of(const char *word, const char *words)
 bool has_option(const struct event *request, const char *option)
 {
     size_t queue_count;
-    const struct bytes *queues = command_queues(request->argv, request->argc, &queue_count);
+    const struct bytes *queues = command_get_queue_names(request->argv, request->argc, &queue_count);
 
     for (const struct bytes *word = request->argv + 1; word < request->argv + request->argc; word++)
-        if ((word < queues || word >= queues + queue_count) && bytes_is_nocase(*word, option))
+        if ((word < queues || word >= queues + queue_count) && bytes_equal_text_nocase(*word, option))
             return true;
     return false;
 }
@@ -34,8 +34,8 @@ static bool matches_filter(const struct event *event, const struct event_filter 
            is_match(event->from, filter->from) && (filter->message == 0 || event->message == filter->message);
 }
 
-const struct event *event_first(const struct event *begin, const struct event *end,
-                                struct event_filter filter)
+const struct event *event_find_first(const struct event *begin, const struct event *end,
+                                     struct event_filter filter)
 {
     for (; begin < end; begin++)
         if (matches_filter(begin, &filter))
@@ -43,7 +43,8 @@ const struct event *event_first(const struct event *begin, const struct event *e
     return NULL;
 }
 
-const struct event *event_last(const struct event *begin, const struct event *end, struct event_filter filter)
+const struct event *event_find_last(const struct event *begin, const struct event *end,
+                                    struct event_filter filter)
 {
     while (end-- > begin)
         if (matches_filter(end, &filter))
@@ -152,7 +153,7 @@ static void attach_getjobs(struct job_events *events, struct event_group *job)
 static void index_getjob(struct job_events *events, const struct event *event, struct event_group *request)
 {
     size_t count;
-    const struct bytes *queues = command_queues(event->argv, event->argc, &count);
+    const struct bytes *queues = command_get_queue_names(event->argv, event->argc, &count);
 
     events->last_getjob = event;
     for (size_t i = 0; i < count; i++)
@@ -246,7 +247,7 @@ void job_events_fini(struct job_events *events)
     map_fini(&events->queues);
 }
 
-const struct event *job_events_at(const struct job_events *events, int64_t at_us)
+const struct event *job_events_lower_bound(const struct job_events *events, int64_t at_us)
 {
     size_t low = 0, high = events->count;
 

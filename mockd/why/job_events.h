@@ -38,7 +38,7 @@ void job_events_init(struct job_events *events, const struct log *log);
 void job_events_fini(struct job_events *events);
 
 /* Returns the first event at or after `at_us`, or a pointer past the last event if there is none. */
-const struct event *job_events_at(const struct job_events *events, int64_t at_us);
+const struct event *job_events_lower_bound(const struct job_events *events, int64_t at_us);
 
 /* Appends copies of the job's events, the shared events and its queue's last GETJOB to `to`, in log order. */
 void job_events_collect(const struct job_events *events, const struct event_group *job, struct buffer *to);
@@ -63,9 +63,9 @@ struct event_filter {
 #define FILTER(...) ((struct event_filter){.kind = __VA_ARGS__})
 
 /* These functions return the first and last matching event in [begin, end), or NULL if none matches. */
-const struct event *event_first(const struct event *begin, const struct event *end,
-                                struct event_filter filter);
-const struct event *event_last(const struct event *begin, const struct event *end,
-                               struct event_filter filter);
+const struct event *event_find_first(const struct event *begin, const struct event *end,
+                                     struct event_filter filter);
+const struct event *event_find_last(const struct event *begin, const struct event *end,
+                                    struct event_filter filter);
 
 #endif

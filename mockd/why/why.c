@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-static bool was_added(const struct event_group *job)
+static bool has_addjob_request(const struct event_group *job)
 {
     for (size_t i = 0; i < job->part_count; i++) {
         const struct event_group *part = job->parts[i];
@@ -38,14 +38,15 @@ static void strip_client(const char *text, const char *client, struct buffer *ke
 static void explain_redeliveries(const struct job_history *history)
 {
     const struct event_filter delivery = FILTER(EVENT_JOB, "active", .by = "GETJOB");
-    const struct event *prev = event_first(history->events, history->end, delivery), *cur;
+    const struct event *prev = event_find_first(history->events, history->end, delivery), *cur;
     struct buffer text = {0}, citations = {0}, key = {0}, keys = {0};
     struct job_history next = *history;
     int causes = 0;
 
     next.out = &text;
     next.citations = &citations;
-    for (; causes < CAUSES_MAX && (cur = event_first(prev + 1, history->end, delivery)) != NULL; prev = cur) {
+    for (; causes < CAUSES_MAX && (cur = event_find_first(prev + 1, history->end, delivery)) != NULL;
+         prev = cur) {
         text.size = citations.size = 0;
         history_cite(&next, prev);
         history_cite(&next, cur);
@@ -68,7 +69,7 @@ static void explain_redeliveries(const struct job_history *history)
 static void explain_removal(const struct job_history *history)
 {
     const struct event *end =
-        event_first(history->events, history->end, FILTER(EVENT_JOB, "acked gone", .by = ACKS));
+        event_find_first(history->events, history->end, FILTER(EVENT_JOB, "acked gone", .by = ACKS));
 
     if (end != NULL && end->from[0] != '\0')
         history_report(history, end, "%s %s the job with %s", end->from,
@@ -80,7 +81,7 @@ static void explain_removal(const struct job_history *history)
 static bool explain_job(const struct job_events *events, const struct event_group *job, bool is_requested,
                         bool cite_events, struct buffer *out)
 {
-    bool has_start = events->is_complete || was_added(job), has_ended = false;
+    bool has_start = events->is_complete || has_addjob_request(job), has_ended = false;
     bool has_queue = job->event_count > 0 && job->events[0]->queue.data != NULL;
     struct buffer all = {0}, text = {0}, citations = {0};
     const char *kind = "duplicate", *advice = NULL;
@@ -169,7 +170,7 @@ void mockd_end_log(struct mockd *cluster)
     struct buffer lines = {0};
 
     assert(!cluster->log.in_callback);
-    if (!log_is_on(&cluster->log))
+    if (!log_is_enabled(&cluster->log))
         return;
     why_explain_all(&cluster->log, &lines);
     for (struct bytes rest = buffer_bytes(&lines); rest.size > 0;) {

@@ -36,7 +36,7 @@ static bool explain_blocked(const struct mockd *cluster, const struct client *cl
         return missing_replicas_explain(cluster, client->job, out);
     if (client->job_waiter.wait_count > 0)
         explain_getjob(cluster, &client->job_waiter, out);
-    else if (client_is_frozen(client) && session_unread(session) > 0)
+    else if (client_is_frozen(client) && session_unread_size(session) > 0)
         buffer_printf(out, "%s is frozen", client->node->name);
     else
         return false;
@@ -90,19 +90,19 @@ static void print_failed_nodes(const struct job_history *history, const struct e
                                int node_count, struct buffer *out)
 {
     const struct event *request =
-        event_last(history->events, rejection, FILTER(EVENT_REQUEST, "ADDJOB", .from = rejection->from));
+        event_find_last(history->events, rejection, FILTER(EVENT_REQUEST, "ADDJOB", .from = rejection->from));
     struct event_filter peer_filter = FILTER(EVENT_PEER, .node = rejection->node);
     int64_t replicas = 0;
 
     for (size_t i = 4; request != NULL && i + 1 < request->argc; i++)
-        if (bytes_is_nocase(request->argv[i], "REPLICATE"))
+        if (bytes_equal_text_nocase(request->argv[i], "REPLICATE"))
             bytes_to_integer(request->argv[i + 1], &replicas);
     for (const struct event *peer = history->events; peer < rejection && replicas <= node_count; peer++) {
         const struct event *outage;
 
         peer_filter.from = peer->from;
         if (peer->kind != EVENT_PEER || !is_one_of(peer->word, "fail? fail") ||
-            event_last(history->events, rejection, peer_filter) != peer)
+            event_find_last(history->events, rejection, peer_filter) != peer)
             continue;
         outage = history_find_outage(history, peer->from, rejection);
         buffer_printf(out, "%s %s, and ", peer->from,
@@ -149,9 +149,10 @@ static bool requests_equal(const struct event *request, const struct event *othe
 static const struct event *explain_resend(const struct job_history *history, const struct event *job)
 {
     const struct event *request =
-        event_last(history->events, job, FILTER(EVENT_REQUEST, "ADDJOB", .from = job->from));
+        event_find_last(history->events, job, FILTER(EVENT_REQUEST, "ADDJOB", .from = job->from));
     const struct event *next = job; /* the reply, or the client's next action if the reply was lost */
-    bool is_hit = request != NULL && event_first(request, job, FILTER(EVENT_HIT, .from = job->from)) != NULL;
+    bool is_hit =
+        request != NULL && event_find_first(request, job, FILTER(EVENT_HIT, .from = job->from)) != NULL;
 
     while (++next < history->end && (strcmp(next->from, job->from) != 0 ||
                                      (next->kind != EVENT_REQUEST && next->kind != EVENT_CLIENT &&
@@ -164,7 +165,7 @@ static const struct event *explain_resend(const struct job_history *history, con
         if (at->kind == EVENT_JOB && strcmp(at->job, job->job) == 0 && is_one_of(at->by, "closed timeout"))
             return NULL; /* the node discarded the first job */
         if (at->kind == EVENT_REQUEST && requests_equal(at, request))
-            return event_first(at, history->end, FILTER(EVENT_JOB, .by = "ADDJOB", .from = at->from));
+            return event_find_first(at, history->end, FILTER(EVENT_JOB, .by = "ADDJOB", .from = at->from));
     }
     return NULL;
 }

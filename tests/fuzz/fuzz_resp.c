@@ -45,7 +45,7 @@ static struct totals parse_in_chunks(const uint8_t *data, size_t size, size_t ch
             count_request(&totals, argv, argc);
     }
     require(totals.end != RESP_ERROR || strncmp(resp.error, "ERR Protocol error: ", 20) == 0);
-    require(resp_unread(&resp) <= size);
+    require(resp_unread_size(&resp) <= size);
     resp_fini(&resp);
     return totals;
 }

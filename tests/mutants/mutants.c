@@ -55,28 +55,28 @@ void __wrap_ack_on_setack(struct node *node, struct peer *sender, const struct m
 
 /* ---- Commands ---- */
 
-bool __real_ack_by_command(struct node *node, const struct job_id *id);
-bool __wrap_ack_by_command(struct node *node, const struct job_id *id);
+bool __real_ack_job(struct node *node, const struct job_id *id);
+bool __wrap_ack_job(struct node *node, const struct job_id *id);
 
 /* Makes ACKJOB report success for a queued job but leave the job in its queue. */
-bool __wrap_ack_by_command(struct node *node, const struct job_id *id)
+bool __wrap_ack_job(struct node *node, const struct job_id *id)
 {
     const struct job *job = node_find_job(node, id);
 
     if (mutant_enabled("ack-forgotten") && job != NULL && job->state == JOB_QUEUED)
         return true;
-    return __real_ack_by_command(node, id);
+    return __real_ack_job(node, id);
 }
 
-bool __real_job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event reason);
-bool __wrap_job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event reason);
+bool __real_job_enqueue_if_active(struct node *node, const struct job_id *id, enum node_event reason);
+bool __wrap_job_enqueue_if_active(struct node *node, const struct job_id *id, enum node_event reason);
 
-bool __wrap_job_enqueue_by_command(struct node *node, const struct job_id *id, enum node_event reason)
+bool __wrap_job_enqueue_if_active(struct node *node, const struct job_id *id, enum node_event reason)
 {
     struct job *job = node_find_job(node, id);
 
     if (reason != QUEUED_BY_NACK || job == NULL || !mutant_enabled("nack-loses-job"))
-        return __real_job_enqueue_by_command(node, id, reason);
+        return __real_job_enqueue_if_active(node, id, reason);
     node_drop_job(job, GONE_BY_PEER);
     return true;
 }

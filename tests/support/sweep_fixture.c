@@ -216,7 +216,8 @@ static struct mock_request *list_requests(const struct test_run *run, size_t *co
 
         while (list[request->opened_after].connection != request->connection)
             request->opened_after++;
-        if (bytes_is(target, request->name) && (request->depth > 0 || strstr(run->step, "kill") == NULL))
+        if (bytes_equal_text(target, request->name) &&
+            (request->depth > 0 || strstr(run->step, "kill") == NULL))
             request->is_hit = left-- == 0 && !behavior->is_missed;
         if (connection != NULL)
             request->is_hit = request->connection == atoi(connection + 6);

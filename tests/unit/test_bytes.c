@@ -41,10 +41,10 @@ TEST_NO_FIXTURE(rejects_invalid_integers)
 
 TEST_NO_FIXTURE(word_match_ignores_case_and_rejects_prefixes)
 {
-    assert_true(bytes_is_nocase(bytes_of("FroM"), "from"));
-    assert_false(bytes_is_nocase(bytes_of("fro"), "from"));
-    assert_false(bytes_is_nocase(bytes_of("fromage"), "from"));
-    assert_false(bytes_is_nocase(bytes_of(""), "from"));
+    assert_true(bytes_equal_text_nocase(bytes_of("FroM"), "from"));
+    assert_false(bytes_equal_text_nocase(bytes_of("fro"), "from"));
+    assert_false(bytes_equal_text_nocase(bytes_of("fromage"), "from"));
+    assert_false(bytes_equal_text_nocase(bytes_of(""), "from"));
 }
 
 TEST_NO_FIXTURE(similarity_detects_single_typos)
@@ -119,7 +119,7 @@ TEST_NO_FIXTURE(empty_buffer_has_non_null_data)
 {
     const struct buffer buffer = {0};
 
-    assert_true(bytes_is(buffer_bytes(&buffer), ""));
+    assert_true(bytes_equal_text(buffer_bytes(&buffer), ""));
     assert_non_null(buffer_bytes(&buffer).data);
 }
 
@@ -160,13 +160,13 @@ TEST_NO_FIXTURE(splits_bytes_at_separator)
 {
     struct bytes rest = bytes_of("a,,b"), part;
 
-    assert_true(bytes_is(bytes_cut(&rest, ','), "a") && bytes_is(rest, ",b"));
-    assert_true(bytes_split(&rest, ',', &part) && bytes_is(part, "") && bytes_is(rest, "b"));
+    assert_true(bytes_equal_text(bytes_cut(&rest, ','), "a") && bytes_equal_text(rest, ",b"));
+    assert_true(bytes_split(&rest, ',', &part) && bytes_equal_text(part, "") && bytes_equal_text(rest, "b"));
     assert_false(bytes_split(&rest, ',', &part));
-    assert_true(bytes_is(part, "b") && bytes_is(rest, ""));
+    assert_true(bytes_equal_text(part, "b") && bytes_equal_text(rest, ""));
     assert_false(bytes_split(&rest, ',', &part));
     rest = bytes_of("c,");
-    assert_true(bytes_split(&rest, ',', &part) && bytes_is(part, "c") && bytes_is(rest, ""));
+    assert_true(bytes_split(&rest, ',', &part) && bytes_equal_text(part, "c") && bytes_equal_text(rest, ""));
 }
 
 TEST_NO_FIXTURE(list_lookup_matches_whole_words)

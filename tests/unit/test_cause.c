@@ -92,7 +92,7 @@ TEST_NO_FIXTURE(deviation_from_stable_baseline_line_is_error)
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 4ms\n"));
     assert_int_equal(cause_find_error(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &baseline).size, 0);
     error = cause_find_error(bytes_of("handled 2 of 3\ntook 9ms\n"), &baseline);
-    assert_true(bytes_is(error, "handled 2 of 3"));
+    assert_true(bytes_equal_text(error, "handled 2 of 3"));
     baseline_output_fini(&baseline);
 }
 
@@ -354,7 +354,7 @@ static void assert_reply(const char *bytes, size_t size, const char *expected)
     assert_int_equal(found, size);
     resp3_convert((struct bytes){bytes, size}, SIZE_MAX, &resp2);
     if (size > 0)
-        assert_true(bytes_is(buffer_bytes(&resp2), expected));
+        assert_true(bytes_equal_text(buffer_bytes(&resp2), expected));
     buffer_fini(&resp2);
 }
 
@@ -377,7 +377,7 @@ TEST_NO_FIXTURE(converts_resp3_only_types_to_resp2)
                  "*5\r\n$3\r\nERR\r\n+12\r\n:0\r\n*0\r\n$-1\r\n");
     buffer_add_text(&resp2, "an earlier reply");
     resp3_convert(bytes_of("$5\r\nhello\r\n"), 4, &resp2);
-    assert_true(bytes_is(buffer_bytes(&resp2), "$4\r\nhell\r\n"));
+    assert_true(bytes_equal_text(buffer_bytes(&resp2), "$4\r\nhell\r\n"));
     buffer_fini(&resp2);
 }
 

@@ -159,24 +159,24 @@ TEST(timers_stay_ordered_after_rearm_and_disarm, struct fixture *f)
 TEST(clock_follows_real_time, struct fixture *f)
 {
     assert_false(clock_is_real(f->clock));
-    clock_follow(f->clock, START_US, 500, 100);
+    clock_follow_real_time(f->clock, START_US, 500, 100);
 
     assert_true(clock_is_real(f->clock));
     assert_int_equal(clock_read(f->clock, 510), START_US + 1000);
-    assert_int_equal(clock_real_us_at(f->clock, START_US + 1000000), 10501);
-    clock_follow(f->clock, START_US + 5000, 600, 0.5);
+    assert_int_equal(clock_to_real_time_us(f->clock, START_US + 1000000), 10501);
+    clock_follow_real_time(f->clock, START_US + 5000, 600, 0.5);
     assert_int_equal(clock_read(f->clock, 2600), START_US + 6000);
 }
 
 TEST(first_read_rounds_down_to_millisecond, struct fixture *f)
 {
-    clock_follow(f->clock, START_US, 0, 1);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_move(f->clock, clock_read(f->clock, 4700));
     assert_int_equal(clock_now_us(f->clock), START_US + 4000);
 
     clock_move(f->clock, clock_read(f->clock, 4720));
     assert_int_equal(clock_now_us(f->clock), START_US + 4020);
-    assert_int_equal(clock_real_us_at(f->clock, START_US + 4040), 4741);
+    assert_int_equal(clock_to_real_time_us(f->clock, START_US + 4040), 4741);
     assert_int_equal(clock_read(f->clock, 5000), START_US + 5000);
 }
 
@@ -184,10 +184,10 @@ TEST(first_read_rounds_down_to_millisecond, struct fixture *f)
 TEST(exact_clock_has_microsecond_precision, struct fixture *f)
 {
     f->clock->is_exact = true;
-    clock_follow(f->clock, START_US, 0, 1);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
 
     assert_int_equal(clock_read(f->clock, 4700), START_US + 4700);
-    assert_int_equal(clock_real_us_at(f->clock, START_US + 4700), 4700);
+    assert_int_equal(clock_to_real_time_us(f->clock, START_US + 4700), 4700);
 }
 
 TEST(rejects_speed_out_of_range)

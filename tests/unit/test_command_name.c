@@ -19,7 +19,7 @@ static void assert_request(const char *sent, ssize_t size, size_t argc, const ch
     assert_int_equal(redis_request_parse(&request, bytes_of(sent)), size);
     if (size > 0) {
         assert_int_equal(request.argc, argc);
-        assert_true(argc == 0 || bytes_is(request.argv[argc - 1], last));
+        assert_true(argc == 0 || bytes_equal_text(request.argv[argc - 1], last));
     }
     redis_request_fini(&request);
 }
@@ -74,7 +74,7 @@ TEST_NO_FIXTURE(parser_discards_previous_arguments)
     assert_int_equal(request.argc, 10);
     assert_int_equal(redis_request_parse(&request, bytes_of("GET a\n")), 6);
     assert_int_equal(request.argc, 2);
-    assert_true(bytes_is(request.argv[0], "GET"));
+    assert_true(bytes_equal_text(request.argv[0], "GET"));
     redis_request_fini(&request);
 }
 
@@ -167,8 +167,8 @@ TEST_NO_FIXTURE(long_title_is_truncated_at_word_boundary)
     struct arena arena = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_true(
-            bytes_is(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
+        assert_true(bytes_equal_text(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")),
+                                     rows[i].title));
     arena_fini(&arena);
 }
 
@@ -181,8 +181,8 @@ TEST_NO_FIXTURE(script_load_registers_script_name)
     char hash[SHA1_TEXT_SIZE];
 
     sha1_hex(load[2], hash);
-    assert_true(bytes_is(eval_name(&scripts, &arena, "evalsha", hash, "x"), "EVALSHA"));
-    assert_true(bytes_is(command_name(&scripts, &arena, load, 3), "SCRIPT"));
+    assert_true(bytes_equal_text(eval_name(&scripts, &arena, "evalsha", hash, "x"), "EVALSHA"));
+    assert_true(bytes_equal_text(command_name(&scripts, &arena, load, 3), "SCRIPT"));
     assert_true(bytes_has_prefix(eval_name(&scripts, &arena, "EVALSHA_RO", hash, "x"), "take#"));
     assert_true(bytes_has_prefix(
         eval_name(&scripts, &arena, "evalsha", command_uppercase(&arena, bytes_of(hash)).data, "x"),
@@ -209,8 +209,8 @@ TEST_NO_FIXTURE(script_title_skips_license_header)
     struct arena arena = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_true(
-            bytes_is(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
+        assert_true(bytes_equal_text(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")),
+                                     rows[i].title));
     arena_fini(&arena);
 }
 
@@ -291,7 +291,8 @@ TEST_NO_FIXTURE(command_names_can_be_abbreviated)
         for (size_t name = 0; name < 5; name++)
             names[name] = bytes_of(rows[i].names[name]);
         for (size_t name = 0; name < 5; name++)
-            assert_true(bytes_is(command_shorten(&arena, names[name], names, 5), rows[i].shortened[name]));
+            assert_true(
+                bytes_equal_text(command_shorten(&arena, names[name], names, 5), rows[i].shortened[name]));
     }
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
         if (command_matches(bytes_of(wanted[i].name), bytes_of(wanted[i].wanted)) != wanted[i].matches)
@@ -299,8 +300,8 @@ TEST_NO_FIXTURE(command_names_can_be_abbreviated)
                      wanted[i].wanted);
     assert_true(command_is_script(bytes_of("take#1111")));
     assert_false(command_is_script(bytes_of("GET")));
-    assert_true(bytes_is(command_title(bytes_of("take#1111:fetch")), "take"));
-    assert_true(bytes_is(command_uppercase(&arena, bytes_of("xAdd-1")), "XADD-1"));
+    assert_true(bytes_equal_text(command_title(bytes_of("take#1111:fetch")), "take"));
+    assert_true(bytes_equal_text(command_uppercase(&arena, bytes_of("xAdd-1")), "XADD-1"));
     arena_fini(&arena);
 }
 
@@ -329,7 +330,7 @@ TEST_NO_FIXTURE(blocking_pop_name_includes_key)
         while (rest.size > 0)
             argv[argc++] = bytes_cut(&rest, ' ');
         name = command_name(&scripts, &arena, argv, argc);
-        if (!bytes_is(name, rows[i].name))
+        if (!bytes_equal_text(name, rows[i].name))
             fail_msg("request %s has unexpected name %.*s", rows[i].request, BYTES_ARG(name));
         assert_int_equal(command_is_pop(name), i + 1 < ARRAY_LEN(rows));
     }

@@ -25,7 +25,7 @@ TEST_NO_FIXTURE(config_line_sets_parameter)
         config_init(&config);
         assert_null(config_parse(&config, bytes_of(rows[i].line)).data);
         config_format(&config, rows[i].name, &shown);
-        assert_true(bytes_is(buffer_bytes(&shown), rows[i].shown));
+        assert_true(bytes_equal_text(buffer_bytes(&shown), rows[i].shown));
         buffer_fini(&shown);
         config_fini(&config);
     }
@@ -41,7 +41,7 @@ TEST_NO_FIXTURE(parser_returns_first_invalid_line)
 
         config_init(&config);
         buffer_printf(&text, "hz 20\n%s\nhz 30\n", lines[i]);
-        assert_true(bytes_is(config_parse(&config, buffer_bytes(&text)), lines[i]));
+        assert_true(bytes_equal_text(config_parse(&config, buffer_bytes(&text)), lines[i]));
         assert_int_equal(config_number(&config, CONFIG_HZ), 20);
         buffer_fini(&text);
         config_fini(&config);
@@ -57,8 +57,8 @@ TEST_NO_FIXTURE(rewrite_preserves_unrelated_lines)
     config_init(&config);
     assert_null(config_parse(&config, bytes_of("timeout 6\nrequirepass 'a b'")).data);
     assert_int_equal(config_save(&config, &disk), 0);
-    assert_true(bytes_is(disk_bytes(&disk, DISK_CONFIG),
-                         "# mine\ntcp-backlog 9\nrequirepass \"a b\"\ntimeout \"6\"\n"));
+    assert_true(bytes_equal_text(disk_bytes(&disk, DISK_CONFIG),
+                                 "# mine\ntcp-backlog 9\nrequirepass \"a b\"\ntimeout \"6\"\n"));
     config_fini(&config);
     disk_fini(&disk);
 }

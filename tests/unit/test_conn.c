@@ -115,14 +115,14 @@ TEST(partial_writes_resume_in_order, struct fixture *f)
     f->send_limit = 2;
     f->sends_left = 2;
     open_and_send(f);
-    assert_true(bytes_is(buffer_bytes(&f->sent), "PING"));
+    assert_true(bytes_equal_text(buffer_bytes(&f->sent), "PING"));
     assert_int_equal(f->conn.out.size, 2);
     assert_int_equal(conn_poll_events(&f->conn).events, DISQ_READABLE | DISQ_WRITABLE);
 
     f->sends_left = 1;
     conn_process(&f->conn);
     assert_int_equal(conn_poll_events(&f->conn).events, DISQ_READABLE);
-    assert_true(bytes_is(buffer_bytes(&f->sent), "PING\r\n"));
+    assert_true(bytes_equal_text(buffer_bytes(&f->sent), "PING\r\n"));
     assert_int_equal(f->conn.out.size, 0);
     assert_string_equal(conn_state_text(&f->conn), "no reply");
 
@@ -132,7 +132,7 @@ TEST(partial_writes_resume_in_order, struct fixture *f)
     conn_write(&f->conn, bytes_of("QUIT\r\n"));
     f->sends_left = 100;
     conn_process(&f->conn);
-    assert_true(bytes_is(buffer_bytes(&f->sent), "PING\r\nTIME\r\nQUIT\r\n"));
+    assert_true(bytes_equal_text(buffer_bytes(&f->sent), "PING\r\nTIME\r\nQUIT\r\n"));
 }
 
 TEST(replies_are_read_one_at_a_time, struct fixture *f)
@@ -143,7 +143,7 @@ TEST(replies_are_read_one_at_a_time, struct fixture *f)
     open_and_send(f);
 
     assert_true(conn_read(&f->conn, &f->arena, &value));
-    assert_true(bytes_is(value.text, "one"));
+    assert_true(bytes_equal_text(value.text, "one"));
     assert_true(conn_is_done(&f->conn));
     assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_int_equal(value.integer, 2);
@@ -182,7 +182,7 @@ TEST(buffered_reply_is_readable_after_close, struct fixture *f)
     f->recv_data = "+new\r\n";
     open_and_send(f);
     assert_true(conn_read(&f->conn, &f->arena, &value));
-    assert_true(bytes_is(value.text, "new"));
+    assert_true(bytes_equal_text(value.text, "new"));
 }
 
 TEST(reply_is_readable_after_send_failure, struct fixture *f)
@@ -243,7 +243,7 @@ TEST(half_closed_connection_can_still_send, struct fixture *f)
     conn_write(&f->conn, bytes_of("+PONG\r\n"));
     assert_int_equal(conn_poll_events(&f->conn).events, DISQ_WRITABLE);
     conn_process(&f->conn);
-    assert_true(bytes_is(buffer_bytes(&f->sent), "+PONG\r\n"));
+    assert_true(bytes_equal_text(buffer_bytes(&f->sent), "+PONG\r\n"));
     assert_int_equal(f->conn.state, CONN_OPEN);
 }
 

@@ -282,7 +282,7 @@ TEST(read_all_handles_short_reads)
     assert_int_equal(write(fds[1], "two", 3), 3);
     close(fds[1]);
     assert_int_equal(host_file_read_all(fds[0], &text), 0);
-    assert_true(bytes_is(buffer_bytes(&text), "one, two"));
+    assert_true(bytes_equal_text(buffer_bytes(&text), "one, two"));
     close(fds[0]);
     buffer_fini(&text);
 }

@@ -77,7 +77,7 @@ static int setup(void **state)
     char error[256];
 
     f->clock = clock_new(0);
-    clock_follow(f->clock, 0, host_time(1).real_us, 1);
+    clock_follow_real_time(f->clock, 0, host_time(1).real_us, 1);
     f->loop = loop_new();
     f->loop->clock = f->clock;
     f->server = http_new(f->loop, "127.0.0.1", 0, &site, error, sizeof(error));

@@ -45,7 +45,7 @@ TEST_NO_FIXTURE(retry_and_ack_timers_have_jitter)
         extend_range(&queued, job->qtime_ms - node_now_ms(a) + 1 - 5000);
         job_postpone(job);
         extend_range(&working, job->qtime_ms - node_now_ms(a) - 5000);
-        assert_true(ack_by_command(a, &job->id));
+        assert_true(ack_job(a, &job->id));
         extend_range(&acked, job->gc_at_ms - node_now_ms(a) - 1000);
     }
     i = 0;
@@ -57,7 +57,7 @@ TEST_NO_FIXTURE(retry_and_ack_timers_have_jitter)
     for (int k = 0; k < JOBS; k++) {
         struct job_id id = job_id_new(&a->job_id_rng, &a->self->id, 600, false);
 
-        assert_false(ack_by_command(a, &id));
+        assert_false(ack_job(a, &id));
         extend_range(&dummy, node_find_job(a, &id)->gc_at_ms - node_now_ms(a) - 1000);
     }
     assert_jitter(&queued);

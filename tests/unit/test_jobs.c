@@ -212,8 +212,8 @@ TEST_NO_FIXTURE(report_lists_first_diagnoses_and_last_events)
 
     rest = buffer_bytes(&report);
     line = bytes_cut(&rest, '\n');
-    assert_true(
-        bytes_is(line, "note B.w: GETJOB is waiting for a job from \"p\", but no node has one queued"));
+    assert_true(bytes_equal_text(
+        line, "note B.w: GETJOB is waiting for a job from \"p\", but no node has one queued"));
     while ((line = bytes_cut(&rest, '\n')).size > 0) {
         assert_memory_equal(line.data, "leftover D-", 7);
         diagnoses++;

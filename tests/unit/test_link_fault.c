@@ -205,7 +205,7 @@ TEST(remote_links_bypass_faults_and_delay, struct net *net)
                        "0000 A=>10.0.0.1:7711 comes #3\n");
 
     bus_report_lost(channel.connection);
-    assert_true(bus_is_dead(&channel));
+    assert_true(bus_is_peer_down(&channel));
     advance(net, 0);
     assert_false(bus_is_open(&channel));
 

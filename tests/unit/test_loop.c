@@ -50,7 +50,7 @@ static int setup_wall(void **state)
     struct fixture *f = malloc(sizeof(*f));
 
     fixture_init(f);
-    clock_follow(f->clock, START_US, host_time(1).real_us, 1);
+    clock_follow_real_time(f->clock, START_US, host_time(1).real_us, 1);
     *state = f;
     return 0;
 }
@@ -95,7 +95,7 @@ TEST(livelock_is_reported_and_clock_advances, struct fixture *f)
 {
     f->timer.fire = rearm_immediately;
     f->loop->on_livelock = count_livelock;
-    clock_follow(f->clock, START_US, 0, 1);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000);
     loop_serve_at(f->loop, 9000);
 
@@ -105,7 +105,7 @@ TEST(livelock_is_reported_and_clock_advances, struct fixture *f)
 
 TEST(short_pause_preserves_timer_deadlines, struct fixture *f)
 {
-    clock_follow(f->clock, START_US, 0, 1);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000000);
 
     loop_serve_at(f->loop, 1900000);
@@ -116,7 +116,7 @@ TEST(short_pause_preserves_timer_deadlines, struct fixture *f)
 /* Input must be read before timers fire, because a client may have acknowledged a job during the pause. */
 TEST(long_pause_serves_input_before_timers, struct fixture *f)
 {
-    clock_follow(f->clock, START_US, 0, 1);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000000);
 
     assert_int_equal(loop_serve_at(f->loop, 4000000), 4000000);
@@ -127,7 +127,7 @@ TEST(long_pause_serves_input_before_timers, struct fixture *f)
 
 TEST(clock_jumps_after_each_long_pause, struct fixture *f)
 {
-    clock_follow(f->clock, 0, 0, 1);
+    clock_follow_real_time(f->clock, 0, 0, 1);
     for (int64_t us = 2000000, i = 0; i < 3; us += 5000000, i++) {
         clock_arm(f->clock, &f->timer, us + 1000000);
         loop_serve_at(f->loop, us);
@@ -142,7 +142,7 @@ TEST(clock_jumps_after_each_long_pause, struct fixture *f)
 /* The loop assumes that the process was suspended only if a timer is overdue. */
 TEST(idle_wait_is_not_treated_as_pause, struct fixture *f)
 {
-    clock_follow(f->clock, 0, 0, 1);
+    clock_follow_real_time(f->clock, 0, 0, 1);
     clock_arm(f->clock, &f->timer, 60000000);
     loop_serve_at(f->loop, 1000000);
     loop_serve_at(f->loop, 60900000);
@@ -158,7 +158,7 @@ TEST(pause_with_remote_nodes_serves_input_first, struct fixture *f)
     const struct bus bus = {.remote_count = 1};
 
     f->loop->bus = &bus;
-    clock_follow(f->clock, START_US, 0, 1);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000000);
 
     assert_int_equal(loop_serve_at(f->loop, 4000000), 4000000);
@@ -284,7 +284,7 @@ TEST(real_clock_stops_just_before_timer, struct fixture *f)
     loop_sync_clock(f->loop, 9000);
     assert_int_equal(clock_now_us(f->clock), START_US); /* a virtual clock is not affected */
 
-    clock_follow(f->clock, START_US, 9000, 1);
+    clock_follow_real_time(f->clock, START_US, 9000, 1);
     clock_arm(f->clock, &f->timer, START_US + 5000);
     loop_sync_clock(f->loop, 13000);
     assert_int_equal(clock_now_us(f->clock), START_US + 4000);
@@ -301,7 +301,7 @@ TEST(serve_returns_next_due_time, struct fixture *f)
 {
     struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 3000};
 
-    clock_follow(f->clock, START_US, 0, 1);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
     f->clock->is_exact = true;
     assert_int_equal(loop_serve_at(f->loop, 0), CLOCK_NEVER);
     clock_arm(f->clock, &f->timer, START_US + 5000);

@@ -72,8 +72,8 @@ TEST(run_number_is_saved, struct nodes *nodes)
     assert_saved(nodes, ID_A " 127.0.0.1:7711 myself 0 0 connected\n" //
                  ID_B " 127.0.0.1:7712 noflags 0 0 disconnected\n"
                              "vars mockd-run 1\n");
-    assert_int_equal(nodes_conf_run(bytes_of(SELF "vars mockd-run 3\n")), 3);
-    assert_int_equal(nodes_conf_run(bytes_of(SELF)), 0);
+    assert_int_equal(nodes_conf_get_run_number(bytes_of(SELF "vars mockd-run 3\n")), 3);
+    assert_int_equal(nodes_conf_get_run_number(bytes_of(SELF)), 0);
 }
 
 TEST(resolves_addresses_of_nodes_started_later)
@@ -108,7 +108,7 @@ TEST(failed_save_is_retried, struct nodes *nodes)
     unlink(path); /* remove the file that was created for locking */
     assert_int_equal(rmdir(directory), 0);
     assert_true(load(nodes, SELF ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"));
-    membership_changed(nodes->at[0]);
+    membership_invalidate(nodes->at[0]);
     nodes_advance(nodes, 300);
     assert_int_equal(mkdir(directory, 0755), 0);
     nodes_advance(nodes, 200);

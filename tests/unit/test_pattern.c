@@ -179,15 +179,15 @@ TEST(braces_use_first_matching_permutation, struct fixture *f)
     struct bytes value;
 
     assert_true(matches(f, "{_, $a, _}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("a"), &value) && bytes_is(value, "y"));
+    assert_true(vars_get(&f->vars, bytes_of("a"), &value) && bytes_equal_text(value, "y"));
     assert_true(matches(f, "{+x, $b, $c}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("b"), &value) && bytes_is(value, "y"));
+    assert_true(vars_get(&f->vars, bytes_of("b"), &value) && bytes_equal_text(value, "y"));
     assert_true(matches(f, "{$d, +x, $e}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("d"), &value) && bytes_is(value, "x"));
+    assert_true(vars_get(&f->vars, bytes_of("d"), &value) && bytes_equal_text(value, "x"));
     assert_true(matches(f, "{$g, +x, +x}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("g"), &value) && bytes_is(value, "y"));
+    assert_true(vars_get(&f->vars, bytes_of("g"), &value) && bytes_equal_text(value, "y"));
     assert_true(matches(f, "{_, $h, /^${h}$/}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("h"), &value) && bytes_is(value, "x"));
+    assert_true(vars_get(&f->vars, bytes_of("h"), &value) && bytes_equal_text(value, "x"));
     assert_true(matches(f, "{[$k, 1], {$k: 2, ...}}",
                         "*2\r\n*4\r\n$1\r\na\r\n:1\r\n$1\r\nb\r\n:2\r\n*2\r\n+b\r\n:1\r\n"));
 }
@@ -213,7 +213,7 @@ TEST(variable_is_bound_once_then_compared, struct fixture *f)
     struct bytes value;
 
     assert_true(matches(f, "[$x, $x]", "*2\r\n:5\r\n$1\r\n5\r\n"));
-    assert_true(vars_get(&f->vars, bytes_of("x"), &value) && bytes_is(value, "5"));
+    assert_true(vars_get(&f->vars, bytes_of("x"), &value) && bytes_equal_text(value, "5"));
     assert_true(matches(f, "$x", "+5\r\n"));
     assert_false(matches(f, "$x", ":6\r\n"));
     assert_false(matches(f, "$y", "$-1\r\n"));
@@ -341,9 +341,9 @@ TEST(pattern_retains_source_text, struct fixture *f)
     static const char *const items[] = {"1..3", "[ \"b\", _ ]", "+c d"};
 
     assert_true(parses(f, "[1..3 , [ \"b\", _ ], +c d] "));
-    assert_true(bytes_is(f->pattern.source, "[1..3 , [ \"b\", _ ], +c d]"));
+    assert_true(bytes_equal_text(f->pattern.source, "[1..3 , [ \"b\", _ ], +c d]"));
     for (size_t i = 0; i < ARRAY_LEN(items); i++)
-        assert_true(bytes_is(f->pattern.items[i].source, items[i]));
+        assert_true(bytes_equal_text(f->pattern.items[i].source, items[i]));
 }
 
 TEST(parse_error_quotes_invalid_token, struct fixture *f)

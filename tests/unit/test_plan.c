@@ -120,9 +120,10 @@ TEST(connect_fault_triggers_on_preceding_request, struct fixture *f)
     assert_step(f, 0, "refuse A B C for 1300ms");
     assert_plan(f, "connect,hang", "hang at connect 1, hang at connect 2, hang at connect 3");
     assert_step(f, 0, "fault any conn=1 : hang");
-    assert_true(bytes_is(f->plan.trials[0].command, "connect"));
-    assert_true(bytes_is(f->plan.trials[0].request_command, "HELLO")); /* the connection's first request */
-    assert_true(bytes_is(f->plan.trials[1].request_command, "GETJOB"));
+    assert_true(bytes_equal_text(f->plan.trials[0].command, "connect"));
+    assert_true(
+        bytes_equal_text(f->plan.trials[0].request_command, "HELLO")); /* the connection's first request */
+    assert_true(bytes_equal_text(f->plan.trials[1].request_command, "GETJOB"));
     assert_step(f, 1, "fault any conn=2 : hang");
     assert_plan(
         f, "closed",
@@ -156,9 +157,9 @@ TEST(only_filter_rejects_unknown_name, struct fixture *f)
 
     load_requests(f, "1:ADDJOB 1: 1:ADDJOB 1:GETJOB");
     f->plan.only = "addjob,connect,reply-lost";
-    assert_true(plan_check_only(&f->plan, &error));
+    assert_true(plan_validate_filter(&f->plan, &error));
     f->plan.only = "ADDJOB,ACKJOB";
-    assert_false(plan_check_only(&f->plan, &error));
+    assert_false(plan_validate_filter(&f->plan, &error));
     assert_non_null(strstr(error.data, "'ACKJOB'"));
     assert_non_null(strstr(error.data, " ADDJOB GETJOB"));
     assert_null(strstr(error.data, "GETJOB "));

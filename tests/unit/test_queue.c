@@ -50,7 +50,7 @@ static void assert_in_order(const struct queue *queue, size_t count)
 {
     assert_int_equal(queue->jobs.count, count);
     for (size_t i = 1; i < count; i++) {
-        const struct job *older = queue_job(queue, i - 1), *job = queue_job(queue, i);
+        const struct job *older = queue_get_job(queue, i - 1), *job = queue_get_job(queue, i);
 
         assert_true(older->ctime_ns < job->ctime_ns ||
                     (older->ctime_ns == job->ctime_ns && memcmp(&older->id, &job->id, JOB_ID_SIZE) < 0));
@@ -82,7 +82,7 @@ TEST(requeuing_oldest_job_rarely_moves_others, struct fixture *f)
     push_jobs(f, 1000000);
     for (size_t i = 0; i < ARRAY_LEN(fetched); i++)
         fetched[i] = queue_fetch(f->queue);
-    newest = queue_job(f->queue, jobs->count - 1);
+    newest = queue_get_job(f->queue, jobs->count - 1);
     queue_remove(newest);
     queue_push(f->queue, newest);
 

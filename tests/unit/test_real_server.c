@@ -158,7 +158,7 @@ static void startup_waits_for_server_to_load(void **state)
     struct fixture *f = *state;
 
     assert_string_equal(run_stub(f, "1PING '-LOADING;' 1PING '-LOADING oh;' DBSIZE ':0;' PING '+now;'"), "");
-    assert_true(bytes_is(real_server_query(&f->server, "PING", NULL).text, "now"));
+    assert_true(bytes_equal_text(real_server_query(&f->server, "PING", NULL).text, "now"));
 }
 
 /* A server that outlives its command must be rejected, because the next run would reuse it. */
@@ -206,7 +206,7 @@ static void assert_error(struct fixture *f, void (*action)(struct real_server *s
     f->error.size = 0;
     action(&f->server, &f->error);
     action(&f->server, &f->error); /* must not append a second error */
-    assert_true(bytes_is(buffer_bytes(&f->error), expected));
+    assert_true(bytes_equal_text(buffer_bytes(&f->error), expected));
 }
 
 static void failed_save_is_reported(void **state)
@@ -361,7 +361,7 @@ static void placeholders_expand_to_current_cluster(void **state)
         assert_string_equal(line.data, rows[i].expanded);
         assert_string_equal(expanded[9], server.control);
         assert_null(expanded[10]);
-        assert_true(bytes_is(buffer_bytes(&server.names), i == 0 ? "A B" : "A"));
+        assert_true(bytes_equal_text(buffer_bytes(&server.names), i == 0 ? "A B" : "A"));
         buffer_fini(&line);
         arena_fini(&arena);
     }

@@ -23,7 +23,7 @@ TEST_NO_FIXTURE(encodes_each_reply_type)
     reply_bulk(&out, (struct bytes){"a\0\r\n", 4});
     reply_bulk(&out, bytes_of(""));
     reply_text(&out, "hello, world");
-    reply_number_text(&out, -12);
+    reply_bulk_integer(&out, -12);
     reply_nil(&out);
     reply_nil_array(&out);
     reply_array(&out, 0);
@@ -54,13 +54,13 @@ TEST_NO_FIXTURE(array_header_wraps_existing_elements)
     reply_status(&out, "before");
     offset = out.size;
     reply_integer(&out, 1);
-    reply_bulks(&out, list, ARRAY_LEN(list));
+    reply_bulk_array(&out, list, ARRAY_LEN(list));
     reply_nil(&out);
-    reply_array_since(&out, offset);
+    reply_wrap_in_array(&out, offset);
     offset = out.size;
-    reply_array_since(&out, offset);
+    reply_wrap_in_array(&out, offset);
     reply_text(&out, "a");
-    reply_array_at(&out, offset, 2);
+    reply_insert_array_header(&out, offset, 2);
 
     ASSERT_WRITTEN(&out, "+before\r\n*3\r\n:1\r\n*2\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n$-1\r\n"
                          "*2\r\n*0\r\n$1\r\na\r\n");
@@ -112,12 +112,12 @@ TEST_NO_FIXTURE(parses_only_complete_tokens)
         struct token token = {0};
 
         assert_int_equal(token_parse(&bytes, &token), rows[i].result);
-        assert_true(bytes_is(bytes, rows[i].rest));
+        assert_true(bytes_equal_text(bytes, rows[i].rest));
         if (rows[i].result != 1)
             continue;
         assert_int_equal(token.type, rows[i].type);
         assert_true(token.number == rows[i].number);
-        assert_true(bytes_is(token.text, rows[i].text));
+        assert_true(bytes_equal_text(token.text, rows[i].text));
     }
 }
 

@@ -261,7 +261,8 @@ TEST_NO_FIXTURE(large_request_buffers_are_freed)
     resp_fini(&resp);
 }
 
-/* For a quoting error, resp_bad_input returns substitute input, because unquoting overwrites the original. */
+/* For a quoting error, resp_get_invalid_input returns substitute input, because unquoting overwrites the
+ * original. */
 TEST_NO_FIXTURE(bad_input_reproduces_same_error)
 {
     static const char *const inputs[] = {"PING\r\n*x\r\nmore", "*1\r\nPING\r\n", "*2\r\n$1\r\na\r\n$-1\r\n",
@@ -274,7 +275,7 @@ TEST_NO_FIXTURE(bad_input_reproduces_same_error)
 
         resp_feed(&resp, inputs[i], strlen(inputs[i]));
         assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
-        bad = resp_bad_input(&resp);
+        bad = resp_get_invalid_input(&resp);
         resp_feed(&replay, bad.data, bad.size);
         assert_int_equal(parse_all(&replay, &reparsed), RESP_ERROR);
         assert_string_equal(replay.error, resp.error);

@@ -52,10 +52,10 @@ TEST_NO_FIXTURE(accepts_crlf_tabs_and_bom)
 {
     struct scenario *s = parse("\xef\xbb\xbf# T\r\ncluster\t2\r\nA>\tPING\r\n\t[1,\r\n\t 2]\r\n\r\n");
 
-    assert_true(bytes_is(s->title, "T"));
+    assert_true(bytes_equal_text(s->title, "T"));
     assert_int_equal(s->cluster.nodes, 2);
     assert_int_equal(s->steps[1].expect.pattern.count, 2);
-    assert_true(bytes_is(s->steps[1].source, "A>\tPING"));
+    assert_true(bytes_equal_text(s->steps[1].source, "A>\tPING"));
     scenario_free(s);
     ASSERT_ERRORS({"\xef\xbb\xbf"
                    "explode A\r\n",
@@ -182,7 +182,7 @@ TEST_NO_FIXTURE(repeat_variables_are_scoped_to_loop)
         parse("cluster 1\nrepeat 3 as i\nrepeat 2\nA> PING ${i}\n  $x\nend\nend\nA> PING\n  $x\n");
 
     assert_int_equal(s->steps[1].iterations, 3);
-    assert_true(bytes_is(s->steps[1].counter, "i"));
+    assert_true(bytes_equal_text(s->steps[1].counter, "i"));
     assert_int_equal(s->steps[1].end, 5);
     assert_int_equal(s->steps[2].end, 4);
     scenario_free(s);

@@ -14,7 +14,7 @@ static int first_change_line(const char *steps)
     scenario = parse_scenario("x.scn", text.data, text.size);
     if (scenario->error.size > 0)
         fail_msg("%s", scenario->error.data);
-    line = server_change_line(scenario);
+    line = scenario_find_mutating_line(scenario);
     scenario_free(scenario);
     buffer_fini(&text);
     return line;

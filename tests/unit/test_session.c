@@ -32,7 +32,7 @@ static void peer_send(struct session *session)
     size_t size = output.size < peer->send_limit ? output.size : peer->send_limit;
 
     buffer_add(&peer->received, output.data, size);
-    session_sent(session, size);
+    session_consume_output(session, size);
     if (size > 0 && size < output.size)
         loop_wake(session->loop, session);
 }
@@ -189,7 +189,7 @@ TEST(pipeline_runs_while_client_is_not_reading, struct fixture *f)
     run_until_idle(f);
 
     assert_true(session_output(&f->peer->session).size > (size_t)REQUESTS * SIZE);
-    assert_int_equal(resp_unread(&f->peer->session.reader), 0);
+    assert_int_equal(resp_unread_size(&f->peer->session.reader), 0);
 }
 
 TEST(unsent_reply_limit_pauses_input, struct fixture *f)
@@ -201,13 +201,13 @@ TEST(unsent_reply_limit_pauses_input, struct fixture *f)
         send_large_ping(f, SESSION_UNSENT_MAX / 2);
     send_input(f, "PING\r\n");
     run_until_idle(f);
-    assert_true(session_is_backed_up(session) && !session_accepts_input(session));
-    assert_true(session_unread(session) > 0);
+    assert_true(session_is_output_full(session) && !session_accepts_input(session));
+    assert_true(session_unread_size(session) > 0);
 
     f->peer->send_limit = SIZE_MAX;
     loop_wake(f->cluster->loop, session);
     run_until_idle(f);
-    assert_int_equal(session_unread(session), 0);
+    assert_int_equal(session_unread_size(session), 0);
     assert_true(session_accepts_input(session));
 }
 
@@ -219,9 +219,9 @@ TEST(session_yields_between_large_replies, struct fixture *f)
     send_large_ping(f, 1 << 20);
     session_serve(session);
 
-    assert_true(resp_unread(&session->reader) >= 1 << 20);
+    assert_true(resp_unread_size(&session->reader) >= 1 << 20);
     run_until_idle(f);
-    assert_int_equal(resp_unread(&session->reader), 0);
+    assert_int_equal(resp_unread_size(&session->reader), 0);
 }
 
 TEST(fault_preserves_partially_sent_earlier_reply, struct fixture *f)
@@ -310,7 +310,7 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
         session_feed(session, "x", 1);
     }
     assert_false(session_accepts_input(session));
-    assert_int_equal(session_unread(session), SESSION_WAITING_MAX);
+    assert_int_equal(session_unread_size(session), SESSION_WAITING_MAX);
     assert_int_equal(mockd_step(f->cluster, "thaw A"), 0);
     run_until_idle(f);
     assert_true(session_accepts_input(session));
@@ -447,7 +447,7 @@ static void observe_change(void *ctx, struct session *session, enum session_chan
     if (change == SESSION_SENT)
         assert_int_equal(session->sent, session->client.out.size);
     if (change == SESSION_READ)
-        assert_int_equal(session_unread(session), 0);
+        assert_int_equal(session_unread_size(session), 0);
     if (change == SESSION_SENT ? last[0] == '<'
                                : change != SESSION_DEFERRED || strcmp(last, "in line\n") != 0)
         buffer_printf(events, "%s\n", names[change]);

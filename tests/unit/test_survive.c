@@ -127,7 +127,7 @@ TEST(transcript_is_passing_scenario)
         f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 2\n  $job\nA.w> GETJOB FROM q\n  _\nA.w> ACKJOB $job\n  1\n");
     assert_int_equal(attempt_run(&f->subject, &injection, 1, NULL, &script), JOB_OUTCOME_LOST);
     assert_non_null(strstr(script, "\ncrash A\n"));
-    assert_true(scenario_passes(script));
+    assert_true(scenario_run_text(script));
     assert_non_null(strstr(strstr(script, "\nrestart A\n"),
                            "GETJOB NOHANG FROM q\n  nil[]\n")); /* the crash lost the job */
     free(script);
@@ -323,7 +323,7 @@ TEST(clients_and_workers_continue_after_fault)
         outcome = attempt_run(&f->subject, injections, count, NULL, &script);
         assert_int_equal(attempt_run(&f->subject, injections, count, NULL, NULL),
                          outcome); /* the result must be reproducible */
-        if (outcome != rows[i].outcome || !scenario_passes(script) ||
+        if (outcome != rows[i].outcome || !scenario_run_text(script) ||
             (rows[i].excerpt != NULL && strstr(script, rows[i].excerpt) == NULL))
             fail_msg("%s\ngot outcome %d, expected %d; transcript:\n%s", rows[i].steps, outcome,
                      rows[i].outcome, script);
@@ -552,15 +552,15 @@ TEST_NO_FIXTURE(injections_are_totally_ordered)
     const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .duration_us = 9};
     struct injection second = first;
 
-    assert_false(injection_follows(&first, &second));
+    assert_false(injection_is_after(&first, &second));
     second.duration_us = 8;
-    assert_true(injection_follows(&first, &second));
+    assert_true(injection_is_after(&first, &second));
     strcpy(second.line, "crash A");
-    assert_false(injection_follows(&first, &second));
+    assert_false(injection_is_after(&first, &second));
     second.step = 3;
-    assert_true(injection_follows(&first, &second));
+    assert_true(injection_is_after(&first, &second));
     second.at_us = 4;
-    assert_false(injection_follows(&first, &second));
+    assert_false(injection_is_after(&first, &second));
 }
 
 /* ---- Progress reporting ---- */

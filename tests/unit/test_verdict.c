@@ -128,7 +128,7 @@ static void assert_resent(struct fixture *f, const char *trial, const char *base
 {
     const struct value a = split_lines(f, trial), b = split_lines(f, baseline);
 
-    assert_int_equal(verdict_was_resent(&a, &b, STEP), expected);
+    assert_int_equal(verdict_has_resent_request(&a, &b, STEP), expected);
 }
 
 TEST(duplicate_in_baseline_is_not_resend, struct fixture *f)
@@ -248,8 +248,8 @@ TEST(output_lines_are_classified_against_baseline)
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 2ms\nat last\n"));
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 3ms\n"));
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        assert_int_equal(verdict_is_in_baseline(bytes_of(cases[i].line), &baseline), cases[i].in_baseline);
-        assert_int_equal(verdict_is_new(bytes_of(cases[i].line), &baseline), cases[i].is_new);
+        assert_int_equal(verdict_is_baseline_line(bytes_of(cases[i].line), &baseline), cases[i].in_baseline);
+        assert_int_equal(verdict_is_new_line(bytes_of(cases[i].line), &baseline), cases[i].is_new);
     }
     baseline_output_fini(&baseline);
 }

@@ -192,7 +192,8 @@ TEST_WITH(diagnosis_cites_its_events, setup, teardown, struct fixture *f)
     const struct job_history history = {.citations = &address};
     size_t count;
     const struct event *events = log_events(&f->log, &count),
-                       *requeue = event_first(events, events + count, FILTER(EVENT_JOB, "queued", "RETRY"));
+                       *requeue =
+                           event_find_first(events, events + count, FILTER(EVENT_JOB, "queued", "RETRY"));
 
     history_cite(&history, requeue);
     buffer_add_text(&address, " advice=no-ack\n");

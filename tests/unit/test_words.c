@@ -62,7 +62,7 @@ static void assert_words(struct fixture *f, const char *line, size_t count, cons
     assert_true(split(f, line));
     assert_int_equal(f->words.count, count);
     for (size_t i = 0; i < count; i++)
-        if (!bytes_is(word(f, i), words[i]))
+        if (!bytes_equal_text(word(f, i), words[i]))
             fail_msg("%s: word %zu: expected %s, got %s", line, i, words[i], word(f, i).data);
 }
 
@@ -142,20 +142,20 @@ TEST(key_value_pair_parses_as_option, struct fixture *f)
     assert_true(words_parse(&f->words, &f->cursor, true));
 
     assert_int_equal(f->words.count, 9);
-    assert_true(word_is(&f->words.list[1], "mail") && !word_is(&f->words.list[1], "mai"));
-    assert_false(word_is(&f->words.list[3], "a=b")); /* quoted words never match */
+    assert_true(word_equals(&f->words.list[1], "mail") && !word_equals(&f->words.list[1], "mai"));
+    assert_false(word_equals(&f->words.list[3], "a=b")); /* quoted words never match */
     assert_true(word_is_literal(&f->words.list[4]) && !word_is_literal(&f->words.list[7]));
-    assert_true(bytes_is(f->words.list[8].key, "config.max-2_a"));
-    assert_true(bytes_is(f->words.list[2].key, "count"));
-    assert_true(bytes_is(word(f, 2), "10"));
+    assert_true(bytes_equal_text(f->words.list[8].key, "config.max-2_a"));
+    assert_true(bytes_equal_text(f->words.list[2].key, "count"));
+    assert_true(bytes_equal_text(word(f, 2), "10"));
     assert_int_equal(f->words.list[3].key.size, 0);
     assert_true(f->words.list[3].is_quoted);
-    assert_true(bytes_is(f->words.list[4].key, "body"));
-    assert_true(bytes_is(word(f, 4), "x y"));
+    assert_true(bytes_equal_text(f->words.list[4].key, "body"));
+    assert_true(bytes_equal_text(word(f, 4), "x y"));
     assert_int_equal(f->words.list[5].key.size, 0);
     assert_int_equal(f->words.list[6].key.size, 0);
-    assert_true(bytes_is(f->words.list[7].key, "retry"));
-    assert_true(bytes_is(word(f, 7), "D-7"));
+    assert_true(bytes_equal_text(f->words.list[7].key, "retry"));
+    assert_true(bytes_equal_text(word(f, 7), "D-7"));
 }
 
 TEST_NO_FIXTURE(print_quotes_word_when_needed)
@@ -224,7 +224,7 @@ TEST(step_values_keep_quotes, struct fixture *f)
         if (!words_parse_step(&f->words, &f->cursor))
             fail_msg("%s: %s", line, f->cursor.error);
         for (; i < f->words.count; i++)
-            if (rows[row].words[i] == NULL || !bytes_is(word(f, i), rows[row].words[i]))
+            if (rows[row].words[i] == NULL || !bytes_equal_text(word(f, i), rows[row].words[i]))
                 fail_msg("%s: unexpected word %zu: %s", line, i, word(f, i).data);
         assert_null(rows[row].words[i]);
     }
@@ -289,14 +289,14 @@ TEST(client_name_starts_with_lowercase_letter)
                 {"_w", 0}, {"-w", 0},       {"", 0},   {"a.b", 1}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_int_equal(lowercase_name_size(rows[i].text), rows[i].size);
+        assert_int_equal(scan_lowercase_name(rows[i].text), rows[i].size);
 }
 
 TEST(string_parse_requires_exactly_one_string, struct fixture *f)
 {
     struct bytes text;
 
-    assert_true(string_parse("\"a \\x41$job\"", &f->arena, &text) && bytes_is(text, "a A$job"));
+    assert_true(string_parse("\"a \\x41$job\"", &f->arena, &text) && bytes_equal_text(text, "a A$job"));
     assert_false(string_parse("\"a\" ", &f->arena, &text));
     assert_false(string_parse("\"a", &f->arena, &text));
 }

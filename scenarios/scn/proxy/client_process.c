@@ -91,7 +91,7 @@ static bool has_socket(pid_t pid, unsigned long inode)
 
         snprintf(path, sizeof(path), "/proc/%d/fd/%s", (int)pid, entry->d_name);
         size = readlink(path, target, sizeof(target));
-        found = size > 0 && bytes_is((struct bytes){target, (size_t)size}, expected);
+        found = size > 0 && bytes_equal_text((struct bytes){target, (size_t)size}, expected);
     }
     if (files != NULL)
         closedir(files);

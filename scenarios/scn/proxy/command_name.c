@@ -60,7 +60,7 @@ static void append_title(struct buffer *out, struct bytes script)
 static const struct script *find_script(const struct scripts *scripts, struct bytes hash)
 {
     for (size_t i = 0; i < scripts->count; i++)
-        if (bytes_is_nocase(hash, scripts->list[i].hash))
+        if (bytes_equal_text_nocase(hash, scripts->list[i].hash))
             return &scripts->list[i];
     return NULL;
 }
@@ -85,7 +85,7 @@ static const struct script *register_script(struct scripts *scripts, struct aren
 }
 
 /* Returns true if the script compares a value with the string `word`, as in == "fetch" or ~= 'fetch'. */
-static bool compares_with(struct bytes script, struct bytes word)
+static bool has_string_comparison(struct bytes script, struct bytes word)
 {
     const char *end = script.data + script.size;
 
@@ -118,7 +118,7 @@ static struct bytes find_subcommand(const struct script *script, const struct by
             return bytes_of("");
     /* Numbers are not treated as subcommands, because scripts often compare flags with "1". */
     return word.size > 0 && word.size <= WORD_MAX && isalpha((unsigned char)word.data[0]) &&
-                   compares_with(script->text, word)
+                   has_string_comparison(script->text, word)
                ? word
                : bytes_of("");
 }
@@ -154,7 +154,7 @@ static void append_key(struct buffer *out, struct bytes key)
     }
 }
 
-static bool sorts_before(struct bytes a, struct bytes b)
+static bool is_less_than(struct bytes a, struct bytes b)
 {
     int order = memcmp(a.data, b.data, a.size < b.size ? a.size : b.size);
 
@@ -171,8 +171,8 @@ static struct bytes find_key(const struct bytes *argv, size_t argc)
         size_t last = (size_t)pops[k].last + (pops[k].last < 0 ? argc : 0);
 
         for (size_t i = (size_t)pops[k].first;
-             bytes_is_nocase(argv[0], pops[k].name) && i <= last && i < argc; i++)
-            if (found.size == 0 || sorts_before(argv[i], found))
+             bytes_equal_text_nocase(argv[0], pops[k].name) && i <= last && i < argc; i++)
+            if (found.size == 0 || is_less_than(argv[i], found))
                 found = argv[i];
     }
     return found;
@@ -181,7 +181,7 @@ static struct bytes find_key(const struct bytes *argv, size_t argc)
 bool command_is_pop(struct bytes name)
 {
     for (size_t i = 0; i < ARRAY_LEN(pops); i++)
-        if (bytes_is(command_title(name), pops[i].name))
+        if (bytes_equal_text(command_title(name), pops[i].name))
             return true;
     return false;
 }
@@ -203,11 +203,12 @@ struct bytes command_name(struct scripts *scripts, struct arena *arena, const st
     struct buffer name = {0};
     struct bytes suffix;
 
-    if (argc > 2 && bytes_is_nocase(argv[0], "script") && bytes_is_nocase(argv[1], "load"))
+    if (argc > 2 && bytes_equal_text_nocase(argv[0], "script") && bytes_equal_text_nocase(argv[1], "load"))
         register_script(scripts, arena, argv[2]);
-    if (argc > 1 && (bytes_is_nocase(argv[0], "eval") || bytes_is_nocase(argv[0], "eval_ro")))
+    if (argc > 1 && (bytes_equal_text_nocase(argv[0], "eval") || bytes_equal_text_nocase(argv[0], "eval_ro")))
         script = register_script(scripts, arena, argv[1]);
-    if (argc > 1 && (bytes_is_nocase(argv[0], "evalsha") || bytes_is_nocase(argv[0], "evalsha_ro")))
+    if (argc > 1 &&
+        (bytes_equal_text_nocase(argv[0], "evalsha") || bytes_equal_text_nocase(argv[0], "evalsha_ro")))
         script = find_script(scripts, argv[1]);
     if (script == NULL) {
         suffix = find_key(argv, argc);

@@ -32,13 +32,13 @@ static void handle_write_commands(struct proxy *proxy, struct buffer *out)
 
         while (earlier > 0 && !bytes_equal(all->list[earlier - 1]->name, name))
             earlier--;
-        if (earlier > 0 || (!command_is_script(name) && !bytes_is(name, "EXEC") &&
+        if (earlier > 0 || (!command_is_script(name) && !bytes_equal_text(name, "EXEC") &&
                             !real_server_can_write(&proxy->server, command_title(name))))
             continue;
         reply_bulk(out, name);
         count++;
     }
-    reply_array_at(out, begin, count);
+    reply_insert_array_header(out, begin, count);
 }
 
 static void handle_unsupported(struct proxy *proxy, struct buffer *out)
@@ -55,7 +55,7 @@ static void handle_unsupported(struct proxy *proxy, struct buffer *out)
         reply_text(out, "a server with `--appendonly yes` restores every write from its append-only file");
         count += 2;
     }
-    reply_array_at(out, begin, count);
+    reply_insert_array_header(out, begin, count);
 }
 
 static void handle_nodes(struct proxy *proxy, struct buffer *out)
@@ -71,7 +71,7 @@ static void handle_nodes(struct proxy *proxy, struct buffer *out)
 /* Handles `new 3 [then STEP]` and `new fresh-ports 3`. Fixtures use the second form. */
 static void handle_new(struct proxy *proxy, struct bytes line, struct buffer *out)
 {
-    if (bytes_is(bytes_cut(&line, ' '), "fresh-ports")) /* otherwise the token is the node count */
+    if (bytes_equal_text(bytes_cut(&line, ' '), "fresh-ports")) /* otherwise the token is the node count */
         proxy_change_port(proxy);
     bytes_cut(&line, ' '); /* skip `then` or the node count */
     if (!exchanges_reset(&proxy->exchanges, line, out))
@@ -170,32 +170,32 @@ static bool execute_command(struct proxy *proxy, struct bytes command, int64_t r
     struct bytes line = command, word = bytes_cut(&line, ' ');
     int64_t duration_us, count = INT64_MAX;
 
-    if (bytes_is(word, "new")) {
+    if (bytes_equal_text(word, "new")) {
         handle_new(proxy, line, out);
-    } else if (bytes_is(word, "advance") && duration_parse(line, &duration_us)) {
+    } else if (bytes_equal_text(word, "advance") && duration_parse(line, &duration_us)) {
         proxy->refused_us -= duration_us;
         proxy_update_listener(proxy);
         reply_status(out, "OK");
-    } else if (bytes_is(word, "nodes")) {
+    } else if (bytes_equal_text(word, "nodes")) {
         handle_nodes(proxy, out);
-    } else if (bytes_is(word, "requests")) {
+    } else if (bytes_equal_text(word, "requests")) {
         exchanges_list(&proxy->exchanges, out);
-    } else if (bytes_is(word, "transcript") && (line.size == 0 || bytes_to_integer(line, &count))) {
+    } else if (bytes_equal_text(word, "transcript") && (line.size == 0 || bytes_to_integer(line, &count))) {
         exchanges_print(&proxy->exchanges, (uint64_t)count, out);
-    } else if (bytes_is(word, "write-commands")) {
+    } else if (bytes_equal_text(word, "write-commands")) {
         handle_write_commands(proxy, out);
-    } else if (bytes_is(word, "unsupported")) {
+    } else if (bytes_equal_text(word, "unsupported")) {
         handle_unsupported(proxy, out);
-    } else if (bytes_is(word, "fault")) {
+    } else if (bytes_equal_text(word, "fault")) {
         handle_fault(proxy, line, out);
-    } else if (bytes_is(word, "cancel")) {
+    } else if (bytes_equal_text(word, "cancel")) {
         handle_cancel(proxy, line, out);
-    } else if (bytes_is(word, "hits")) {
+    } else if (bytes_equal_text(word, "hits")) {
         return handle_hits(proxy, line, received_at_us, out);
-    } else if (bytes_is(command, "crash") || bytes_is(command, "restart")) {
-        crash_or_restart(proxy, bytes_is(command, "crash"), out);
-    } else if (bytes_is(word, "announce") || bytes_is(word, "jobs") || bytes_is(word, "why") ||
-               bytes_is(word, "log")) {
+    } else if (bytes_equal_text(command, "crash") || bytes_equal_text(command, "restart")) {
+        crash_or_restart(proxy, bytes_equal_text(command, "crash"), out);
+    } else if (bytes_equal_text(word, "announce") || bytes_equal_text(word, "jobs") ||
+               bytes_equal_text(word, "why") || bytes_equal_text(word, "log")) {
         reply_array(out, 0); /* only a simulated cluster has data for these queries */
     } else {
         handle_step(proxy, command, out);

@@ -97,7 +97,7 @@ static bool is_empty(const struct value *reply)
 }
 
 /* Applies the step to the exchange once `after` matches have been skipped, up to `count` times. */
-static void hit_if_due(struct active_step *step, struct exchange *exchange)
+static void trigger_step_if_due(struct active_step *step, struct exchange *exchange)
 {
     if (step->candidates++ < step->step.after || step->hits >= step->step.count)
         return;
@@ -115,7 +115,7 @@ static void find_action(struct exchanges *all, struct exchange *exchange)
         if (depends_on_reply(all, step, exchange))
             exchange->is_undecided |= step->step.action->drops_rest && step->hits < step->step.count;
         else
-            hit_if_due(step, exchange);
+            trigger_step_if_due(step, exchange);
     }
 }
 
@@ -131,7 +131,7 @@ static void find_action_on_reply(struct exchanges *all, struct exchange *exchang
         if (is_empty_reply)
             step->candidates++;
         else
-            hit_if_due(step, exchange);
+            trigger_step_if_due(step, exchange);
     }
 }
 
@@ -214,7 +214,7 @@ void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct
     static const char *const refusals[] = {"READONLY", "UNBLOCKED", "OOM command"};
     struct buffer text = {0};
 
-    if (bytes_is(exchange->name, "ACL")) /* ACL replies may contain passwords or their hashes */
+    if (bytes_equal_text(exchange->name, "ACL")) /* ACL replies may contain passwords or their hashes */
         buffer_add_text(&text, "not shown");
     else
         reply_print(reply, password_settings, &text);
@@ -232,7 +232,7 @@ void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct
 
 /* ---- Control port queries ---- */
 
-static bool had_effect(const struct exchanges *all, size_t at)
+static bool was_fault_applied(const struct exchanges *all, size_t at)
 {
     const struct action *action = all->list[at]->action;
 
@@ -250,7 +250,7 @@ uint64_t exchanges_count_hits(const struct exchanges *all, const struct active_s
     uint64_t hits = 0;
 
     for (size_t i = 0; i < all->count; i++)
-        hits += all->list[i]->cause == step && had_effect(all, i);
+        hits += all->list[i]->cause == step && was_fault_applied(all, i);
     return hits;
 }
 
@@ -267,8 +267,8 @@ void exchanges_list(const struct exchanges *all, struct buffer *out)
         reply_named_integer(out, "depth", exchange->sender.depth);
         reply_named_text(out, "node", "A");
         reply_named_bytes(out, "command", exchange->name);
-        reply_named_bytes(out, "fault", had_effect(all, i) ? exchange->cause->text : bytes_of(""));
-        reply_named_integer(out, "is-queued", bytes_is(exchange->reply, "+QUEUED"));
+        reply_named_bytes(out, "fault", was_fault_applied(all, i) ? exchange->cause->text : bytes_of(""));
+        reply_named_integer(out, "is-queued", bytes_equal_text(exchange->reply, "+QUEUED"));
         reply_named_integer(out, "is-chosen", exchange->action != NULL);
     }
 }
@@ -283,7 +283,7 @@ static bool is_library_setup(const struct exchange *exchange)
 }
 
 /* Returns true if the exchange repeats the connection's previous request and reply, as in a polling loop. */
-static bool repeats_previous(const struct exchanges *all, size_t at)
+static bool is_repeated_exchange(const struct exchanges *all, size_t at)
 {
     const struct exchange *exchange = all->list[at], *before;
 
@@ -306,8 +306,8 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
         const struct exchange *exchange = all->list[i];
         const struct action *action = exchange->action;
 
-        if (!had_effect(all, i) &&
-            (is_library_setup(exchange) || (all->is_for_fixture && repeats_previous(all, i))))
+        if (!was_fault_applied(all, i) &&
+            (is_library_setup(exchange) || (all->is_for_fixture && is_repeated_exchange(all, i))))
             continue;
         if (exchange->at_us - last_us > GAP_US) {
             buffer_add_text(&text, "# after ");
@@ -315,7 +315,7 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
             buffer_add_char(&text, '\n');
         }
         last_us = exchange->at_us;
-        if (had_effect(all, i))
+        if (was_fault_applied(all, i))
             buffer_printf(&text, HIT_BY "%.*s\n", BYTES_ARG(exchange->cause->text));
         buffer_printf(&text, "A.%" PRIu64 "> %.*s\n  ", exchange->sender.connection,
                       BYTES_ARG(exchange->request));

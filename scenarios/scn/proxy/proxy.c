@@ -69,7 +69,7 @@ static bool can_disconnect(const struct proxy *proxy)
 }
 
 /* Makes connection attempts hang by filling the listen backlog, so that the kernel drops further SYNs. */
-static void ignore_clients(struct proxy *proxy)
+static void fill_listen_backlog(struct proxy *proxy)
 {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     struct sockaddr_in local = {0};
@@ -96,7 +96,7 @@ void proxy_update_listener(struct proxy *proxy)
     if (state == PORT_OPEN)
         listen(proxy->listener, SOMAXCONN);
     else if (state == PORT_IGNORING)
-        ignore_clients(proxy);
+        fill_listen_backlog(proxy);
     proxy->port_state = state;
 }
 
@@ -167,7 +167,7 @@ static void flush_late_replies(struct link *link, int64_t after_us)
 }
 
 /* Runs the fault's reply handler if the oldest pending request was never forwarded to the server. */
-static void complete_unforwarded(struct proxy *proxy, struct link *link)
+static void complete_dropped_request(struct proxy *proxy, struct link *link)
 {
     struct exchange *exchange = find_oldest_pending(proxy, link);
 
@@ -209,19 +209,19 @@ static void handle_request(struct proxy *proxy, struct link *link, struct bytes 
         conn_write(&link->server, bytes_of("\r\n"));
     if (action != NULL && action->drops_rest)
         link->requests = REQUESTS_DROPPED;
-    complete_unforwarded(proxy, link);
+    complete_dropped_request(proxy, link);
 }
 
 /* Returns true if `reply` answers the request, as opposed to being a Pub/Sub message. SUBSCRIBE replies look
  * like messages and arrive once per channel. The only other command a RESP2 subscriber sends is PING. */
-static bool is_reply_to(const struct exchange *exchange, struct bytes reply, struct bytes resp2)
+static bool is_matching_reply(const struct exchange *exchange, struct bytes reply, struct bytes resp2)
 {
     bool is_list = reply.data[0] == '*' || reply.data[0] == '>';
 
     if (memmem(exchange->name.data, exchange->name.size, "SUBSCRIBE", 9) != NULL)
         return !is_list || memmem(resp2.data, resp2.size < 21 ? resp2.size : 21, "subscribe", 9) != NULL;
     return reply.data[0] != '>' &&
-           !(is_list && bytes_is(exchange->name, "PING") && !bytes_has_prefix(reply, "*2"));
+           !(is_list && bytes_equal_text(exchange->name, "PING") && !bytes_has_prefix(reply, "*2"));
 }
 
 /* Reports an error if Redis Cluster or Sentinel redirects the client, which would then bypass the proxy. */
@@ -233,8 +233,8 @@ static void check_redirect(struct proxy *proxy, const struct exchange *exchange,
     bool mentions_server = memmem(resp2.data, resp2.size, "127.0.0.1", 9) != NULL ||
                            memmem(resp2.data, resp2.size, port, strlen(port)) != NULL;
 
-    if (!is_moved &&
-        (!mentions_server || (!bytes_is(exchange->name, "CLUSTER") && !bytes_is(exchange->name, "SENTINEL"))))
+    if (!is_moved && (!mentions_server || (!bytes_equal_text(exchange->name, "CLUSTER") &&
+                                           !bytes_equal_text(exchange->name, "SENTINEL"))))
         return;
     proxy->error.size = 0;
     buffer_printf(
@@ -250,7 +250,7 @@ static void handle_reply(struct proxy *proxy, struct link *link, struct bytes re
     struct buffer resp2 = {0}; /* RESP2 form of the reply, for the transcript */
 
     resp3_convert(reply, REPLY_STRING_MAX, &resp2);
-    if (exchange == NULL || !is_reply_to(exchange, reply, buffer_bytes(&resp2))) {
+    if (exchange == NULL || !is_matching_reply(exchange, reply, buffer_bytes(&resp2))) {
         link_reply(link, reply);
     } else {
         exchanges_complete(&proxy->exchanges, exchange, buffer_bytes(&resp2));
@@ -263,7 +263,7 @@ static void handle_reply(struct proxy *proxy, struct link *link, struct bytes re
         } else {
             link_reply(link, reply);
         }
-        complete_unforwarded(proxy, link);
+        complete_dropped_request(proxy, link);
     }
     buffer_fini(&resp2);
 }

@@ -171,11 +171,11 @@ static bool parse_conditions(struct bytes *rest, struct proxy_step *step, struct
     while (words.size > 0) {
         struct bytes word = bytes_cut(&words, ' ');
 
-        if (bytes_is(word, "on")) {
+        if (bytes_equal_text(word, "on")) {
             step->command = bytes_cut(&words, ' ');
-        } else if (bytes_is(word, "always")) {
+        } else if (bytes_equal_text(word, "always")) {
             step->count = UINT64_MAX;
-        } else if (bytes_is(word, "after")) {
+        } else if (bytes_equal_text(word, "after")) {
             word = bytes_cut(&words, ' ');
             if (word.size == 0 || !bytes_to_integer(word, &number) || number < 0) {
                 buffer_printf(error, "after: expected a non-negative integer, got '%.*s'", BYTES_ARG(word));
@@ -185,7 +185,7 @@ static bool parse_conditions(struct bytes *rest, struct proxy_step *step, struct
         } else if (word.size > 1 && word.data[0] == 'x' && bytes_to_integer(bytes_after(word, 1), &number) &&
                    number > 0) {
             step->count = (uint64_t)number;
-        } else if (word.size > 0 && !bytes_is(word, "optional")) { /* fixtures handle `optional` */
+        } else if (word.size > 0 && !bytes_equal_text(word, "optional")) { /* fixtures handle `optional` */
             buffer_printf(error,
                           "expected `on COMMAND`, `after N`, `xN` or `always` before the colon, got '%.*s'",
                           BYTES_ARG(word));
@@ -200,7 +200,7 @@ static bool match_action_name(struct bytes text, const char *name, int64_t *dura
     size_t size = strlen(name);
 
     if (name[size - 1] != ' ')
-        return bytes_is(text, name);
+        return bytes_equal_text(text, name);
     return bytes_has_prefix(text, name) && duration_parse(bytes_after(text, size), duration_us);
 }
 

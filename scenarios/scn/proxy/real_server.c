@@ -78,7 +78,7 @@ struct value real_server_query(struct real_server *server, const char *command, 
         reply_bulk(&request, bytes_cut(&words, ' '));
     if (last != NULL)
         reply_bulk(&request, *last);
-    reply_array_at(&request, 0, count + (last != NULL));
+    reply_insert_array_header(&request, 0, count + (last != NULL));
     arena_fini(&server->arena);
     conn_query(&server->env, server->address, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, &server->arena,
                &reply);
@@ -117,7 +117,7 @@ static bool check_data_isolation(struct real_server *server, struct buffer *erro
     char cwd[PATH_MAX] = ""; /* data directory with symlinks resolved, as CONFIG GET reports it */
 
     getcwd(cwd, sizeof(cwd));
-    if (reply.count == 2 && reply.items[1].text.size > 0 && !bytes_is(reply.items[1].text, cwd)) {
+    if (reply.count == 2 && reply.items[1].text.size > 0 && !bytes_equal_text(reply.items[1].text, cwd)) {
         buffer_printf(error,
                       "the --spawn server must store its data in its initial working directory, not in %.*s",
                       BYTES_ARG(reply.items[1].text));
@@ -244,7 +244,7 @@ bool real_server_has_aof(struct real_server *server)
 {
     struct value reply = real_server_query(server, "CONFIG GET appendonly", NULL);
 
-    return reply.count == 2 && bytes_is(reply.items[1].text, "yes");
+    return reply.count == 2 && bytes_equal_text(reply.items[1].text, "yes");
 }
 
 bool real_server_can_write(struct real_server *server, struct bytes command)
@@ -254,7 +254,7 @@ bool real_server_can_write(struct real_server *server, struct bytes command)
         reply.count == 1 && reply.items[0].count > 2 ? &reply.items[0].items[2] : NULL;
 
     for (size_t i = 0; flags != NULL && i < flags->count; i++)
-        if (bytes_is(flags->items[i].text, "write"))
+        if (bytes_equal_text(flags->items[i].text, "write"))
             return true;
     return false;
 }

@@ -51,12 +51,12 @@ static bool parse_text(enum text_type type, struct bytes text, void *field)
     if (type == TEXT_ANY)
         return true;
     if (type == TEXT_BOOL) {
-        *(bool *)field = bytes_is(text, "yes");
-        return bytes_is(text, "yes") || bytes_is(text, "no");
+        *(bool *)field = bytes_equal_text(text, "yes");
+        return bytes_equal_text(text, "yes") || bytes_equal_text(text, "no");
     }
     if (type == TEXT_PAUSE) {
         for (*number = 0; *number < (int64_t)ARRAY_LEN(pauses); ++*number)
-            if (bytes_is(text, pauses[*number]))
+            if (bytes_equal_text(text, pauses[*number]))
                 return true;
         return false;
     }
@@ -163,7 +163,7 @@ static int finish_id(struct disq *client, struct arena *arena, struct value *res
     return rc;
 }
 
-static struct value job_value(struct arena *arena, const struct disq_job *job)
+static struct value job_to_value(struct arena *arena, const struct disq_job *job)
 {
     struct value value = value_array(arena, 3);
 
@@ -181,7 +181,7 @@ static int finish_jobs(struct disq *client, struct arena *arena, struct value *r
     *result = (struct value){.kind = jobs != NULL ? VALUE_ARRAY : VALUE_NIL_ARRAY};
     for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
         result->items = arena_grow(arena, result->items, result->count, sizeof(*result->items));
-        result->items[result->count++] = job_value(arena, job);
+        result->items[result->count++] = job_to_value(arena, job);
     }
     COUNTED(disq_jobs_free(client, jobs));
     return rc;
@@ -227,7 +227,7 @@ static int finish_hello(struct disq *client, struct arena *arena, struct value *
     return 0;
 }
 
-static struct value reply_value(struct arena *arena, const struct disq_reply *reply)
+static struct value reply_to_value(struct arena *arena, const struct disq_reply *reply)
 {
     static const enum value_kind kinds[] = {
         [DISQ_REPLY_NIL] = VALUE_NIL,         [DISQ_REPLY_NIL_ARRAY] = VALUE_NIL_ARRAY,
@@ -242,7 +242,7 @@ static struct value reply_value(struct arena *arena, const struct disq_reply *re
     value.integer = reply->integer;
     value.text = arena_copy(arena, (struct bytes){reply->text, reply->size});
     for (const struct disq_reply *item = reply->first; item != NULL; item = item->next)
-        value.items[i++] = reply_value(arena, item);
+        value.items[i++] = reply_to_value(arena, item);
     return value;
 }
 
@@ -252,7 +252,7 @@ static int finish_reply(struct disq *client, struct arena *arena, struct value *
     int rc = COUNTED(disq_finish_reply(client, &reply));
 
     if (rc == 0)
-        *result = reply_value(arena, reply);
+        *result = reply_to_value(arena, reply);
     return rc;
 }
 
@@ -298,7 +298,7 @@ static void suggest_name(struct buffer *error, struct bytes word, const char *na
 static const struct call *find_call(struct bytes name, struct buffer *error)
 {
     for (size_t i = 0; i < ARRAY_LEN(calls); i++)
-        if (bytes_is(name, calls[i].name))
+        if (bytes_equal_text(name, calls[i].name))
             return &calls[i];
     buffer_printf(error, "unknown call: %.*s", BYTES_ARG(name));
     for (size_t i = 0; i < ARRAY_LEN(calls); i++)
@@ -310,7 +310,7 @@ static const struct call *find_call(struct bytes name, struct buffer *error)
 static const struct call_option *find_option(const struct call *call, struct bytes name, struct buffer *error)
 {
     for (size_t i = 0; i < call->option_count; i++)
-        if (bytes_is(name, call->options[i].name))
+        if (bytes_equal_text(name, call->options[i].name))
             return &call->options[i];
     buffer_printf(error, "unknown option for %s: %.*s", call->name, BYTES_ARG(name));
     for (size_t i = 0; i < call->option_count; i++)
@@ -364,13 +364,13 @@ static int dispatch_call(const struct call *call, struct disq *client, struct ca
 static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct work *work = ctx;
-    bool was_on = meter_switch(false);
+    bool was_on = meter_set_enabled(false);
 
     work->job = job;
     work->result = value_array(&work->arena, 1);
-    work->result.items[0] = job_value(&work->arena, job);
+    work->result.items[0] = job_to_value(&work->arena, job);
     work->done_at_us = run_now_us(work->run) + work->duration_us;
-    meter_switch(was_on);
+    meter_set_enabled(was_on);
     disq_worker_stop(worker);
     return DISQ_JOB_PENDING;
 }

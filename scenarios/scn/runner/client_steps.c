@@ -13,7 +13,7 @@ static bool parse_client_name(struct parser *parser)
     struct cursor *cursor = &parser->cursor;
     struct bytes name = cursor_next_word(cursor);
 
-    if (name.size == 0 || lowercase_name_size(name.data) != name.size)
+    if (name.size == 0 || scan_lowercase_name(name.data) != name.size)
         return cursor_fail(cursor, name.data,
                            "expected a client name: a lowercase letter followed by a-z, 0-9, _ or -");
     if (line_kind_find(STEP_BARE, name) != NULL)
@@ -68,7 +68,7 @@ bool client_run(struct run *run, const struct step *step)
         const struct word *word = &step->words.list[i];
         struct bytes text = run_expand_word(run, word);
 
-        if (run->target->mock == NULL && bytes_is(word->key, "nodes"))
+        if (run->target->mock == NULL && bytes_equal_text(word->key, "nodes"))
             text = resolve_node_names(run, text);
         if (disq_options_set(&options, arena_copy(&run->arena, word->key).data, text.data) != 0)
             return run_error(run, step, "invalid client option: %.*s=%s", BYTES_ARG(word->key), text.data);
@@ -128,7 +128,7 @@ bool collect_run(struct run *run, const struct step *step)
 }
 
 /* Returns the name of the node with the given ID, or nil if the ID is unknown. */
-static struct value node_value(struct run *run, const char *id)
+static struct value node_to_value(struct run *run, const char *id)
 {
     char name[NODE_NAME_SIZE];
 
@@ -142,7 +142,7 @@ static struct value node_value(struct run *run, const char *id)
 }
 
 /* Returns the client's job count for each origin node as ["prefix", count, "prefix", count, ...]. */
-static struct value origins_value(struct run *run, struct disq *handle)
+static struct value origins_to_value(struct run *run, struct disq *handle)
 {
     size_t count = disq_origins(handle, NULL, 0);
     struct disq_origin *origins = arena_new(&run->arena, count, sizeof(*origins));
@@ -167,7 +167,7 @@ bool client_query_parse(struct parser *parser)
     if (!words_parse(words, &parser->cursor, false))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(queries); i++)
-        if (words->count == 1 && word_is(&words->list[0], queries[i]))
+        if (words->count == 1 && word_equals(&words->list[0], queries[i]))
             return true;
     return cursor_fail(&parser->cursor, at, "expected node, home, error or origins");
 }
@@ -180,11 +180,11 @@ bool client_query_run(struct run *run, const struct step *step)
 
     if (handle == NULL)
         return run_error(run, step, "this client was not created");
-    if (word_is(query, "origins"))
-        value = origins_value(run, handle);
-    else if (word_is(query, "error"))
+    if (word_equals(query, "origins"))
+        value = origins_to_value(run, handle);
+    else if (word_equals(query, "error"))
         value = value_string(&run->arena, VALUE_BULK, bytes_of(disq_error_text(handle)));
     else
-        value = node_value(run, word_is(query, "home") ? disq_home(handle) : disq_node(handle));
+        value = node_to_value(run, word_equals(query, "home") ? disq_home(handle) : disq_node(handle));
     return run_expect(run, step, &value);
 }

@@ -44,7 +44,7 @@ static struct conn *get_connection(struct run *run, const struct step *step)
 }
 
 /* Returns true if the connection was closed, reset or refused as the step expects. */
-static bool is_lost_as_expected(const struct run *run, const struct step *step, const struct conn *conn)
+static bool is_expected_disconnect(const struct run *run, const struct step *step, const struct conn *conn)
 {
     static const enum conn_state losses[EXPECT_KIND_COUNT] = {
         [EXPECT_CLOSED] = CONN_CLOSED,
@@ -65,13 +65,13 @@ static bool check_result(struct run *run, const struct step *step)
     struct run_client *client = &run->clients[step->client];
     struct value value;
 
-    if (is_lost_as_expected(run, step, &client->conn)) {
+    if (is_expected_disconnect(run, step, &client->conn)) {
         client_close(client);
         return true;
     }
     return conn_read(&client->conn, &run->arena, &value)
                ? run_expect(run, step, &value)
-               : client_fail(run, client, step, run_expected(run, step));
+               : client_fail(run, client, step, run_format_expectation(run, step));
 }
 
 static bool check_expectation(struct run *run, const struct step *step)
@@ -112,7 +112,7 @@ static void write_command(struct run *run, const struct step *step, struct conn 
 }
 
 /* Retries the command until the reply matches or the `within` duration elapses. */
-static bool send_within(struct run *run, const struct step *step)
+static bool send_with_retry(struct run *run, const struct step *step)
 {
     int64_t end_us = run_now_us(run) + step->duration_us, probe_us = run->target->probe_us;
     struct run_client *client = &run->clients[step->client];
@@ -128,13 +128,13 @@ static bool send_within(struct run *run, const struct step *step)
         run_wait(run, timeout_us, client_is_done, client);
         if (run->has_failed)
             return false;
-        if (run_now_us(run) >= end_us || is_lost_as_expected(run, step, conn))
+        if (run_now_us(run) >= end_us || is_expected_disconnect(run, step, conn))
             return check_result(run, step);
         if (!conn_read(conn, &run->arena, &value))
             client_close(client); /* reconnect so that the retry does not read a stale reply */
-        else if (run_accepts(run, step, &value))
+        else if (run_match_value(run, step, &value))
             return true;
-        run_wait(run, earlier(end_us - run_now_us(run), RETRY_US), NULL, NULL);
+        run_wait(run, min_time_us(end_us - run_now_us(run), RETRY_US), NULL, NULL);
     }
 }
 
@@ -145,7 +145,7 @@ bool send_run(struct run *run, const struct step *step)
     if (blocked != NULL)
         return run_error(run, step, "this connection is blocked by the command on line %d", blocked->line);
     if (step->duration_us > 0)
-        return send_within(run, step);
+        return send_with_retry(run, step);
     write_command(run, step, get_connection(run, step));
     return check_expectation(run, step);
 }

@@ -43,7 +43,7 @@ static const char *skip_reason(const struct options *options, struct scenario *s
         buffer_printf(&reason, "%s requires a simulated cluster", option);
     else if (scenario->mock_only_line > 0)
         buffer_printf(&reason, "line %d requires a simulated cluster", scenario->mock_only_line);
-    else if (options->target != NULL && (line = server_change_line(scenario)) > 0)
+    else if (options->target != NULL && (line = scenario_find_mutating_line(scenario)) > 0)
         buffer_printf(&reason, "line %d changes server-wide state; use --spawn for a dedicated server", line);
     else if (options->timeout_us > 0 && scenario->wait_us > (double)options->timeout_us)
         buffer_printf(&reason, "waits for %.0f s, but --timeout is %.0f s", scenario->wait_us / 1e6,

@@ -26,7 +26,7 @@ const char *meter_check(void)
 #endif
 }
 
-bool meter_switch(bool is_on)
+bool meter_set_enabled(bool is_on)
 {
     if (is_on == is_counting)
         return is_on;
@@ -38,7 +38,7 @@ bool meter_switch(bool is_on)
 
 void meter_restore(const bool *was_on)
 {
-    meter_switch(*was_on);
+    meter_set_enabled(*was_on);
 }
 
 /* No valgrind client request returns the instruction count, so use the `status internal` monitor command, as

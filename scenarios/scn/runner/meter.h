@@ -13,11 +13,11 @@
 #define UNCOUNTED(call) METERED(false, call)
 #define METERED(is_on, call)                                                                                 \
     __extension__({                                                                                          \
-        __attribute__((cleanup(meter_restore), unused)) bool was_on = meter_switch(is_on);                   \
+        __attribute__((cleanup(meter_restore), unused)) bool was_on = meter_set_enabled(is_on);              \
         call;                                                                                                \
     })
 
-bool meter_switch(bool is_on); /* returns the previous state */
+bool meter_set_enabled(bool is_on); /* returns the previous state */
 void meter_restore(const bool *was_on);
 
 /* Returns an error message if this build cannot measure, otherwise NULL. */

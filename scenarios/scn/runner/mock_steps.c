@@ -27,7 +27,7 @@ bool mock_step_parse(struct parser *parser)
 
     if (!words_parse_step(words, &parser->cursor))
         return false;
-    if (bytes_is_nocase(word_literal(&words->list[0]), "expect"))
+    if (bytes_equal_text_nocase(word_literal(&words->list[0]), "expect"))
         parser->scenario->cluster.record = true; /* `expect` matches against recorded requests */
     for (size_t i = 0; i < words->count; i++)
         if (!word_is_literal(&words->list[i]))
@@ -44,7 +44,7 @@ bool mock_step_parse(struct parser *parser)
     return cursor_fail(&parser->cursor, at, "%s", outcome.text);
 }
 
-/* Records an unfinished fault so that faults_check_end can report the step that started it. */
+/* Records an unfinished fault so that faults_check_finished can report the step that started it. */
 static void track_fault(struct run *run, const struct step *step, uint64_t fault)
 {
     if (mockd_fault_unfinished(run->target->mock, fault) == NULL)
@@ -76,7 +76,7 @@ bool mock_step_run(struct run *run, const struct step *step)
     return true;
 }
 
-bool faults_check_end(struct run *run)
+bool faults_check_finished(struct run *run)
 {
     const struct scenario *scenario = run->scenario;
     struct mockd *cluster = run->target->mock;

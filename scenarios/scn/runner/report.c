@@ -13,7 +13,7 @@ enum {
     LINE_WIDTH = TEXT_WIDTH - 4, /* output width, excluding the left margin */
 };
 
-static bool event_is_gossip(const char *event)
+static bool is_gossip_event(const char *event)
 {
     static const char *const types[] = {"PING ", "PONG ", "MEET ", "FAIL "};
     size_t size = strcspn(event, " ");
@@ -163,7 +163,7 @@ static void add_failed_step(struct buffer *out, const struct run *run)
 }
 
 /* Appends `text`, replacing each job ID with the name of the variable bound to it, such as "$job". */
-static void add_with_job_names(struct buffer *out, const struct run *run, const char *text)
+static void add_symbolized_text(struct buffer *out, const struct run *run, const char *text)
 {
     for (; *text != '\0'; text++) {
         const char *name = job_find_name(&run->vars, (struct bytes){text, strnlen(text, DISQ_ID_SIZE)});
@@ -189,18 +189,18 @@ static void add_diagnoses(struct buffer *out, const struct run *run)
         const char *what;
 
         bytes_cut(&diagnosis, ' '); /* skip the timestamp */
-        if (!bytes_is(bytes_cut(&diagnosis, ' '), "why"))
+        if (!bytes_equal_text(bytes_cut(&diagnosis, ' '), "why"))
             continue;
         kind = bytes_cut(&diagnosis, ' ');
-        if (bytes_is(kind, "events"))
+        if (bytes_equal_text(kind, "events"))
             continue;
         job = bytes_cut(&diagnosis, ':');
-        what = bytes_is(kind, "duplicate")  ? " was delivered twice"
-               : bytes_is(kind, "lost")     ? " was lost"
-               : bytes_is(kind, "leftover") ? " is left over"
-                                            : ""; /* the diagnosis is about a client */
+        what = bytes_equal_text(kind, "duplicate")  ? " was delivered twice"
+               : bytes_equal_text(kind, "lost")     ? " was lost"
+               : bytes_equal_text(kind, "leftover") ? " is left over"
+                                                    : ""; /* the diagnosis is about a client */
         buffer_printf(&text, "%.*s%s:%.*s", BYTES_ARG(job), what, BYTES_ARG(diagnosis));
-        add_with_job_names(&named, run, count < DIAGNOSES_MAX ? text.data : "...");
+        add_symbolized_text(&named, run, count < DIAGNOSES_MAX ? text.data : "...");
         buffer_printf(out, "%-10s", count++ == 0 ? "why:" : "");
         buffer_add_wrapped(out, named.data, 10, LINE_WIDTH);
         buffer_add_char(out, '\n');
@@ -217,7 +217,7 @@ static void add_event(struct buffer *out, const struct run *run, const char *lin
     int64_t at_us = strtoll(line, NULL, 10) * 1000000 + strtoll(line + strcspn(line, ".") + 1, NULL, 10);
     struct buffer event = {0};
 
-    add_with_job_names(&event, run, line + strcspn(line, " "));
+    add_symbolized_text(&event, run, line + strcspn(line, " "));
     if (event.size > EVENT_SIZE) {
         event.size = EVENT_SIZE - 3;
         buffer_add_text(&event, "...");
@@ -248,7 +248,7 @@ static void add_last_events(struct buffer *out, const struct run *run)
         const char *event = line + strcspn(line, " ") + 1, *next = line + strlen(line) + 1;
 
         next = next < end ? next + strcspn(next, " ") + 1 : "";
-        if (line[0] != '#' && !event_is_gossip(event) && !is_idle_needjobs(event, next) &&
+        if (line[0] != '#' && !is_gossip_event(event) && !is_idle_needjobs(event, next) &&
             strncmp(event, "why ", 4) != 0)
             last[count++ % EVENTS_MAX] = line;
     }

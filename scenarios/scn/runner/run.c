@@ -103,7 +103,7 @@ static void trace_step(const struct run *run, const struct step *step)
     buffer_fini(&text);
 }
 
-bool run_accepts(struct run *run, const struct step *step, const struct value *value)
+bool run_match_value(struct run *run, const struct step *step, const struct value *value)
 {
     bool is_expected =
         step->expect.kind == EXPECT_NO_ERROR && value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
@@ -122,7 +122,7 @@ bool run_accepts(struct run *run, const struct step *step, const struct value *v
     return true;
 }
 
-const char *run_expected(struct run *run, const struct step *step)
+const char *run_format_expectation(struct run *run, const struct step *step)
 {
     struct bytes rest = step->expect.source;
     struct buffer text = {0};
@@ -140,11 +140,11 @@ bool run_expect(struct run *run, const struct step *step, const struct value *va
 {
     struct buffer difference = {0};
 
-    if (run_accepts(run, step, value))
+    if (run_match_value(run, step, value))
         return true;
     if (run->has_failed)
         return false;
-    run_fail(run, step, run_expected(run, step), format_value(run, value));
+    run_fail(run, step, run_format_expectation(run, step), format_value(run, value));
     if (step->expect.kind == EXPECT_VALUE)
         pattern_explain(&step->expect.pattern, value, &run->vars, &difference);
     run->failure.difference = arena_move_buffer(&run->arena, &difference).data;
@@ -194,7 +194,7 @@ static int wait_for_any(struct run *run, int64_t deadline_us)
 
             ready = xrealloc(ready, (count + more + clients - i) * sizeof(*ready));
             count += COUNTED(disq_poll_handles(client->handle, ready + count, more));
-            deadline_us = earlier(deadline_us, call_next_deadline(client));
+            deadline_us = min_time_us(deadline_us, call_next_deadline(client));
         } else if (client->conn.state == CONN_OPEN) {
             ready[count++] = conn_poll_events(&client->conn);
         }
@@ -232,7 +232,7 @@ bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), voi
             return true;
         if ((rc == 0 && run_now_us(run) >= deadline_us) || !run_check_timeout(run))
             return false;
-        rc = wait_for_any(run, earlier(deadline_us, run_now_us(run) + slice_us));
+        rc = wait_for_any(run, min_time_us(deadline_us, run_now_us(run) + slice_us));
         if (slice_us < duration_us)
             slice_us += slice_us / 4;
         if (rc < 0) {
@@ -304,7 +304,7 @@ bool run_scenario(struct run *run, const struct scenario *scenario, struct targe
     if (!run_steps(run, 0, scenario->step_count))
         return false;
     run->step = NULL;
-    return check_blocked(run) && clients_check_end(run) && faults_check_end(run);
+    return check_blocked(run) && clients_check_finished(run) && faults_check_finished(run);
 }
 
 void run_fini(struct run *run)

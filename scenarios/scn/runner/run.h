@@ -84,7 +84,7 @@ void run_init(struct run *run, const struct scenario *scenario, struct target *t
 /* Runs the steps with indexes in [begin, end). Returns false at the first step that fails. */
 bool run_steps(struct run *run, size_t begin, size_t end);
 
-static inline int64_t earlier(int64_t a_us, int64_t b_us)
+static inline int64_t min_time_us(int64_t a_us, int64_t b_us)
 {
     return a_us < b_us ? a_us : b_us;
 }
@@ -111,13 +111,13 @@ bool run_error(struct run *run, const struct step *step, const char *format, ...
     __attribute__((format(printf, 3, 4)));
 
 /* Returns true if `value` matches the step's expectation. A match binds the pattern's new variables. */
-bool run_accepts(struct run *run, const struct step *step, const struct value *value);
+bool run_match_value(struct run *run, const struct step *step, const struct value *value);
 
-/* Like run_accepts, but also fails the run if `value` does not match. */
+/* Like run_match_value, but also fails the run if `value` does not match. */
 bool run_expect(struct run *run, const struct step *step, const struct value *value);
 
 /* Returns the step's expected reply without indentation, or "no error". Valid until the next step. */
-const char *run_expected(struct run *run, const struct step *step);
+const char *run_format_expectation(struct run *run, const struct step *step);
 
 /* Expands the variables in `word`. The result is NUL-terminated and valid until the next step. */
 struct bytes run_expand_word(struct run *run, const struct word *word);

@@ -31,11 +31,12 @@ bool client_is_readable(void *client)
 
 int64_t client_reply_timeout_us(const struct run *run, const struct step *step)
 {
-    return step->duration_us > 0 ? earlier(step->duration_us, run->reply_timeout_us) : run->reply_timeout_us;
+    return step->duration_us > 0 ? min_time_us(step->duration_us, run->reply_timeout_us)
+                                 : run->reply_timeout_us;
 }
 
 /* Returns true if two TIME requests yield the same timestamp, as they do with `mockd --clock manual`. */
-static bool has_stopped_clock(struct run *run, int node)
+static bool is_clock_frozen(struct run *run, int node)
 {
     const struct target *target = run->target;
     struct value times[2];
@@ -59,7 +60,7 @@ static const char *describe_missing_reply(struct run *run, const struct run_clie
     if (conn->state == CONN_OPEN) {
         buffer_add_text(&text, " in ");
         text_add_duration(&text, client_reply_timeout_us(run, step));
-        if (has_stopped_clock(run, run->scenario->clients[client - run->clients].node))
+        if (is_clock_frozen(run, run->scenario->clients[client - run->clients].node))
             buffer_add_text(&text, ": the node's clock is not advancing");
     }
     if (conn->in.size > 0) {
@@ -115,7 +116,7 @@ bool client_check_not_blocked(struct run *run, int index)
 }
 
 /* Unread replies are reported as a failure of the scenario's last step. */
-bool clients_check_end(struct run *run)
+bool clients_check_finished(struct run *run)
 {
     const struct step *last = &run->scenario->steps[run->scenario->step_count - 1];
 

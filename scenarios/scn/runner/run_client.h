@@ -33,6 +33,6 @@ bool clients_check_blocked(struct run *run, const char *expected);
 bool client_check_not_blocked(struct run *run, int index);
 
 /* Fails the run if any client has an unread reply at the end of the scenario. */
-bool clients_check_end(struct run *run);
+bool clients_check_finished(struct run *run);
 
 #endif

@@ -88,11 +88,11 @@ static bool parse_client(struct parser *parser)
 
     cursor->at += letters.size;
     if (node < 0) {
-        cursor->at += lowercase_name_size(cursor->at);
+        cursor->at += scan_lowercase_name(cursor->at);
     } else if (cursor_consume(cursor, ".")) {
         size_t digits = strspn(cursor->at, "0123456789"); /* transcripts use numeric names */
 
-        cursor->at += digits > 0 ? digits : lowercase_name_size(cursor->at);
+        cursor->at += digits > 0 ? digits : scan_lowercase_name(cursor->at);
         if (cursor->at[-1] == '.')
             return cursor_fail(cursor, cursor->at,
                                "a connection name must be a number or start with a lowercase letter");
@@ -115,7 +115,7 @@ static bool parse_subject(struct parser *parser)
     struct cursor *cursor = &parser->cursor, ahead = *cursor;
     struct bytes word = cursor_next_word(&ahead);
 
-    if (parser->scenario->cluster.nodes == 0 && !bytes_is(word, "cluster")) {
+    if (parser->scenario->cluster.nodes == 0 && !bytes_equal_text(word, "cluster")) {
         cursor_fail(cursor, word.data, "the first step must be `cluster N`");
         error_add_suggestion(cursor->error, sizeof(cursor->error), word, line_usage);
         return false;
@@ -169,7 +169,7 @@ static bool parse_expect(struct parser *parser)
     if (expect->source.size == 0)
         return true;
     for (int i = 0; i < EXPECT_KIND_COUNT; i++) {
-        if (words[i] != NULL && bytes_is(expect->source, words[i])) {
+        if (words[i] != NULL && bytes_equal_text(expect->source, words[i])) {
             expect->kind = (enum expect_kind)i;
             return true;
         }

@@ -51,7 +51,7 @@ static bool is_mutating_command(struct bytes name, struct bytes rest)
         if (strncasecmp(commands[i].command, name.data, name.size) != 0 ||
             (is_complete && commands[i].command[name.size] != '\0'))
             continue;
-        while (*harmless != NULL && !bytes_is_nocase(word, *harmless))
+        while (*harmless != NULL && !bytes_equal_text_nocase(word, *harmless))
             harmless++;
         return *harmless == NULL;
     }
@@ -78,7 +78,7 @@ static bool is_mutating_step(const struct step *step)
     const struct vars no_vars = {0};
     struct buffer text = {0};
     bool is_call = step->kind->run == call_run, is_mutating;
-    size_t first = is_call && words->count > 1 && word_is(&words->list[0], "command");
+    size_t first = is_call && words->count > 1 && word_equals(&words->list[0], "command");
 
     if (step->kind->run != send_run && step->kind->run != raw_run && !is_call)
         return false;
@@ -92,7 +92,7 @@ static bool is_mutating_step(const struct step *step)
     return is_mutating;
 }
 
-int server_change_line(const struct scenario *scenario)
+int scenario_find_mutating_line(const struct scenario *scenario)
 {
     for (size_t i = 0; i < scenario->step_count; i++)
         if (is_mutating_step(&scenario->steps[i]))

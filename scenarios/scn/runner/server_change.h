@@ -9,6 +9,6 @@
 
 /* Returns the line number of the first step that may change a server, or 0. The check is conservative: it
  * also flags a command name taken from a variable, and raw bytes that could start such a command. */
-int server_change_line(const struct scenario *scenario);
+int scenario_find_mutating_line(const struct scenario *scenario);
 
 #endif

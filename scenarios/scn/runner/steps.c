@@ -45,12 +45,12 @@ static bool parse_runner_options(struct parser *parser)
     for (size_t i = 0; i < words->count; i++) {
         struct bytes text = word_literal(&words->list[i]), name = bytes_cut(&text, '=');
 
-        if (bytes_is(name, "reply_timeout")) {
+        if (bytes_equal_text(name, "reply_timeout")) {
             if (!cursor_parse_duration(&parser->cursor, text, &scenario->reply_timeout_us))
                 return false;
-        } else if (bytes_is(name, "allow_unfinished")) {
-            scenario->allow_unfinished = bytes_is(text, "yes");
-            if (!scenario->allow_unfinished && !bytes_is(text, "no"))
+        } else if (bytes_equal_text(name, "allow_unfinished")) {
+            scenario->allow_unfinished = bytes_equal_text(text, "yes");
+            if (!scenario->allow_unfinished && !bytes_equal_text(text, "no"))
                 return cursor_fail(&parser->cursor, text.data, "allow_unfinished must be yes or no");
         } else {
             words->list[count++] = words->list[i];
@@ -79,7 +79,7 @@ static bool parse_cluster_options(struct parser *parser)
     return rc == 0 || cursor_fail(&parser->cursor, at, "%s", outcome.text);
 }
 
-static bool cluster_parse(struct parser *parser)
+static bool parse_cluster_step(struct parser *parser)
 {
     struct mockd_options *options = &parser->scenario->cluster;
 
@@ -97,7 +97,7 @@ static bool parse_duration_arg(struct parser *parser, int64_t *duration_us)
            parse_end_of_line(parser);
 }
 
-static bool wait_parse(struct parser *parser)
+static bool parse_wait_step(struct parser *parser)
 {
     struct scenario *scenario = parser->scenario;
     double iterations = 1;
@@ -110,26 +110,26 @@ static bool wait_parse(struct parser *parser)
     return true;
 }
 
-static bool wait_run(struct run *run, const struct step *step)
+static bool run_wait_step(struct run *run, const struct step *step)
 {
     run_wait(run, step->duration_us, NULL, NULL);
     return !run->has_failed;
 }
 
 /* Parses `done JOB`, which tells `scn survive` that the worker has finished processing the job. */
-static bool done_parse(struct parser *parser)
+static bool parse_done_step(struct parser *parser)
 {
     return words_parse(&parser->step->words, &parser->cursor, false) &&
            (parser->step->words.count == 1 ||
             cursor_fail(&parser->cursor, parser->cursor.end, "expected a job, such as $job"));
 }
 
-static bool done_run(struct run *run, const struct step *step)
+static bool run_done_step(struct run *run, const struct step *step)
 {
     return true;
 }
 
-static bool within_parse(struct parser *parser)
+static bool parse_within_prefix(struct parser *parser)
 {
     parser->within_at = parser->step->source.data;
     return parse_duration_arg(parser, &parser->within_us) &&
@@ -144,7 +144,7 @@ static bool parse_loop_variable(struct parser *parser)
 
     if (word.size == 0)
         return true;
-    if (!bytes_is(word, "as"))
+    if (!bytes_equal_text(word, "as"))
         return cursor_fail(cursor, word.data, "expected `as NAME`");
     word = cursor_next_word(cursor);
     name = scan_variable_name(word.data, word.data + word.size);
@@ -157,7 +157,7 @@ static bool parse_loop_variable(struct parser *parser)
     return parse_end_of_line(parser);
 }
 
-static bool repeat_parse(struct parser *parser)
+static bool parse_repeat_step(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
 
@@ -171,7 +171,7 @@ static bool repeat_parse(struct parser *parser)
            parse_loop_variable(parser);
 }
 
-static bool end_parse(struct parser *parser)
+static bool parse_end_step(struct parser *parser)
 {
     if (parser->depth == 0)
         return cursor_fail(&parser->cursor, parser->step->source.data, "end without repeat");
@@ -181,7 +181,7 @@ static bool end_parse(struct parser *parser)
     return parse_end_of_line(parser);
 }
 
-static bool repeat_run(struct run *run, const struct step *step)
+static bool run_repeat_step(struct run *run, const struct step *step)
 {
     size_t index = (size_t)(step - run->scenario->steps), mark = vars_mark(&run->vars);
     char number[24];
@@ -211,7 +211,7 @@ static bool repeat_run(struct run *run, const struct step *step)
 
 /* clang-format off */
 static const struct line_kind kinds[] = {
-    {STEP_BARE,   "cluster", 0,               0,       cluster_parse, NULL,
+    {STEP_BARE,   "cluster", 0,               0,       parse_cluster_step, NULL,
      "cluster " MOCKD_OPTIONS_USAGE " [reply_timeout=DURATION] [allow_unfinished=yes|no]"},
     {STEP_NODE,   ">",       STEP_CAN_REPEAT, COMMAND, send_parse, send_run,
      "NODE[.CONN]> COMMAND ARG ..."},
@@ -221,15 +221,15 @@ static const struct line_kind kinds[] = {
      "NODE[.CONN]>> \"bytes\""},
     {STEP_NODE,   "close",   0,               0,       parse_end_of_line, close_run,
      "NODE[.CONN] close"},
-    {STEP_BARE,   "wait",    0,               0,       wait_parse, wait_run,
+    {STEP_BARE,   "wait",    0,               0,       parse_wait_step, run_wait_step,
      NULL}, /* mockd_step_usage already lists `wait` */
-    {STEP_BARE,   "done",    0,               0,       done_parse, done_run,
+    {STEP_BARE,   "done",    0,               0,       parse_done_step, run_done_step,
      "done JOB"},
-    {STEP_BARE,   "within",  0,               0,       within_parse, NULL,
+    {STEP_BARE,   "within",  0,               0,       parse_within_prefix, NULL,
      "within DURATION"},
-    {STEP_BARE,   "repeat",  0,               0,       repeat_parse, repeat_run,
+    {STEP_BARE,   "repeat",  0,               0,       parse_repeat_step, run_repeat_step,
      "repeat N [as NAME]"},
-    {STEP_BARE,   "end",     0,               0,       end_parse, NULL,
+    {STEP_BARE,   "end",     0,               0,       parse_end_step, NULL,
      "end"},
     {STEP_BARE,   "client",  0,               0,       client_parse, client_run,
      "client NAME [OPTION=VALUE ...]"},
@@ -249,7 +249,7 @@ static const struct line_kind kinds[] = {
 const struct line_kind *line_kind_find(enum line_subject subject, struct bytes word)
 {
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        if (kinds[i].subject == subject && bytes_is(word, kinds[i].word))
+        if (kinds[i].subject == subject && bytes_equal_text(word, kinds[i].word))
             return &kinds[i];
     return subject == STEP_BARE && is_mock_step(word) ? line_kind_find(subject, bytes_of(MOCK_STEP)) : NULL;
 }

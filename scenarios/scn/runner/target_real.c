@@ -58,7 +58,7 @@ struct real_cluster {
 
 static void add_cleanup(struct real_cluster *real, const struct bytes *words, size_t count)
 {
-    reply_bulks(&real->requests, words, count);
+    reply_bulk_array(&real->requests, words, count);
     real->request_count++;
 }
 
@@ -72,7 +72,7 @@ static struct traffic *get_traffic(struct real_cluster *real, int handle)
 }
 
 /* Sends data, and queues a cleanup request for each PAUSE command in it, even if inline or fragmented. */
-static ssize_t watched_send(void *ctx, int handle, const void *bytes, size_t size)
+static ssize_t tracking_send(void *ctx, int handle, const void *bytes, size_t size)
 {
     struct real_cluster *real = ctx;
     ssize_t sent = real->env.send(real->env.ctx, handle, bytes, size);
@@ -83,7 +83,7 @@ static ssize_t watched_send(void *ctx, int handle, const void *bytes, size_t siz
     if (sent > 0)
         resp_feed(requests, bytes, (size_t)sent);
     while (resp_next(requests, &argv, &argc) == RESP_REQUEST)
-        if (argc >= 3 && bytes_is_nocase(argv[0], "pause"))
+        if (argc >= 3 && bytes_equal_text_nocase(argv[0], "pause"))
             add_cleanup(real, (struct bytes[]){bytes_of("PAUSE"), argv[1], bytes_of("none")}, 3);
     return sent;
 }
@@ -108,7 +108,7 @@ static size_t track_added_jobs(struct real_cluster *real, struct bytes replies)
     return size < 0 ? replies.size : done;
 }
 
-static ssize_t watched_recv(void *ctx, int handle, void *bytes, size_t size)
+static ssize_t tracking_recv(void *ctx, int handle, void *bytes, size_t size)
 {
     struct real_cluster *real = ctx;
     ssize_t got = real->env.recv(real->env.ctx, handle, bytes, size);
@@ -122,7 +122,7 @@ static ssize_t watched_recv(void *ctx, int handle, void *bytes, size_t size)
 }
 
 /* Waits for at most SIGNAL_US, so that the runner can check for pending signals regularly. */
-static int watched_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
+static int tracking_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     const struct disq_env *env = &((const struct real_cluster *)ctx)->env;
     int64_t check_at_us = env->now_us(env->ctx) + SIGNAL_US;
@@ -138,7 +138,7 @@ static void reset_traffic(struct traffic *traffic)
 }
 
 /* Reads until EOF before closing, because an in-flight reply may contain the ID of a job to delete. */
-static void watched_close(void *ctx, int handle)
+static void tracking_close(void *ctx, int handle)
 {
     struct real_cluster *real = ctx;
     const struct disq_env *env = &real->env;
@@ -149,7 +149,7 @@ static void watched_close(void *ctx, int handle)
 
     shutdown(handle, SHUT_WR);
     do {
-        got = watched_recv(ctx, handle, bytes, sizeof(bytes));
+        got = tracking_recv(ctx, handle, bytes, sizeof(bytes));
     } while (got > 0 || (got == DISQ_AGAIN && env->wait(env->ctx, &ready, 1, deadline_us) > 0));
     reset_traffic(get_traffic(real, handle));
     env->close(env->ctx, handle);
@@ -382,7 +382,7 @@ static void check_paused_queues(const struct disq_env *env, const char *address,
         struct bytes queue = queues.items[1].items[i].text, pause;
         struct buffer request = {0};
 
-        reply_bulks(&request, (struct bytes[]){bytes_of("QSTAT"), queue}, 2);
+        reply_bulk_array(&request, (struct bytes[]){bytes_of("QSTAT"), queue}, 2);
         conn_query(env, address, arena_move_buffer(&arena, &request), 1, QUERY_US, &arena, &stat);
         if (stat.kind == VALUE_NIL_ARRAY) /* the queue was deleted after QSCAN */
             continue;
@@ -391,7 +391,7 @@ static void check_paused_queues(const struct disq_env *env, const char *address,
             break;
         }
         pause = value_field(&stat, "pause")->text;
-        if (pause.size > 0 && !bytes_is(pause, "none"))
+        if (pause.size > 0 && !bytes_equal_text(pause, "none"))
             buffer_printf(error, "queue %.*s is paused on %s; resume it with PAUSE %.*s none",
                           BYTES_ARG(queue), address, BYTES_ARG(queue));
     }
@@ -477,10 +477,10 @@ struct target *target_real_new(const char *addresses, struct buffer *error)
     if (target == NULL)
         return NULL;
     target->env.ctx = target->impl;
-    target->env.send = watched_send;
-    target->env.recv = watched_recv;
-    target->env.close = watched_close;
-    target->env.wait = watched_wait;
+    target->env.send = tracking_send;
+    target->env.recv = tracking_recv;
+    target->env.close = tracking_close;
+    target->env.wait = tracking_wait;
     target->is_interrupted = is_interrupted;
     signals_block_fatal(&((struct real_cluster *)target->impl)->held_signals);
     return target;

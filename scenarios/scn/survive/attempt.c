@@ -91,7 +91,7 @@ static void bind_vars(struct vars *vars, const struct pattern *pattern, const st
         bind_vars(vars, &pattern->items[i], value != NULL && i < value->count ? &value->items[i] : NULL);
 }
 
-static bool vars_are_set(const struct run *run, const struct word *word)
+static bool has_all_variables(const struct run *run, const struct word *word)
 {
     struct bytes text;
 
@@ -108,7 +108,7 @@ static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
     struct seen_job *job;
 
     for (size_t i = 0; i < attempt->job_count; i++)
-        if (bytes_is(id, attempt->jobs[i].id))
+        if (bytes_equal_text(id, attempt->jobs[i].id))
             return &attempt->jobs[i];
     attempt->jobs = xrealloc(attempt->jobs, (attempt->job_count + 1) * sizeof(*attempt->jobs));
     job = &attempt->jobs[attempt->job_count++];
@@ -178,7 +178,7 @@ static void record_acked(struct attempt *attempt, const struct step *command, co
     for (size_t i = 1; i < command->words.count; i++) {
         struct seen_job *job;
 
-        if (!vars_are_set(&attempt->run, &command->words.list[i]))
+        if (!has_all_variables(&attempt->run, &command->words.list[i]))
             continue;
         job = track_job(attempt, run_expand_word(&attempt->run, &command->words.list[i]));
         job->is_acked = true;
@@ -199,7 +199,7 @@ static const struct {
 
 bool is_command(const struct step *step, const char *name)
 {
-    return step->words.count > 0 && bytes_is_nocase(word_literal(&step->words.list[0]), name);
+    return step->words.count > 0 && bytes_equal_text_nocase(word_literal(&step->words.list[0]), name);
 }
 
 static bool is_ack_or_delete(const struct step *step)
@@ -219,7 +219,7 @@ static bool filter_arguments(struct attempt *attempt, const struct step *step, s
     for (size_t i = 0; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
 
-        if (vars_are_set(&attempt->run, word) &&
+        if (has_all_variables(&attempt->run, word) &&
             (i == 0 || recipients == 0 ||
              (track_job(attempt, run_expand_word(&attempt->run, word))->recipients & recipients) != 0))
             usable->list[usable->count++] = *word;

@@ -135,7 +135,7 @@ void injection_format(const struct injection *injection, int nodes, struct buffe
     }
 }
 
-bool injection_follows(const struct injection *first, const struct injection *second)
+bool injection_is_after(const struct injection *first, const struct injection *second)
 {
     if (second->at_us != first->at_us)
         return second->at_us > first->at_us;

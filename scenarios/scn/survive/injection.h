@@ -42,7 +42,7 @@ enum { INJECTION_CLIENTS_MAX = 32 }; /* only the first 32 clients can be killed 
 void injection_format(const struct injection *injection, int nodes, struct buffer *line);
 
 /* Returns true if `second` is injected after `first`. Ties are broken by step, text and duration. */
-bool injection_follows(const struct injection *first, const struct injection *second);
+bool injection_is_after(const struct injection *first, const struct injection *second);
 
 struct injection_list {
     struct arena arena;     /* owns `list`; free with arena_fini */

@@ -179,7 +179,7 @@ static bool try_shrink(struct shrinker *shrinker)
     for (size_t i = 0; i < shrinker->count; i++)
         ok = ok &&
              attempt_run(subject, &injections[i == 0], shrinker->count - 1, NULL, NULL) != shrinker->outcome;
-    ok = ok && scenario_passes(text);
+    ok = ok && scenario_run_text(text);
     free(ok ? shrinker->text : text);
     shrinker->text = ok ? text : shrinker->text;
     return ok;
@@ -209,7 +209,7 @@ static void write_minimized(const struct search *search, int row, enum job_outco
 
     memset(kept, true, count);
     shrinker.subject.kept = kept;
-    shrinker.count = search_case(search, row, outcome, shrinker.injections);
+    shrinker.count = search_get_case(search, row, outcome, shrinker.injections);
     attempt_run(&shrinker.subject, shrinker.injections, shrinker.count, NULL, &shrinker.text);
     /* Remove steps one at a time until a full pass removes nothing. */
     for (size_t i = 0, tried = 0; tried < count; i = (i + 1) % count, tried++) {

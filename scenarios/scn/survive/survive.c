@@ -22,7 +22,7 @@ static bool parse_names(const char *value, const char *(*name_of)(int index), un
         struct bytes name = bytes_cut(&rest, ',');
         int i = 0;
 
-        while (name_of(i) != NULL && !bytes_is(name, name_of(i)))
+        while (name_of(i) != NULL && !bytes_equal_text(name, name_of(i)))
             i++;
         if (name_of(i) == NULL)
             return false;
@@ -128,7 +128,7 @@ static struct injection_list find_injections(const struct search *search, const 
     injections = injection_list_new(&points, search->subject.scenario, durations, search->options.kinds);
     arena_fini(&points.arena);
     for (size_t i = 0; i < injections.count; i++)
-        if (first == NULL || injection_follows(first, &injections.list[i]))
+        if (first == NULL || injection_is_after(first, &injections.list[i]))
             injections.list[kept++] = injections.list[i];
     injections.count = kept;
     return injections;
@@ -278,7 +278,8 @@ static void print_search_size(const struct injection_list *injections, const str
            points[TARGET_REQUEST], injections->count);
 }
 
-size_t search_case(const struct search *search, int row, enum job_outcome outcome, struct injection pair[2])
+size_t search_get_case(const struct search *search, int row, enum job_outcome outcome,
+                       struct injection pair[2])
 {
     uint64_t number = row >= 0 ? search->rows[row].first[outcome] : 0;
     struct cases cases;

@@ -49,7 +49,8 @@ struct search {
 
 /* Copies the faults of the row's earliest case with this outcome to `pair`. Returns the number of faults,
  * which is 0 if `row` is -1. */
-size_t search_case(const struct search *search, int row, enum job_outcome outcome, struct injection pair[2]);
+size_t search_get_case(const struct search *search, int row, enum job_outcome outcome,
+                       struct injection pair[2]);
 
 /* Appends a progress line such as "3 of 12 faults, 9.000 s left". `tried` must be at least 1. */
 void search_add_progress(const struct search *search, uint64_t tried, int64_t now_us, struct buffer *out);

@@ -28,7 +28,7 @@ static void add_drain_steps(struct buffer *text, int nodes)
     buffer_add_text(text, "\nend\n");
 }
 
-bool scenario_passes(const char *text)
+bool scenario_run_text(const char *text)
 {
     struct scenario *scenario = parse_scenario("", text, strlen(text));
     struct buffer error = {0};
@@ -64,7 +64,7 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
     }
     if (error->size == 0 && !adds_jobs)
         buffer_printf(error, "%s: the scenario must contain an ADDJOB step", path);
-    if (error->size == 0 && !scenario_passes(text.data))
+    if (error->size == 0 && !scenario_run_text(text.data))
         buffer_printf(error, "%s: the baseline (fault-free) run failed; try scn run %s", path, path);
     if (error->size == 0) {
         add_drain_steps(&text, scenario->cluster.nodes);

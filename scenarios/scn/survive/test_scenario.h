@@ -29,6 +29,6 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
 void test_scenario_fini(struct test_scenario *subject);
 
 /* Returns true if the scenario in `text` parses and passes on a simulated cluster. */
-bool scenario_passes(const char *text);
+bool scenario_run_text(const char *text);
 
 #endif

@@ -27,7 +27,7 @@ static bool consume_word(struct bytes *line, const char *word)
 {
     struct bytes rest = *line;
 
-    if (!bytes_is(bytes_cut(&rest, ' '), word))
+    if (!bytes_equal_text(bytes_cut(&rest, ' '), word))
         return false;
     *line = rest;
     return true;

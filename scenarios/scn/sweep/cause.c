@@ -28,7 +28,7 @@
     "(Error|Exception|panic: "                                                                               \
     "|(^|[^A-Z])(READONLY|OOM|MISCONF|LOADING|NOSCRIPT|UNBLOCKED|BUSY|NOREPL|LEAVING) )"
 
-static bool matches(struct bytes line, const char *pattern)
+static bool matches_regex(struct bytes line, const char *pattern)
 {
     char error[REGEX_ERROR_SIZE];
     bool is_match = bytes_match(line, pattern, error);
@@ -54,9 +54,9 @@ static bool has_message(struct bytes line)
 {
     if (bytes_trim(line).size == 0)
         return false;
-    if (matches(line, DIFFERENCE))
+    if (matches_regex(line, DIFFERENCE))
         return true;
-    return is_space(line.data[0]) ? matches(line, INDENTED) : !matches(line, TRAILER);
+    return is_space(line.data[0]) ? matches_regex(line, INDENTED) : !matches_regex(line, TRAILER);
 }
 
 static struct bytes first_line(struct bytes text)
@@ -75,11 +75,11 @@ static struct bytes find_message(struct bytes output, const struct baseline_outp
         const char *end = memrchr(output.data, '\n', output.size);
         size_t start = end != NULL ? (size_t)(end + 1 - output.data) : 0;
         struct bytes line = {output.data + start, output.size - start};
-        bool is_heading = matches(line, HEADING);
+        bool is_heading = matches_regex(line, HEADING);
 
         output.size = end != NULL ? start - 1 : 0;
         if ((is_heading || has_message(line)) &&
-            (is_strict ? !verdict_is_in_baseline(line, baseline) : verdict_is_new(line, baseline)))
+            (is_strict ? !verdict_is_baseline_line(line, baseline) : verdict_is_new_line(line, baseline)))
             return is_heading && bytes_trim(after).size > 0 ? first_line(after) : extract_message(line);
         after = (struct bytes){line.data, after.size + (size_t)(after.data - line.data)};
     }
@@ -99,16 +99,17 @@ struct bytes cause_find_error(struct bytes output, const struct baseline_output 
  * in the client. "NOREPL Timeout reached" is excluded because it is a server reply. */
 static bool is_broken_connection(struct bytes error)
 {
-    return !matches(error, "NOREPL") &&
-           matches(error, "[Cc]onnection|[Cc]losed|[Rr]eset|[Tt]imed out|Timeout|timeout|ECONN|ETIMEDOUT|EOF|"
-                          "[Bb]roken pipe");
+    return !matches_regex(error, "NOREPL") &&
+           matches_regex(error,
+                         "[Cc]onnection|[Cc]losed|[Rr]eset|[Tt]imed out|Timeout|timeout|ECONN|ETIMEDOUT|EOF|"
+                         "[Bb]roken pipe");
 }
 
 /* An exception identifies a failure wherever the fault was injected. A failed assertion is less specific, so
  * its signature also includes the target command, unless the fault withheld the reply. */
 void cause_set_signature(struct trial *trial, struct bytes error)
 {
-    bool is_assertion = !matches(error, EXCEPTION) || matches(error, "[Aa]ssert");
+    bool is_assertion = !matches_regex(error, EXCEPTION) || matches_regex(error, "[Aa]ssert");
     bool withholds_reply = trial_is_open_ended(trial) && (trial->fault.kind->preserves & REPLY) == 0;
 
     if (trial->result == TRIAL_HUNG) {

@@ -108,7 +108,7 @@ static bool list_has_text(const struct value *list, struct bytes text)
 }
 
 /* Sets the request's fields that depend on earlier requests. Must be called in request order. */
-static void compare_with_earlier(struct tallies *seen, struct request *request)
+static void annotate_request(struct tallies *seen, struct request *request)
 {
     struct tally *connection = tallies_get(seen, "connection %" PRIu64, request->connection);
     struct tally *command = tallies_get(seen, "command %s", request->command.data);
@@ -186,7 +186,7 @@ void plan_load_requests(struct plan *plan, const struct value *reply, const stru
         }
         plan->uses_disque |=
             bytes_list_contains(bytes_of("ADDJOB,GETJOB,ACKJOB"), ',', request->command.data);
-        compare_with_earlier(&seen, request);
+        annotate_request(&seen, request);
     }
     if (plan->is_real)
         rank_requests(plan, &seen);
@@ -199,7 +199,7 @@ void plan_load_requests(struct plan *plan, const struct value *reply, const stru
 static bool is_fault_name(struct bytes word)
 {
     for (size_t i = 0; fault_kind(i) != NULL; i++)
-        if (bytes_is_nocase(word, fault_kind(i)->name))
+        if (bytes_equal_text_nocase(word, fault_kind(i)->name))
             return true;
     return false;
 }
@@ -213,7 +213,7 @@ static bool name_matches(struct bytes name, struct bytes word)
 
 /* Returns true if the comma-separated `list` of faults and commands selects `name`. A list without fault
  * names selects every fault, and a list without command names selects every command. */
-static bool filter_selects(const char *list, struct bytes name, bool is_fault)
+static bool matches_filter(const char *list, struct bytes name, bool is_fault)
 {
     struct bytes rest = bytes_of(list);
     bool has_any = false;
@@ -230,13 +230,13 @@ static bool filter_selects(const char *list, struct bytes name, bool is_fault)
     return !has_any;
 }
 
-bool plan_check_only(const struct plan *plan, struct buffer *error)
+bool plan_validate_filter(const struct plan *plan, struct buffer *error)
 {
     struct bytes rest = bytes_of(plan->only);
 
     while (rest.size > 0) {
         struct bytes word = bytes_cut(&rest, ',');
-        bool is_known = is_fault_name(word) || bytes_is_nocase(word, CONNECT);
+        bool is_known = is_fault_name(word) || bytes_equal_text_nocase(word, CONNECT);
 
         for (size_t i = 0; i < plan->request_count && !is_known; i++)
             is_known = name_matches(plan->requests[i].command, word);
@@ -287,7 +287,7 @@ static bool is_setup_command(const struct request *request)
     return bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', request->command.data);
 }
 
-static bool is_worth_testing(const struct plan *plan, enum fault_site site, const struct request *request)
+static bool should_test_request(const struct plan *plan, enum fault_site site, const struct request *request)
 {
     if (!plan->is_real)
         return true;
@@ -296,10 +296,10 @@ static bool is_worth_testing(const struct plan *plan, enum fault_site site, cons
     return plan->sample > 0 || request->rank < (is_setup_command(request) ? 1 : TARGETS_PER_COMMAND);
 }
 
-static bool was_hit(const struct plan *plan, const struct request *request)
+static bool is_request_covered(const struct plan *plan, const struct request *request)
 {
     for (size_t i = 0; i < plan->count; i++)
-        if (plan->trials[i].request == request && trial_hit_request(&plan->trials[i]))
+        if (plan->trials[i].request == request && trial_has_hit_target(&plan->trials[i]))
             return true;
     return false;
 }
@@ -322,8 +322,8 @@ static bool fault_applies(const struct plan *plan, const struct fault_kind *kind
             bytes_list_contains(bytes_of(kind->commands), ',', request->command.data)) &&
            ((kind->scope & WRITES) == 0 || request->can_write) &&
            ((kind->scope & WORKERS) == 0 || request->depth > 0) &&
-           filter_selects(plan->only, bytes_of(kind->name), true) &&
-           filter_selects(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
+           matches_filter(plan->only, bytes_of(kind->name), true) &&
+           matches_filter(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
            ((kind->scope & REDIS) == 0 || !plan->uses_disque) && !is_unsupported(plan, kind);
 }
 
@@ -346,7 +346,7 @@ struct coverage plan_measure_coverage(const struct plan *plan)
 
         if (!request->is_new_point || is_setup_command(request) || !is_targetable(plan, request))
             continue;
-        is_hit = was_hit(plan, request);
+        is_hit = is_request_covered(plan, request);
         coverage.points++;
         coverage.hit += is_hit;
         if (!is_hit && (coverage.missed == NULL || request->rank < coverage.missed->rank))
@@ -386,7 +386,7 @@ static void add_candidate(struct planner *planner, const struct fault_kind *kind
 {
     const struct plan *plan = planner->plan;
 
-    if (!is_worth_testing(plan, site, request) || !fault_applies(plan, kind, site, request))
+    if (!should_test_request(plan, site, request) || !fault_applies(plan, kind, site, request))
         return;
     if (site != AT_REQUEST) {
         struct fault fault = build_fault(plan, kind, site, request);
@@ -413,7 +413,7 @@ static int compare_ranks(const void *a, const void *b)
 }
 
 /* Keeps only the Nth candidate by rank for each (fault, command) pair, wrapping around if N is too large. */
-static void keep_sample(struct planner *planner)
+static void sample_candidates(struct planner *planner)
 {
     struct candidate **sorted = xcalloc(planner->count + 1, sizeof(*sorted));
     size_t kept = 0;
@@ -457,7 +457,7 @@ static struct trial build_trial(struct plan *plan, const struct candidate *candi
 }
 
 /* Links each trial to the first open-ended trial for its command by setting `first_open_ended`. */
-static void link_open_ended(struct plan *plan, struct tallies *seen)
+static void link_open_ended_trials(struct plan *plan, struct tallies *seen)
 {
     for (size_t i = plan->count; i-- > 0;) { /* iterate backward so that the first trial wins */
         const struct trial *trial = &plan->trials[i];
@@ -492,18 +492,18 @@ void plan_build(struct plan *plan)
                 add_candidate(&planner, kind, kind->site, request);
         }
     if (plan->sample > 0)
-        keep_sample(&planner);
+        sample_candidates(&planner);
     plan->trials = arena_new(&plan->arena, planner.count, sizeof(*plan->trials));
     plan->count = planner.count;
     for (size_t i = 0; i < planner.count; i++)
         plan->trials[i] = build_trial(plan, &planner.candidates[i]);
-    link_open_ended(plan, &planner.seen);
+    link_open_ended_trials(plan, &planner.seen);
     tallies_fini(&planner.seen);
 }
 
 /* ---- Finding trials ---- */
 
-bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial)
+bool plan_is_first_occurrence(const struct plan *plan, const struct trial *trial)
 {
     for (const struct trial *other = trial;
          other > plan->trials;) /* search backward; matches are usually close */

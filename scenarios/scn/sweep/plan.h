@@ -92,13 +92,13 @@ static inline bool trial_is_open_ended(const struct trial *trial)
 }
 
 /* Returns true if the trial's fault makes one or all nodes temporarily refuse connections. */
-static inline bool trial_refuses_clients(const struct trial *trial)
+static inline bool trial_has_connect_fault(const struct trial *trial)
 {
     return trial->fault.kind != NULL && trial->fault.kind->site >= BEFORE_CONNECTION;
 }
 
 /* Returns true if the trial ran and its fault was injected at its target request. */
-static inline bool trial_hit_request(const struct trial *trial)
+static inline bool trial_has_hit_target(const struct trial *trial)
 {
     return trial->fault.kind->site == AT_REQUEST && trial->result >= TRIAL_PASSED &&
            trial->result != TRIAL_MISSED;
@@ -143,14 +143,14 @@ const char *trial_result_description(int result);
 void plan_load_requests(struct plan *plan, const struct value *reply, const struct value *write_commands);
 
 /* Returns false and sets `error` if a name in plan->only is neither a fault nor a recorded command. */
-bool plan_check_only(const struct plan *plan, struct buffer *error);
+bool plan_validate_filter(const struct plan *plan, struct buffer *error);
 
 /* Creates a trial for each fault at each request and connection. With a real server, only the two
  * highest-priority requests of each command are targeted. */
 void plan_build(struct plan *plan);
 
 /* Returns true if no earlier trial in the plan has the same fault and command as `trial`. */
-bool plan_is_first_of_kind(const struct plan *plan, const struct trial *trial);
+bool plan_is_first_occurrence(const struct plan *plan, const struct trial *trial);
 
 /* Computes the injection point coverage of the trials. The result is empty for a simulated cluster. */
 struct coverage plan_measure_coverage(const struct plan *plan);

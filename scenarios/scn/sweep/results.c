@@ -62,7 +62,7 @@ static void add_name(struct names *names, struct bytes name)
 
 static bool has_name(const struct trial *trial, struct bytes name)
 {
-    return bytes_is(name, trial->fault.kind->name) || bytes_equal(name, trial->command);
+    return bytes_equal_text(name, trial->fault.kind->name) || bytes_equal(name, trial->command);
 }
 
 /* Appends the table cell for a fault and a command, e.g. "ok" or "2 failed, 1 hung". If either name is
@@ -145,7 +145,7 @@ static void add_table(struct buffer *out, const struct plan *plan)
 
 /* ---- Failures ---- */
 
-static bool belong_to_same_group(const struct trial *a, const struct trial *b)
+static bool is_same_group(const struct trial *a, const struct trial *b)
 {
     return a->result == b->result && (!trial_has_failed(a) || trials_are_same_kind(a, b) ||
                                       bytes_equal(buffer_bytes(&a->signature), buffer_bytes(&b->signature)));
@@ -156,7 +156,7 @@ void results_find_groups(const struct plan *plan)
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
         const struct trial *first = plan->trials;
 
-        while (first < trial && (first->group != first || !belong_to_same_group(first, trial)))
+        while (first < trial && (first->group != first || !is_same_group(first, trial)))
             first++;
         trial->group = trial->is_allowed ? NULL : first;
     }
@@ -403,7 +403,7 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
         struct buffer title = {0}, message = {0};
         int64_t took_us = 0;
 
-        if (!plan_is_first_of_kind(plan, trial))
+        if (!plan_is_first_occurrence(plan, trial))
             continue;
         for (const struct trial *other = trial; other < plan->trials + plan->count; other++) {
             if (!trials_are_same_kind(other, trial))

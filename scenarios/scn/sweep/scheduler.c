@@ -40,7 +40,7 @@ static int64_t choose_timeout_us(const struct sweep *sweep, const struct trial *
 }
 
 /* Returns true once `percent` percent of --budget has elapsed. */
-static bool has_used_budget(const struct sweep *sweep, int percent)
+static bool is_over_budget(const struct sweep *sweep, int percent)
 {
     int64_t budget_us = sweep->options.budget_us;
 
@@ -49,7 +49,7 @@ static bool has_used_budget(const struct sweep *sweep, int percent)
 
 bool scheduler_is_stopped(const struct sweep *sweep)
 {
-    return signals_are_pending(&sweep->blocked_signals) || has_used_budget(sweep, 100);
+    return signals_are_pending(&sweep->blocked_signals) || is_over_budget(sweep, 100);
 }
 
 bool scheduler_run_one(struct sweep *sweep, struct trial *trial)
@@ -139,7 +139,8 @@ static int priority(const struct sweep *sweep, const struct trial *trial)
 
 /* Returns true if `trial` should run before `other`. With a real server, each fault is tried on all commands
  * before the next fault, because different faults at the same command usually expose the same bug. */
-static bool runs_before(const struct sweep *sweep, const struct trial *trial, const struct trial *other)
+static bool has_higher_priority(const struct sweep *sweep, const struct trial *trial,
+                                const struct trial *other)
 {
     int difference = priority(sweep, trial) - priority(sweep, other);
 
@@ -158,14 +159,14 @@ static struct trial *next_trial(const struct sweep *sweep)
 
         if (!trial->started && !plan_skips(plan, trial) &&
             (first == trial || first->result != TRIAL_SKIPPED) &&
-            (next == NULL || runs_before(sweep, trial, next)))
+            (next == NULL || has_higher_priority(sweep, trial, next)))
             next = trial;
     }
     return next;
 }
 
 /* Returns the trial to rerun for this group, or NULL if a rerun has finished or is in progress. */
-static struct trial *find_unconfirmed(const struct plan *plan, const struct trial *group)
+static struct trial *find_unconfirmed_trial(const struct plan *plan, const struct trial *group)
 {
     struct trial *found = NULL;
 
@@ -192,7 +193,7 @@ static struct trial *next_rerun(struct plan *plan, bool is_end)
 {
     for (size_t i = 0; i < plan->count && plan->is_real; i++) {
         struct trial *trial =
-            plan->trials[i].group == &plan->trials[i] ? find_unconfirmed(plan, &plan->trials[i]) : NULL;
+            plan->trials[i].group == &plan->trials[i] ? find_unconfirmed_trial(plan, &plan->trials[i]) : NULL;
 
         if (trial == NULL || (trial->result != TRIAL_HUNG && !is_end))
             continue;
@@ -224,7 +225,7 @@ static bool start_next_trial(struct sweep *sweep)
     if (busy >= sweep->options.jobs || i == SLOTS_PER_JOB * sweep->options.jobs)
         return false;
     trial = next_trial(sweep);
-    rerun = next_rerun(&sweep->plan, trial == NULL || has_used_budget(sweep, 75));
+    rerun = next_rerun(&sweep->plan, trial == NULL || is_over_budget(sweep, 75));
     if (rerun != NULL)
         trial = busy == 0 ? rerun : NULL;
     if (trial == NULL || (i == sweep->slot_count &&
@@ -282,7 +283,7 @@ static void finish_run(struct sweep *sweep, struct trial *trial)
 }
 
 /* Returns true if any group of new failures has not been confirmed by a rerun. */
-static bool has_unconfirmed(const struct plan *plan)
+static bool has_unconfirmed_failures(const struct plan *plan)
 {
     for (size_t i = 0; i < plan->count && plan->is_real; i++) {
         bool is_confirmed = !trial_has_failed(&plan->trials[i]) || plan->trials[i].is_allowed;
@@ -316,5 +317,5 @@ void scheduler_run_all(struct sweep *sweep)
     for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++)
         if (trial->result == TRIAL_SKIPPED && !plan_skips(plan, trial))
             trial->result = TRIAL_CANCELLED;
-    sweep->is_unconfirmed = has_unconfirmed(plan);
+    sweep->is_unconfirmed = has_unconfirmed_failures(plan);
 }

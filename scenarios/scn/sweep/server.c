@@ -98,7 +98,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
 
     if (server->error->size > 0)
         return false;
-    reply_bulks(&request, &(struct bytes){line, strlen(line)}, 1);
+    reply_bulk_array(&request, &(struct bytes){line, strlen(line)}, 1);
     has_reply =
         conn_query(&server->env, server->control, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, arena, reply);
     buffer_fini(&request);

@@ -135,7 +135,7 @@ static bool worker_was_replaced(const struct value *requests)
 
 /* Returns true if the test sent the target command to the real server. A failure before that point must have
  * another cause, such as machine load. */
-static bool reached_target(const struct value *requests)
+static bool has_reached_target(const struct value *requests)
 {
     for (size_t i = 0; i < requests->count; i++)
         if (value_field(&requests->items[i], "is-chosen")->integer != 0)
@@ -166,7 +166,7 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
         trial->result = result;
     if (trial_has_failed(trial) && kills_worker && !worker_was_replaced(&requests))
         trial->result = TRIAL_UNSUPERVISED;
-    if (sweep->plan.is_real && trial->fault.command.size > 0 && !reached_target(&requests))
+    if (sweep->plan.is_real && trial->fault.command.size > 0 && !has_reached_target(&requests))
         trial->result = TRIAL_MISSED;
     if (!trial_has_failed(trial) && !sweep->verbose && sweep->options.html == NULL)
         return;
@@ -180,7 +180,7 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
     /* Ignore expected repeats: setup commands, and requests from a killed worker's replacement. */
     trial->was_resent = trial->step[0] != '\0' && !kills_worker &&
                         !bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', trial->request_command.data) &&
-                        verdict_was_resent(&reply, &sweep->transcript, trial->step);
+                        verdict_has_resent_request(&reply, &sweep->transcript, trial->step);
     if (server_query(server, "why", arena, &reply))
         verdict_add_diagnoses(&trial->job_diagnoses, &reply, &jobs);
 }
@@ -290,7 +290,7 @@ static void sync_cluster_clock(struct slot *slot)
     int64_t elapsed_us = effective_us(slot), half_us = slot->trial->timeout_us / 2;
     int64_t wall_us = slot->checked_us - slot->start_us; /* the test sleeps in wall-clock time */
 
-    if (trial_refuses_clients(slot->trial) && slot->advanced_us == 0)
+    if (trial_has_connect_fault(slot->trial) && slot->advanced_us == 0)
         slot->advanced_us = wall_us; /* exclude the test's startup time */
     advance_clock(slot, wall_us - slot->advanced_us);
     slot->advanced_us = wall_us;
@@ -327,7 +327,7 @@ static bool is_slow(const struct slot *slot, int64_t baseline_us)
  * countdown of a `refuse` fault starts only after every client has had time to try connecting. */
 static bool should_advance_clock(const struct sweep *sweep, const struct slot *slot)
 {
-    if (trial_refuses_clients(slot->trial))
+    if (trial_has_connect_fault(slot->trial))
         return effective_us(slot) > 2 * sweep->connect_us;
     return slot->server.spawn == NULL && is_slow(slot, sweep->baseline_us);
 }

@@ -161,7 +161,7 @@ static int sweep_faults(struct sweep *sweep)
     struct plan *plan = &sweep->plan;
 
     plan->sample = sweep->options.is_quick ? sweep->options.occurrence : 0;
-    if (!plan_check_only(plan, &sweep->error))
+    if (!plan_validate_filter(plan, &sweep->error))
         return EXIT_INVALID;
     plan_build(plan);
     if (plan->count == 0)
@@ -198,21 +198,21 @@ static bool is_same_step(struct bytes a, struct bytes b)
 }
 
 /* Returns true for a `fault` step that is not `optional` and has no probability. */
-static bool must_trigger(struct bytes step)
+static bool is_required_fault(struct bytes step)
 {
     struct bytes word;
 
     step = bytes_trim(step);
-    if (!bytes_is_nocase(bytes_cut(&step, ' '), "fault"))
+    if (!bytes_equal_text_nocase(bytes_cut(&step, ' '), "fault"))
         return false;
-    while (step.size > 0 && !bytes_is(word = bytes_cut(&step, ' '), ":"))
-        if (bytes_is_nocase(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
+    while (step.size > 0 && !bytes_equal_text(word = bytes_cut(&step, ' '), ":"))
+        if (bytes_equal_text_nocase(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
             return false;
     return true;
 }
 
 /* Appends a line for each --fault step that should have triggered in the last run but did not. */
-static bool list_untriggered(struct sweep *sweep, struct buffer *out)
+static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
 {
     struct bytes steps = buffer_bytes(&sweep->options.fault);
     struct value requests;
@@ -227,7 +227,7 @@ static bool list_untriggered(struct sweep *sweep, struct buffer *out)
             hits += is_same_step(value_field(&requests.items[i], "fault")->text, step);
         for (struct bytes rest = steps; rest.size > 0;)
             newer_duplicates += is_same_step(proxy_step_next(&rest), step);
-        if (hits <= newer_duplicates && must_trigger(step))
+        if (hits <= newer_duplicates && is_required_fault(step))
             buffer_printf(out, "never triggered: %.*s\n", BYTES_ARG(step));
     }
     return true;
@@ -253,7 +253,7 @@ static int run_custom_trial(struct sweep *sweep)
         trial.fault = (struct fault){.kind = fault_find(step.action->name), .command = step.command};
     sweep->verbose = true;
     if (scheduler_run_one(sweep, &trial) && (options->save == NULL || save_run(sweep)) &&
-        list_untriggered(sweep, &untriggered)) {
+        list_untriggered_faults(sweep, &untriggered)) {
         struct buffer message = {0};
 
         results_add_failure_message(&message, &trial);

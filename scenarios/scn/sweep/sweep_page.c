@@ -89,7 +89,7 @@ static void write_commands(FILE *out, const struct plan *plan)
         for (size_t i = 0; i < plan->count; i++) { /* the trials of one request are adjacent */
             const struct trial *trial = &plan->trials[i];
 
-            if (trial_hit_request(trial) && bytes_equal(trial->command, first->command)) {
+            if (trial_has_hit_target(trial) && bytes_equal(trial->command, first->command)) {
                 hit += trial->request != last_hit;
                 last_hit = trial->request;
             }

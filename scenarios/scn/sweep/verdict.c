@@ -146,12 +146,12 @@ void baseline_output_fini(struct baseline_output *baseline)
     buffer_fini(&baseline->changing);
 }
 
-bool verdict_is_new(struct bytes line, const struct baseline_output *baseline)
+bool verdict_is_new_line(struct bytes line, const struct baseline_output *baseline)
 {
     return !has_pattern(&baseline->patterns, line);
 }
 
-bool verdict_is_in_baseline(struct bytes line, const struct baseline_output *baseline)
+bool verdict_is_baseline_line(struct bytes line, const struct baseline_output *baseline)
 {
     return has_line(&baseline->constant, line) || has_pattern(&baseline->changing, line);
 }
@@ -174,7 +174,7 @@ void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct
     while (output.size > 0) {
         struct bytes line = bytes_cut(&output, '\n');
 
-        if (bytes_trim(line).size == 0 || is_trace(line) || verdict_is_in_baseline(line, baseline))
+        if (bytes_trim(line).size == 0 || is_trace(line) || verdict_is_baseline_line(line, baseline))
             continue;
         text_add_printable(out, line);
         buffer_add_char(out, '\n');
@@ -224,16 +224,16 @@ static void add_diagnosis(struct buffer *out, const struct value *why, size_t at
     struct diagnosis diagnosis = parse_diagnosis(&why->items[at]);
     const char *separator = ". Also affected: ";
 
-    if (bytes_is(diagnosis.kind, "note")) { /* notes describe a client, not a job */
+    if (bytes_equal_text(diagnosis.kind, "note")) { /* notes describe a client, not a job */
         buffer_printf(out, "%.*s:%.*s\n", BYTES_ARG(diagnosis.id), BYTES_ARG(diagnosis.text));
         return;
     }
     buffer_add_text(out, "job ");
     add_job(out, jobs, diagnosis.id);
     buffer_printf(out, " was %s:%.*s",
-                  bytes_is(diagnosis.kind, "duplicate")  ? "redelivered"
-                  : bytes_is(diagnosis.kind, "leftover") ? "left over"
-                                                         : "lost",
+                  bytes_equal_text(diagnosis.kind, "duplicate")  ? "redelivered"
+                  : bytes_equal_text(diagnosis.kind, "leftover") ? "left over"
+                                                                 : "lost",
                   BYTES_ARG(diagnosis.text));
     for (size_t i = at + 1; i < why->count; i++) {
         if (!is_same_diagnosis(&why->items[i], &why->items[at]))
@@ -266,13 +266,13 @@ static size_t find_fault(const struct value *lines, const char *step)
         if (bytes_has_prefix(lines->items[i].text, HIT_BY))
             return i;
     for (size_t i = 0; i < lines->count; i++)
-        if (bytes_is(lines->items[i].text, step))
+        if (bytes_equal_text(lines->items[i].text, step))
             return i;
     return 0;
 }
 
 /* Returns the request in a transcript line, e.g. "PING" for "A.1> PING", or an empty string if none. */
-static struct bytes line_request(const struct value *line)
+static struct bytes extract_request(const struct value *line)
 {
     const char *sign = memmem(line->text.data, line->text.size, "> ", 2);
 
@@ -288,7 +288,7 @@ static bool is_noise(const struct value *transcript, size_t i, size_t fault)
     struct bytes line = transcript->items[i].text;
     int64_t wait_us;
 
-    if (bytes_is(line_request(&transcript->items[i]), BARE_CONNECT))
+    if (bytes_equal_text(extract_request(&transcript->items[i]), BARE_CONNECT))
         return true;
     if (!bytes_has_prefix(line, WAIT))
         return i > fault && bytes_equal(line, transcript->items[fault].text);
@@ -297,7 +297,7 @@ static bool is_noise(const struct value *transcript, size_t i, size_t fault)
 }
 
 /* Returns true if the client that sent the request before line `i` receives no further replies. */
-static bool is_never_answered(const struct value *transcript, size_t i)
+static bool is_unanswered_request(const struct value *transcript, size_t i)
 {
     struct bytes request = transcript->items[i - 1].text, client = bytes_cut(&request, '>');
 
@@ -315,7 +315,7 @@ static void add_transcript_line(struct buffer *out, const struct value *transcri
 {
     struct bytes line = transcript->items[i].text;
 
-    if (bytes_is(line, "  later") && is_never_answered(transcript, i))
+    if (bytes_equal_text(line, "  later") && is_unanswered_request(transcript, i))
         line = bytes_of("  no reply");
     buffer_add_bytes(out, (struct bytes){line.data, line.size < max ? line.size : max});
     buffer_add_text(out, line.size > max                ? "...\n"
@@ -327,7 +327,7 @@ static void add_transcript_line(struct buffer *out, const struct value *transcri
 static size_t find_request(const struct value *transcript, size_t from, struct bytes request)
 {
     while (from < transcript->count &&
-           (request.size == 0 || !bytes_equal(line_request(&transcript->items[from]), request)))
+           (request.size == 0 || !bytes_equal(extract_request(&transcript->items[from]), request)))
         from++;
     return from;
 }
@@ -337,14 +337,15 @@ static size_t find_resend(const struct value *transcript, size_t fault)
 {
     if (fault + 1 >= transcript->count)
         return transcript->count;
-    return find_request(transcript, fault + 2, line_request(&transcript->items[fault + 1]));
+    return find_request(transcript, fault + 2, extract_request(&transcript->items[fault + 1]));
 }
 
-bool verdict_was_resent(const struct value *transcript, const struct value *baseline, const char *step)
+bool verdict_has_resent_request(const struct value *transcript, const struct value *baseline,
+                                const char *step)
 {
     size_t resend = find_resend(transcript, find_fault(transcript, step));
     struct bytes request =
-        resend < transcript->count ? line_request(&transcript->items[resend]) : bytes_of("");
+        resend < transcript->count ? extract_request(&transcript->items[resend]) : bytes_of("");
     size_t first = find_request(baseline, 0, request);
 
     return request.size > 0 &&
@@ -352,11 +353,11 @@ bool verdict_was_resent(const struct value *transcript, const struct value *base
 }
 
 /* Returns the client that sent a request line, e.g. "A.1", or an empty string for any other line. */
-static struct bytes line_client(const struct value *line)
+static struct bytes extract_client_name(const struct value *line)
 {
     struct bytes rest = line->text;
 
-    return line_request(line).size > 0 ? bytes_cut(&rest, '>') : bytes_of("");
+    return extract_request(line).size > 0 ? bytes_cut(&rest, '>') : bytes_of("");
 }
 
 /* Returns true if line `i` is a request (or its comment) from another client active before the fault. */
@@ -366,11 +367,12 @@ static bool is_from_other_client(const struct value *transcript, size_t i, size_
 
     while (i + 1 < transcript->count && transcript->items[i].text.data[0] == '#')
         i++;
-    client = line_client(&transcript->items[i]);
-    if (fault + 1 >= transcript->count || bytes_equal(client, line_client(&transcript->items[fault + 1])))
+    client = extract_client_name(&transcript->items[i]);
+    if (fault + 1 >= transcript->count ||
+        bytes_equal(client, extract_client_name(&transcript->items[fault + 1])))
         return false;
     for (size_t k = 0; k < fault; k++)
-        if (client.size > 0 && bytes_equal(client, line_client(&transcript->items[k])))
+        if (client.size > 0 && bytes_equal(client, extract_client_name(&transcript->items[k])))
             return true;
     return false;
 }
@@ -393,7 +395,7 @@ void verdict_add_transcript(struct buffer *out, const struct value *transcript, 
     for (int before = 0; from > HEAD_LINES && before < CONTEXT_REQUESTS && show_others;)
         before += transcript->items[--from].text.data[0] != ' ' &&
                   !bytes_has_prefix(transcript->items[from].text, WAIT) &&
-                  !bytes_is(line_request(&transcript->items[from]), BARE_CONNECT);
+                  !bytes_equal_text(extract_request(&transcript->items[from]), BARE_CONNECT);
     if (from > HEAD_LINES)
         buffer_add_text(out, "...\n");
     for (size_t i = from; i < transcript->count; i++) {
@@ -418,14 +420,14 @@ void verdict_add_excerpt(struct buffer *out, const struct value *transcript, con
 {
     size_t fault = find_fault(transcript, step), from = fault, shown = 0;
     struct bytes hit =
-        fault + 1 < transcript->count ? line_request(&transcript->items[fault + 1]) : bytes_of("");
+        fault + 1 < transcript->count ? extract_request(&transcript->items[fault + 1]) : bytes_of("");
 
     for (size_t before = 0; from > 0 && before < EXCERPT_BEFORE;)
-        before += line_request(&transcript->items[--from]).size > 0;
+        before += extract_request(&transcript->items[--from]).size > 0;
     for (size_t i = from; i < transcript->count; i++) {
-        struct bytes request = line_request(&transcript->items[i]);
+        struct bytes request = extract_request(&transcript->items[i]);
 
-        if (bytes_is(request, BARE_CONNECT))
+        if (bytes_equal_text(request, BARE_CONNECT))
             continue;
         shown += i > fault && request.size > 0;
         if (shown > after)

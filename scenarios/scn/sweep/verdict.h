@@ -26,10 +26,10 @@ void baseline_output_fini(struct baseline_output *baseline);
 void verdict_add_pattern(struct buffer *patterns, struct bytes output);
 
 /* Returns true if the baseline contains `line`, ignoring numbers that vary between baseline runs. */
-bool verdict_is_in_baseline(struct bytes line, const struct baseline_output *baseline);
+bool verdict_is_baseline_line(struct bytes line, const struct baseline_output *baseline);
 
 /* Returns true if no baseline line matches `line`, even when all numbers are ignored. */
-bool verdict_is_new(struct bytes line, const struct baseline_output *baseline);
+bool verdict_is_new_line(struct bytes line, const struct baseline_output *baseline);
 
 /* Appends the lines of `output` that are not in the baseline. Omits stack traces and source excerpts, such as
  * indented lines that start with `at` or `File`. */
@@ -40,7 +40,8 @@ void verdict_add_diagnoses(struct buffer *out, const struct value *why, const st
 
 /* Returns true if the test resent the request that `step` targeted. A request that also repeats in the
  * `baseline` transcript does not count as resent. */
-bool verdict_was_resent(const struct value *transcript, const struct value *baseline, const char *step);
+bool verdict_has_resent_request(const struct value *transcript, const struct value *baseline,
+                                const char *step);
 
 /* Appends the part of the transcript around the fault injected by `step`, or all of it if `step` is NULL.
  * Unless `show_others` is set, omits unaffected clients that were already active before the fault. */
