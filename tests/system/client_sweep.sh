@@ -47,8 +47,8 @@ expect 1 "^        not handled: tea$" --only ADDJOB,leaving -- $shop ignore-erro
 expect 1 'message="jobs added to queue orders: .* resent; see .*/report.html#reply-lost-at-ADDJOB-1"' --quick --only ADDJOB,reply-lost \
     --format junit --html "$dir/report.html" -- sh -c "seq 2000; $shop resend; status=\$?; echo the end; exit \$status"
 assert_contains report.html '"address": "#reply-lost-at-ADDJOB-1"'
-assert_contains report.html '"printed": "[^"]*u000athe end'
-! grep -o '"printed": "1.u000a2.u000a3' "$dir/report.html" || exit 1 # only the tail of long output is kept
+assert_contains report.html '"outputTail": "[^"]*u000athe end'
+! grep -o '"outputTail": "1.u000a2.u000a3' "$dir/report.html" || exit 1 # only the tail of long output is kept
 assert_contains report.html '"sent": 3, "hit": 0, "name": "ACKJOB"'
 "$2" -c "import json, sys; json.loads(open(sys.argv[1]).read().rsplit('run-data\">', 1)[1].split('</script>')[0])" "$dir/report.html"
 [ "$(grep -c '"sent": .*"name": "ADDJOB"' "$dir/report.html")" = 1 ] || { echo "the HTML report does not list each command once"; exit 1; }
@@ -73,6 +73,12 @@ expect 1 "^never triggered: fault any on PING : close$" --fault "fault any on PI
 expect 0 "^passed$" --fault 'fault any on QLEN optional : close' --fault 'fault any on QLEN 50% : close' \
     --fault 'fault busy = any  on ping : error "-ERR wait then retry" for 1h then crash B' -- bash -c "$ping"
 expect 0 "^passed$" --fault "fault any on PING : error '-ERR single quotes'" -- bash -c "$ping"
+expect 0 "^passed$" --fault 'fault any on PING : error "-ERR \x41 # text" # comment' -- bash -c "$ping"
+expect 0 "^passed$" --fault 'fault any on PING : reply [1, "\x41"] # comment' -- bash -c "$ping"
+# A comment must not hide the next --fault step.
+expect 1 "^never triggered: fault any on QLEN : close$" --fault "fault any on QLEN : close # comment" \
+    --fault "fault any on PING : close" -- bash -c "$ping"
+[ "$(grep -c "^never triggered" "$dir/output")" = 1 ] || { cat "$dir/output"; exit 1; }
 
 # If mockd is not in the same directory as scn, scn searches PATH for it.
 cp "$scn" "$dir/scn"

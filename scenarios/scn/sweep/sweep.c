@@ -184,17 +184,25 @@ static bool save_run(struct sweep *sweep)
     return ok;
 }
 
-/* Compares two steps, ignoring spaces and quotes because mockd normalizes them. */
+static bool split_step(struct bytes step, struct arena *arena, struct words *words)
+{
+    const char *text = arena_copy(arena, step).data;
+    struct cursor cursor = {.at = text, .end = text + step.size, .arena = arena, .allow_comments = true};
+
+    return words_parse_step(words, &cursor);
+}
+
+/* Compares two steps word by word, because mockd normalizes spaces, quotes and escapes and drops comments. */
 static bool is_same_step(struct bytes a, struct bytes b)
 {
-    for (;; a = bytes_after(a, 1), b = bytes_after(b, 1)) {
-        while (a.size > 0 && strchr(" \t\"'", a.data[0]) != NULL)
-            a = bytes_after(a, 1);
-        while (b.size > 0 && strchr(" \t\"'", b.data[0]) != NULL)
-            b = bytes_after(b, 1);
-        if (a.size == 0 || b.size == 0 || a.data[0] != b.data[0])
-            return a.size == 0 && b.size == 0;
-    }
+    struct arena arena = {0};
+    struct words x = {0}, y = {0};
+    bool is_same = split_step(a, &arena, &x) && split_step(b, &arena, &y) && x.count == y.count;
+
+    for (size_t i = 0; is_same && i < x.count; i++)
+        is_same = bytes_equal(word_text(&x.list[i], NULL, &arena), word_text(&y.list[i], NULL, &arena));
+    arena_fini(&arena);
+    return is_same;
 }
 
 /* Returns true for a `fault` step that is not `optional` and has no probability. */
@@ -277,9 +285,13 @@ static int run_custom_trial(struct sweep *sweep)
 static bool parse_fault_option(const char *value, void *field)
 {
     struct buffer *steps = field;
+    struct bytes step = {value, 0};
 
-    buffer_printf(steps, "%s%s", steps->size > 0 ? " then " : "", value);
-    return value[0] != '\0';
+    /* Keep the shortest equivalent prefix, because a trailing comment would hide the steps appended later. */
+    while (value[step.size] != '\0' && !is_same_step(step, bytes_of(value)))
+        step.size++;
+    buffer_printf(steps, "%s%.*s", steps->size > 0 ? " then " : "", BYTES_ARG(step));
+    return step.size > 0;
 }
 
 static bool parse_summary_option(const char *value, void *field)
