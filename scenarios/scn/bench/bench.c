@@ -27,7 +27,7 @@ static bool parse_profile_path(const char *value, void *field)
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--compare",  "OPTION=VALUE", "an option of the `client` step, such as count_origins=yes", "measure again with this option set on every client, and show the difference", parse_client_option, offsetof(struct bench_options, compare)},
+    {"--compare",  "OPTION=VALUE", "a `client` option with a valid value, such as count_origins=yes (booleans are yes or no; see docs/scenarios.md)", "measure again with this option set on every client, and show the difference", parse_client_option, offsetof(struct bench_options, compare)},
     {"--profile",  "FILE",         "a new file or an existing callgrind profile", "save the profile of the last run, for callgrind_annotate or KCachegrind", parse_profile_path, offsetof(struct bench_options, measure.profile)},
     {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_parse_transport, offsetof(struct bench_options, measure.uses_libevent)},
     {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, show_help)},

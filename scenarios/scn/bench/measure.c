@@ -192,6 +192,9 @@ int measure(struct measurement *result, const struct scenario *scenario,
     if (scenario->error.size == 0 && !has_client_step(scenario)) {
         buffer_add_text(
             &error, "the scenario has no `client` step, and only calls into the client library are counted");
+    } else if (scenario->error.size > 0) {
+        run_once(result, scenario, options); /* only prints the error */
+        buffer_add_text(&error, "the file cannot be read or parsed");
     } else if (!run_once(result, scenario, options)) {
         buffer_printf(&error, "the scenario failed%s%s", options->client_option[0] != '\0' ? " with " : "",
                       options->client_option);
