@@ -110,6 +110,10 @@ TEST(invalid_argument_fails_call)
         {"client v A", "=A"},
         {"client v call_timeout=5\"x\"", "5x"},
         {"client v colour=red", "colour"},
+        {"client v call_timeout_ms=500", "unknown"},
+        {"client v call_timeout=soon", "invalid value"},
+        {"w: flush", "docs/scenarios.md"},
+        {"w: getjob q timeout_ms=30000", "timeout, count"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

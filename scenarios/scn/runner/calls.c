@@ -303,6 +303,7 @@ static const struct call *find_call(struct bytes name, struct buffer *error)
     buffer_printf(error, "unknown call: %.*s", BYTES_ARG(name));
     for (size_t i = 0; i < ARRAY_LEN(calls); i++)
         suggest_name(error, name, calls[i].name);
+    buffer_add_text(error, " (docs/scenarios.md lists the calls)");
     return NULL;
 }
 
@@ -315,6 +316,9 @@ static const struct call_option *find_option(const struct call *call, struct byt
     buffer_printf(error, "unknown option for %s: %.*s", call->name, BYTES_ARG(name));
     for (size_t i = 0; i < call->option_count; i++)
         suggest_name(error, name, call->options[i].name);
+    buffer_printf(error, " (accepted:%s", call->option_count == 0 ? " none)" : "");
+    for (size_t i = 0; i < call->option_count; i++)
+        buffer_printf(error, " %s%c", call->options[i].name, i + 1 < call->option_count ? ',' : ')');
     return NULL;
 }
 

@@ -67,11 +67,14 @@ bool client_run(struct run *run, const struct step *step)
     for (size_t i = 0; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
         struct bytes text = run_expand_word(run, word);
+        int rc;
 
         if (run->target->mock == NULL && bytes_equal_text(word->key, "nodes"))
             text = resolve_node_names(run, text);
-        if (disq_options_set(&options, arena_copy(&run->arena, word->key).data, text.data) != 0)
-            return run_error(run, step, "invalid client option: %.*s=%s", BYTES_ARG(word->key), text.data);
+        if ((rc = disq_options_set(&options, arena_copy(&run->arena, word->key).data, text.data)) != 0)
+            return run_error(run, step, "%s client option: %.*s=%s (docs/scenarios.md lists the options)",
+                             rc == DISQ_UNKNOWN ? "unknown" : "invalid value for", BYTES_ARG(word->key),
+                             text.data);
     }
     if (run->client_option != NULL) {
         run_set_client_option(&options, run->client_option);
