@@ -16,10 +16,8 @@ static void on_event(void *ctx, const struct disq_event *event)
     size_t used = strlen(f->events);
 
     f->last[event->kind] = *event;
-    if (event->kind == DISQ_EVENT_DONE) {
-        f->calls_done++;
+    if (event->kind == DISQ_EVENT_DONE)
         return;
-    }
     snprintf(f->events + used, sizeof(f->events) - used, "%s%s%s%s%s%s%s|", kinds[event->kind],
              event->from != NULL ? " " : "", event->from != NULL ? event->from : "",
              event->to != NULL ? " " : "", event->to != NULL ? event->to : "", event->error != 0 ? " " : "",

@@ -354,3 +354,12 @@ bool read_file(const char *path, char *buf, size_t buf_size)
         fclose(file);
     return file != NULL;
 }
+
+void write_file(const char *path, const char *text)
+{
+    FILE *file = fopen(path, "w");
+
+    assert_non_null(file);
+    fputs(text, file);
+    fclose(file);
+}

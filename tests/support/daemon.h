@@ -29,8 +29,6 @@ struct daemon_fixture {
 int daemon_setup(void **state);
 int daemon_teardown(void **state);
 
-#define DAEMON_TEST(name) cmocka_unit_test_setup_teardown(name, daemon_setup, daemon_teardown)
-
 /* Starts the daemon with a NULL-terminated argument list, without waiting for it to become ready. */
 void daemon_spawn(struct daemon_fixture *f, const char *const *args);
 
@@ -95,5 +93,7 @@ const char *fixture_path(struct daemon_fixture *f, const char *name, char *path,
 
 /* Reads a file into a NUL-terminated buffer. Returns false if the file cannot be opened. */
 bool read_file(const char *path, char *buf, size_t buf_size);
+
+void write_file(const char *path, const char *text);
 
 #endif

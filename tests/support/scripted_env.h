@@ -77,7 +77,6 @@ void scripted_set_node_list(struct scripted_server *server, const char *rows);
 /* Each of these functions appends one reply to the server's script. */
 void scripted_reply(struct scripted_server *server, const char *bytes);
 void scripted_reply_after(struct scripted_server *server, int64_t delay_us, const char *bytes);
-void scripted_reply_bytes(struct scripted_server *server, const char *bytes, size_t size);
 void scripted_dribble(struct scripted_server *server, int64_t interval_us,
                       const char *bytes); /* byte by byte */
 void scripted_reply_and_close(struct scripted_server *server,

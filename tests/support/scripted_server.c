@@ -185,15 +185,6 @@ void scripted_reply_after(struct scripted_server *server, int64_t delay_us, cons
     add_reply(server, reply);
 }
 
-void scripted_reply_bytes(struct scripted_server *server, const char *bytes, size_t size)
-{
-    struct reply reply = make_reply("");
-
-    reply.bytes = (char *)(uintptr_t)bytes;
-    reply.size = size;
-    add_reply(server, reply);
-}
-
 void scripted_dribble(struct scripted_server *server, int64_t interval_us, const char *bytes)
 {
     struct reply reply = make_reply(bytes);

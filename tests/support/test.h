@@ -20,6 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define CMOCKA_DISABLE_DEPRECTATION_WARNINGS /* sic; silences cmocka 2's assert_in_range warning */
 #include <cmocka.h>
@@ -28,6 +29,14 @@
 #ifndef ARRAY_LEN
 #define ARRAY_LEN(array) (sizeof(array) / sizeof((array)[0]))
 #endif
+
+#define assert_contains(text, part) assert_contains_at(text, part, __FILE__, __LINE__)
+
+static inline void assert_contains_at(const char *text, const char *part, const char *file, int line)
+{
+    if (strstr(text, part) == NULL)
+        fail_msg("%s:%d: expected \"%s\" in:\n%s", file, line, part, text);
+}
 
 /* Registered tests. cmocka skips the unused entries at the end because their names are NULL. */
 static __attribute__((unused)) struct CMUnitTest test_list[256];

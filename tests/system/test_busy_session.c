@@ -11,6 +11,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 enum { WORKERS = 24 };
 
 /* A client that keeps one request in flight at a time. */
@@ -80,30 +83,21 @@ static void record_and_replay(struct daemon_fixture *f, int workers, int request
     assert_int_equal(system(command), 0);
 }
 
-static void replays_session_with_three_workers(void **state)
+TEST(replays_session_with_three_workers)
 {
     record_and_replay(*state, 3, 10000, "wall");
 }
 
 /* With more than five clients, a node checks only a subset of its clients for timeouts on each tick. */
-static void replays_session_with_many_workers(void **state)
+TEST(replays_session_with_many_workers)
 {
     record_and_replay(*state, WORKERS, 10000, "wall");
 }
 
 /* With the automatic clock, messages between nodes have no latency, so many requests share a timestamp. */
-static void replays_session_with_auto_clock(void **state)
+TEST(replays_session_with_auto_clock)
 {
     record_and_replay(*state, WORKERS, 2000, "auto");
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(replays_session_with_three_workers),
-        DAEMON_TEST(replays_session_with_many_workers),
-        DAEMON_TEST(replays_session_with_auto_clock),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

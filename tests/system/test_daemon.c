@@ -12,12 +12,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 /* A node advertises only its first bind address. A peer that connects to any other address must still use a
  * simulated link, so that partitions apply. */
-static void nodes_meet_on_any_bound_address(void **state)
+TEST(nodes_meet_on_any_bound_address, struct daemon_fixture *f)
 {
     static const char *const binds[] = {"127.0.0.1,127.0.0.2", "0.0.0.0"};
-    struct daemon_fixture *f = *state;
     char meet[64], reply[1024];
 
     for (size_t i = 0; i < ARRAY_LEN(binds); i++) {
@@ -39,30 +41,24 @@ static void nodes_meet_on_any_bound_address(void **state)
     }
 }
 
-static void sigint_stops_daemon(void **state)
+TEST(sigint_stops_daemon, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START(f, "--port", "0");
     send_text(new_client(f, 0), "GETJOB FROM q\r\n");
 
     assert_clean_shutdown(f, SIGINT);
 }
 
-static void sighup_stops_daemon(void **state)
+TEST(sighup_stops_daemon, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     signal(SIGHUP, SIG_DFL); /* SIGHUP is ignored if the test runs under nohup */
     START(f, "--port", "0");
 
     assert_clean_shutdown(f, SIGHUP);
 }
 
-static void daemon_ignores_sighup_under_nohup(void **state)
+TEST(daemon_ignores_sighup_under_nohup, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     signal(SIGHUP, SIG_IGN);
     START(f, "--port", "0");
     signal(SIGHUP, SIG_DFL);
@@ -73,10 +69,9 @@ static void daemon_ignores_sighup_under_nohup(void **state)
 }
 
 /* The seed can be set either on the command line or by the `new` command. */
-static void same_seed_produces_same_node_ids(void **state)
+TEST(same_seed_produces_same_node_ids, struct daemon_fixture *f)
 {
     static const char *const seeds[] = {"18446744073709551615", "7"};
-    struct daemon_fixture *f = *state;
     char ids[4][40], line[64];
 
     for (int i = 0; i < 4; i++) {
@@ -99,7 +94,7 @@ static void same_seed_produces_same_node_ids(void **state)
 }
 
 /* Without --seed, nodes that can join other processes get random IDs, so the run is not reproducible. */
-static void reports_seed_only_for_reproducible_runs(void **state)
+TEST(reports_seed_only_for_reproducible_runs, struct daemon_fixture *f)
 {
     static const struct {
         const char *args[5], *seed;
@@ -108,7 +103,6 @@ static void reports_seed_only_for_reproducible_runs(void **state)
         {{"--port", "0", "--clock", "auto"}, "\"seed\": 1}"},
         {{"--port", "0"}, "\"seed\": null}"},
     };
-    struct daemon_fixture *f = *state;
     char ready[256];
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
@@ -119,9 +113,8 @@ static void reports_seed_only_for_reproducible_runs(void **state)
     }
 }
 
-static void ready_line_lists_all_addresses(void **state)
+TEST(ready_line_lists_all_addresses, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char ready[4096], ids[2][41];
     struct buffer expected = {0};
 
@@ -151,9 +144,8 @@ static void ready_line_lists_all_addresses(void **state)
 }
 
 /* The daemon listens on both IPv4 and IPv6 because "localhost" can resolve to either address. */
-static void all_ports_listen_on_ipv6(void **state)
+TEST(all_ports_listen_on_ipv6, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char list[256];
     int client;
 
@@ -177,10 +169,8 @@ static void all_ports_listen_on_ipv6(void **state)
 }
 
 /* A leading "-" marks a bind address as optional. The daemon skips the address if it is unavailable. */
-static void bind_accepts_optional_address_first(void **state)
+TEST(bind_accepts_optional_address_first, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     if (!has_ipv6())
         skip();
     START(f, "--port", "0", "--bind", "-::1 -192.0.2.1 127.0.0.1");
@@ -189,9 +179,8 @@ static void bind_accepts_optional_address_first(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void listens_only_on_bound_addresses(void **state)
+TEST(listens_only_on_bound_addresses, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char ready[1024];
 
     if (!has_ipv6())
@@ -207,9 +196,8 @@ static void listens_only_on_bound_addresses(void **state)
 }
 
 /* The control port and web UI have no authentication, so --bind must not expose them to the network. */
-static void control_and_web_ports_bind_separately(void **state)
+TEST(control_and_web_ports_bind_separately, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char control[8], web[8];
 
     START(f, "--port", reserve_port_arg(), "--bind", "127.0.0.2", "--control", "0", "--web", "0");
@@ -227,9 +215,8 @@ static void control_and_web_ports_bind_separately(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void speed_option_accelerates_clock(void **state)
+TEST(speed_option_accelerates_clock, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char reply[256];
     int client;
 
@@ -243,9 +230,8 @@ static void speed_option_accelerates_clock(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void event_log_reports_leftover_jobs_per_cluster(void **state)
+TEST(event_log_reports_leftover_jobs_per_cluster, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], log[8192], expected[2][128], reply[64], *at = log;
 
     START(f, "--port", "0", "--control", "0", "--log", fixture_path(f, "log", path, sizeof(path)));
@@ -272,9 +258,8 @@ static void event_log_reports_leftover_jobs_per_cluster(void **state)
     }
 }
 
-static void writes_ready_line_to_ready_fd(void **state)
+TEST(writes_ready_line_to_ready_fd, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char number[16], ready[4096], rest[16];
     int pipe_fds[2];
 
@@ -293,9 +278,8 @@ static void writes_ready_line_to_ready_fd(void **state)
     close(pipe_fds[0]);
 }
 
-static void pidfile_exists_while_daemon_runs(void **state)
+TEST(pidfile_exists_while_daemon_runs, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], number[32], expected[32];
     FILE *stale = fopen(fixture_path(f, "pid", path, sizeof(path)), "w");
 
@@ -311,9 +295,8 @@ static void pidfile_exists_while_daemon_runs(void **state)
 }
 
 /* --exit-with-parent ensures that the daemon exits even if this test fails. */
-static void daemonize_returns_when_nodes_are_ready(void **state)
+TEST(daemonize_returns_when_nodes_are_ready, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], number[32], ready[4096], err[4096];
 
     fixture_path(f, "pid", path, sizeof(path));
@@ -333,9 +316,8 @@ static void daemonize_returns_when_nodes_are_ready(void **state)
     assert_int_not_equal(access(path, F_OK), 0);
 }
 
-static void daemonize_reports_startup_error(void **state)
+TEST(daemonize_reports_startup_error, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], err[4096];
 
     fixture_path(f, "no/such", path, sizeof(path));
@@ -360,7 +342,7 @@ static pid_t spawn_via_parent(int out)
     _exit(0);
 }
 
-static void daemon_exits_with_parent(void **state)
+TEST(daemon_exits_with_parent)
 {
     char ready[4096], rest[16];
     int pipe_fds[2];
@@ -379,10 +361,8 @@ static void daemon_exits_with_parent(void **state)
 }
 
 /* Ctrl-C also reaches the daemon, which must stay up until the test runner has finished its teardown. */
-static void exit_with_parent_ignores_sigint(void **state)
+TEST(exit_with_parent_ignores_sigint, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START(f, "--port", "0", "--exit-with-parent");
     kill(f->pid, SIGINT);
 
@@ -392,7 +372,7 @@ static void exit_with_parent_ignores_sigint(void **state)
 }
 
 /* A closed output pipe can mean that the parent exited before the daemon started monitoring it. */
-static void exit_with_parent_detects_closed_pipe(void **state)
+TEST(exit_with_parent_detects_closed_pipe)
 {
     int pipe_fds[2], status;
     pid_t daemon;
@@ -412,9 +392,8 @@ static void exit_with_parent_detects_closed_pipe(void **state)
 }
 
 /* A closed --ready-fd pipe is fatal only with --exit-with-parent. */
-static void daemon_survives_closed_ready_pipe(void **state)
+TEST(daemon_survives_closed_ready_pipe, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char port[16], path[96], fd[16], pid[32], err[4096];
     int pipe_fds[2], client;
 
@@ -435,9 +414,8 @@ static void daemon_survives_closed_ready_pipe(void **state)
 }
 
 /* The daemon raises its soft limit on open files because each client needs a file descriptor. */
-static void daemon_raises_open_file_limit(void **state)
+TEST(daemon_raises_open_file_limit, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     struct rlimit before, lowered, actual;
 
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
@@ -450,32 +428,4 @@ static void daemon_raises_open_file_limit(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(nodes_meet_on_any_bound_address),
-        DAEMON_TEST(sigint_stops_daemon),
-        DAEMON_TEST(sighup_stops_daemon),
-        DAEMON_TEST(daemon_ignores_sighup_under_nohup),
-        DAEMON_TEST(same_seed_produces_same_node_ids),
-        DAEMON_TEST(reports_seed_only_for_reproducible_runs),
-        DAEMON_TEST(ready_line_lists_all_addresses),
-        DAEMON_TEST(all_ports_listen_on_ipv6),
-        DAEMON_TEST(bind_accepts_optional_address_first),
-        DAEMON_TEST(listens_only_on_bound_addresses),
-        DAEMON_TEST(control_and_web_ports_bind_separately),
-        DAEMON_TEST(speed_option_accelerates_clock),
-        DAEMON_TEST(event_log_reports_leftover_jobs_per_cluster),
-        DAEMON_TEST(writes_ready_line_to_ready_fd),
-        DAEMON_TEST(pidfile_exists_while_daemon_runs),
-        DAEMON_TEST(daemonize_returns_when_nodes_are_ready),
-        DAEMON_TEST(daemonize_reports_startup_error),
-        DAEMON_TEST(daemon_exits_with_parent),
-        DAEMON_TEST(exit_with_parent_ignores_sigint),
-        DAEMON_TEST(daemon_survives_closed_ready_pipe),
-        DAEMON_TEST(daemon_raises_open_file_limit),
-        DAEMON_TEST(exit_with_parent_detects_closed_pipe),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

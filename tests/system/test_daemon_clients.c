@@ -13,9 +13,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-static void half_closed_client_receives_replies(void **state)
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
+TEST(half_closed_client_receives_replies, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int client;
 
     START(f, "--port", "0");
@@ -29,10 +31,9 @@ static void half_closed_client_receives_replies(void **state)
 }
 
 /* Most of the reply is still buffered when the daemon reads EOF from the client. */
-static void large_reply_is_flushed_after_half_close(void **state)
+TEST(large_reply_is_flushed_after_half_close, struct daemon_fixture *f)
 {
     enum { SIZE = 16 << 20 };
-    struct daemon_fixture *f = *state;
     char *text = xmalloc(SIZE + 1), header[64];
     int client;
 
@@ -54,9 +55,8 @@ static void large_reply_is_flushed_after_half_close(void **state)
     free(text);
 }
 
-static void client_kill_matches_peer_address(void **state)
+TEST(client_kill_matches_peer_address, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     struct sockaddr_in address;
     socklen_t size = sizeof(address);
     char line[64];
@@ -74,10 +74,9 @@ static void client_kill_matches_peer_address(void **state)
 }
 
 /* SHUTDOWN stops only the node that receives it. The other nodes in the process keep running. */
-static void process_exits_after_last_node_stops(void **state)
+TEST(process_exits_after_last_node_stops, struct daemon_fixture *f)
 {
     static const int nodes[] = {0, 2, 1};
-    struct daemon_fixture *f = *state;
     char err[256];
 
     START(f, "--port", "0", "--nodes", "3");
@@ -90,10 +89,9 @@ static void process_exits_after_last_node_stops(void **state)
     assert_string_equal(err, "");
 }
 
-static void reports_protocol_error_while_client_sends(void **state)
+TEST(reports_protocol_error_while_client_sends, struct daemon_fixture *f)
 {
     static char junk[1 << 20];
-    struct daemon_fixture *f = *state;
     int client;
 
     START(f, "--port", "0");
@@ -105,10 +103,9 @@ static void reports_protocol_error_while_client_sends(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void clients_can_disconnect_at_any_byte(void **state)
+TEST(clients_can_disconnect_at_any_byte, struct daemon_fixture *f)
 {
     static const char request[] = "PING\r\n*3\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n$1\r\nq\r\nPING\r\n";
-    struct daemon_fixture *f = *state;
     int client;
 
     START(f, "--port", "0");
@@ -126,9 +123,8 @@ static void clients_can_disconnect_at_any_byte(void **state)
 }
 
 /* Polls CLIENT LIST, because the daemon may process the request before it notices the connection reset. */
-static void reset_connection_is_removed_from_client_list(void **state)
+TEST(reset_connection_is_removed_from_client_list, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char list[1024];
     int client;
 
@@ -146,9 +142,8 @@ static void reset_connection_is_removed_from_client_list(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void disconnect_unblocks_client(void **state)
+TEST(disconnect_unblocks_client, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char reply[4096];
     int watcher;
 
@@ -165,18 +160,4 @@ static void disconnect_unblocks_client(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(half_closed_client_receives_replies),
-        DAEMON_TEST(large_reply_is_flushed_after_half_close),
-        DAEMON_TEST(client_kill_matches_peer_address),
-        DAEMON_TEST(process_exits_after_last_node_stops),
-        DAEMON_TEST(reports_protocol_error_while_client_sends),
-        DAEMON_TEST(clients_can_disconnect_at_any_byte),
-        DAEMON_TEST(reset_connection_is_removed_from_client_list),
-        DAEMON_TEST(disconnect_unblocks_client),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -9,15 +9,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 static int start_with_clock(struct daemon_fixture *f, const char *clock)
 {
     START(f, "--nodes", "3", "--port", "0", "--control", "0", "--clock", clock);
     return connect_port(f, f->control);
 }
 
-static void manual_clock_moves_only_on_advance(void **state)
+TEST(manual_clock_moves_only_on_advance, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "manual");
     int client = new_client(f, 0);
 
@@ -29,9 +31,8 @@ static void manual_clock_moves_only_on_advance(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void replication_completes_while_clock_is_paused(void **state)
+TEST(replication_completes_while_clock_is_paused, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char reply[256];
     int client;
 
@@ -44,9 +45,8 @@ static void replication_completes_while_clock_is_paused(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void concurrent_advances_both_complete(void **state)
+TEST(concurrent_advances_both_complete, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "manual");
     int other = connect_port(f, f->control);
 
@@ -58,9 +58,8 @@ static void concurrent_advances_both_complete(void **state)
 }
 
 /* TIME must be accurate even while the session is being recorded, which --control always enables. */
-static void wall_clock_is_accurate_at_startup(void **state)
+TEST(wall_clock_is_accurate_at_startup, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int64_t before_us = host_time(1).unix_time_us;
     char reply[64], seconds[16], micros[16];
     int client;
@@ -76,9 +75,8 @@ static void wall_clock_is_accurate_at_startup(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void timeouts_never_expire_early(void **state)
+TEST(timeouts_never_expire_early, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int64_t start_us;
     int client;
 
@@ -95,18 +93,16 @@ static void timeouts_never_expire_early(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void wall_clock_rejects_advance(void **state)
+TEST(wall_clock_rejects_advance, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "wall");
 
     assert_error(control, "advance 1s", "ERR", "--clock");
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void new_can_change_clock_mode(void **state)
+TEST(new_can_change_clock_mode, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "auto");
 
     assert_roundtrip(control, "new 3 clock=wall", "+OK\r\n");
@@ -116,18 +112,16 @@ static void new_can_change_clock_mode(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void cluster_bus_requires_wall_clock(void **state)
+TEST(cluster_bus_requires_wall_clock, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "wall");
 
     assert_error(control, "new 3 clock=auto", "ERR", "--bus no");
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void auto_clock_redelivers_to_blocked_client(void **state)
+TEST(auto_clock_redelivers_to_blocked_client, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char reply[4096];
     int client;
 
@@ -154,9 +148,8 @@ static int64_t node_time_us(int client)
     return strtoll(seconds, NULL, 10) * 1000000 + strtoll(micros, NULL, 10);
 }
 
-static void auto_clock_advances_despite_frozen_node(void **state)
+TEST(auto_clock_advances_despite_frozen_node, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "auto");
     int client = new_client(f, 1);
     char reply[128];
@@ -171,9 +164,8 @@ static void auto_clock_advances_despite_frozen_node(void **state)
 
 /* The clock must not jump while `expect` waits for clients in real time. Only the step's one-second timeout
  * advances it. */
-static void auto_clock_ignores_indefinitely_blocked_client(void **state)
+TEST(auto_clock_ignores_indefinitely_blocked_client, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "auto");
     int client = new_client(f, 0);
     char reply[256];
@@ -189,9 +181,8 @@ static void auto_clock_ignores_indefinitely_blocked_client(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void auto_clock_advances_for_delayed_reply(void **state)
+TEST(auto_clock_advances_for_delayed_reply, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "auto");
     int client = new_client(f, 0);
 
@@ -201,9 +192,8 @@ static void auto_clock_advances_for_delayed_reply(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void blocking_step_advances_manual_clock(void **state)
+TEST(blocking_step_advances_manual_clock, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "manual");
 
     assert_roundtrip(control, "hold *->*", "+OK\r\n");
@@ -223,10 +213,9 @@ static void send_many_pings(struct daemon_fixture *f, int node)
     }
 }
 
-static void step_waits_for_clients_in_real_time(void **state)
+TEST(step_waits_for_clients_in_real_time, struct daemon_fixture *f)
 {
     static const char *const clocks[] = {"manual", "auto"};
-    struct daemon_fixture *f = *state;
     int control;
 
     for (int i = 0; i < 2; i++) {
@@ -245,9 +234,8 @@ static void step_waits_for_clients_in_real_time(void **state)
     }
 }
 
-static void clock_pauses_while_step_awaits_clients(void **state)
+TEST(clock_pauses_while_step_awaits_clients, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "manual");
     char before[256], after[256];
 
@@ -263,9 +251,8 @@ static void clock_pauses_while_step_awaits_clients(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void drain_waits_for_workers_in_real_time(void **state)
+TEST(drain_waits_for_workers_in_real_time, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "manual"), worker = new_client(f, 0);
     char reply[256], ack[64];
 
@@ -285,13 +272,12 @@ static void drain_waits_for_workers_in_real_time(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void drain_advances_auto_clock_for_delayed_job(void **state)
+TEST(drain_advances_auto_clock_for_delayed_job, struct daemon_fixture *f)
 {
     static const struct {
         const char *clock;
         const char *length;
     } rows[] = {{"manual", ":0\r\n"}, {"auto", ":1\r\n"}};
-    struct daemon_fixture *f = *state;
 
     for (size_t i = 0; i < 2; i++) {
         int control = start_with_clock(f, rows[i].clock), client = new_client(f, 0);
@@ -311,9 +297,8 @@ static void drain_advances_auto_clock_for_delayed_job(void **state)
     }
 }
 
-static void daemon_exits_while_step_is_blocked(void **state)
+TEST(daemon_exits_while_step_is_blocked, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_with_clock(f, "wall");
 
     assert_roundtrip(control, "fault late = A on PING : error \"-LATE\"", "+OK\r\n");
@@ -323,28 +308,4 @@ static void daemon_exits_while_step_is_blocked(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(manual_clock_moves_only_on_advance),
-        DAEMON_TEST(replication_completes_while_clock_is_paused),
-        DAEMON_TEST(concurrent_advances_both_complete),
-        DAEMON_TEST(wall_clock_is_accurate_at_startup),
-        DAEMON_TEST(timeouts_never_expire_early),
-        DAEMON_TEST(wall_clock_rejects_advance),
-        DAEMON_TEST(new_can_change_clock_mode),
-        DAEMON_TEST(cluster_bus_requires_wall_clock),
-        DAEMON_TEST(auto_clock_redelivers_to_blocked_client),
-        DAEMON_TEST(auto_clock_advances_despite_frozen_node),
-        DAEMON_TEST(auto_clock_ignores_indefinitely_blocked_client),
-        DAEMON_TEST(auto_clock_advances_for_delayed_reply),
-        DAEMON_TEST(blocking_step_advances_manual_clock),
-        DAEMON_TEST(step_waits_for_clients_in_real_time),
-        DAEMON_TEST(clock_pauses_while_step_awaits_clients),
-        DAEMON_TEST(drain_waits_for_workers_in_real_time),
-        DAEMON_TEST(drain_advances_auto_clock_for_delayed_job),
-        DAEMON_TEST(daemon_exits_while_step_is_blocked),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -13,6 +13,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 /* Starts a three-node cluster and returns a connection to its control port. */
 static int start_cluster(struct daemon_fixture *f)
 {
@@ -20,9 +23,8 @@ static int start_cluster(struct daemon_fixture *f)
     return connect_port(f, f->control);
 }
 
-static void steps_crash_and_restart_node(void **state)
+TEST(steps_crash_and_restart_node, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     int client = new_client(f, 0);
 
@@ -36,9 +38,8 @@ static void steps_crash_and_restart_node(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void accepts_redis_connection_setup_commands(void **state)
+TEST(accepts_redis_connection_setup_commands, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     char hello[512];
 
@@ -65,9 +66,8 @@ static void accepts_redis_connection_setup_commands(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void refuse_keeps_existing_connections(void **state)
+TEST(refuse_keeps_existing_connections, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     int client = new_client(f, 0);
 
@@ -82,9 +82,8 @@ static void refuse_keeps_existing_connections(void **state)
 }
 
 /* The pending connect() eventually succeeds because Linux retransmits the SYN after one second. */
-static void ignore_leaves_connections_pending(void **state)
+TEST(ignore_leaves_connections_pending, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons((uint16_t)f->ports[0]),
@@ -106,9 +105,8 @@ static void ignore_leaves_connections_pending(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void step_and_node_names_are_case_insensitive(void **state)
+TEST(step_and_node_names_are_case_insensitive, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
 
     assert_roundtrip(control, "FREEZE b", "+OK\r\n");
@@ -118,7 +116,7 @@ static void step_and_node_names_are_case_insensitive(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void errors_identify_invalid_input(void **state)
+TEST(errors_identify_invalid_input, struct daemon_fixture *f)
 {
     static const struct {
         const char *line;
@@ -151,7 +149,6 @@ static void errors_identify_invalid_input(void **state)
         {"new 3 link_delay=1", "ERR", "duration"},
         {"new 3 config.maxmemory=lots", "ERR", "maxmemory lots"},
     };
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     int client = new_client(f, 0);
 
@@ -163,12 +160,11 @@ static void errors_identify_invalid_input(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void help_lists_all_commands_and_steps(void **state)
+TEST(help_lists_all_commands_and_steps, struct daemon_fixture *f)
 {
     static const char *const usages[] = {"help",        "steps",      "nodes",    "faults",
                                          "log [COUNT]", "transcript", "requests", "new [fresh-ports]",
                                          "advance D",   "save FILE",  "jobs",     "why [JOB | events]"};
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), size;
     static char manual[1 << 16];
     char help[16384], word[32];
@@ -189,11 +185,10 @@ static void help_lists_all_commands_and_steps(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void nodes_command_reports_node_states(void **state)
+TEST(nodes_command_reports_node_states, struct daemon_fixture *f)
 {
     static const char *const states[] = {"$2\r\nup\r\n", "$4\r\ndown\r\n", "$6\r\nfrozen\r\n",
                                          "$8\r\nrefusing\r\n"};
-    struct daemon_fixture *f = *state;
     char nodes[4096], port[32], *at = nodes;
     int control, client;
 
@@ -219,9 +214,8 @@ static void nodes_command_reports_node_states(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void log_returns_most_recent_events(void **state)
+TEST(log_returns_most_recent_events, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     char log[4096];
 
@@ -243,9 +237,8 @@ static int start_paused_cluster(struct daemon_fixture *f)
     return connect_port(f, f->control);
 }
 
-static void transcript_uses_scenario_syntax(void **state)
+TEST(transcript_uses_scenario_syntax, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_paused_cluster(f);
     int client = new_client(f, 0);
     char text[4096];
@@ -272,7 +265,7 @@ static void transcript_uses_scenario_syntax(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void requests_are_listed_by_connection(void **state)
+TEST(requests_are_listed_by_connection, struct daemon_fixture *f)
 {
     static const char expected[] = "*3\r\n"
                                    "*10\r\n$4\r\nconn\r\n:2\r\n$12\r\nopened-after\r\n:0\r\n"
@@ -284,7 +277,6 @@ static void requests_are_listed_by_connection(void **state)
                                    "*10\r\n$4\r\nconn\r\n:2\r\n$12\r\nopened-after\r\n:0\r\n"
                                    "$4\r\nnode\r\n$1\r\nA\r\n$7\r\ncommand\r\n$0\r\n\r\n"
                                    "$5\r\nfault\r\n$0\r\n\r\n";
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), client;
 
     /* The built-in producer uses connection 1, so the test's clients are numbered from 2. */
@@ -314,7 +306,7 @@ static const char *find_record(int control, const char *body, char *reply, size_
     return at;
 }
 
-static void jobs_command_reports_job_outcomes(void **state)
+TEST(jobs_command_reports_job_outcomes, struct daemon_fixture *f)
 {
     static const char *const queued = "one\r\n$5\r\nstate\r\n$6\r\nqueued\r\n$4\r\nnode\r\n$1\r\nB\r\n"
                                       "$10\r\ndeliveries\r\n:0\r\n$5\r\nnacks\r\n:0\r\n",
@@ -323,7 +315,6 @@ static void jobs_command_reports_job_outcomes(void **state)
                              *const acked =
                                  "one\r\n$5\r\nstate\r\n$12\r\nacknowledged\r\n$4\r\nnode\r\n$1\r\nB\r\n",
                              *const lost = "two\r\n$5\r\nstate\r\n$4\r\nlost\r\n";
-    struct daemon_fixture *f = *state;
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char jobs[1024], id[41] = "", line[64];
 
@@ -350,9 +341,8 @@ static void jobs_command_reports_job_outcomes(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void why_diagnoses_all_jobs_or_one(void **state)
+TEST(why_diagnoses_all_jobs_or_one, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char text[1024], request[64];
 
@@ -368,9 +358,8 @@ static void why_diagnoses_all_jobs_or_one(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void why_suggests_fixes_for_client_errors(void **state)
+TEST(why_suggests_fixes_for_client_errors, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char text[2048];
 
@@ -387,9 +376,8 @@ static void why_suggests_fixes_for_client_errors(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void transcript_omits_harmless_setup_errors(void **state)
+TEST(transcript_omits_harmless_setup_errors, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char text[2048];
 
@@ -421,9 +409,8 @@ static void write_lines(const char *reply, const char *path)
     fclose(file);
 }
 
-static void transcript_runs_as_scenario(void **state)
+TEST(transcript_runs_as_scenario, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char text[8192], path[96], command[256];
     int control, consumer, producer, other;
 
@@ -456,9 +443,8 @@ static void transcript_runs_as_scenario(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void new_creates_empty_cluster_on_same_ports(void **state)
+TEST(new_creates_empty_cluster_on_same_ports, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     int client = new_client(f, 0);
     char before[128], after[128], reply[128];
@@ -480,9 +466,8 @@ static void new_creates_empty_cluster_on_same_ports(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void new_accepts_cluster_options(void **state)
+TEST(new_accepts_cluster_options, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
 
     assert_roundtrip(
@@ -496,10 +481,9 @@ static void new_accepts_cluster_options(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void announced_address_persists_across_new(void **state)
+TEST(announced_address_persists_across_new, struct daemon_fixture *f)
 {
     static const char *const expected = "$9\r\nlocalhost\r\n$5\r\n32768\r\n";
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), client = new_client(f, 0);
     char reply[1024];
 
@@ -518,9 +502,8 @@ static void announced_address_persists_across_new(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void fresh_ports_discards_old_ports_and_announcements(void **state)
+TEST(fresh_ports_discards_old_ports_and_announcements, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     char reply[4096], *port;
 
@@ -545,9 +528,8 @@ static void fresh_ports_discards_old_ports_and_announcements(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void bare_new_reuses_previous_options(void **state)
+TEST(bare_new_reuses_previous_options, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), client;
     char before[128], after[128];
 
@@ -569,9 +551,8 @@ static void bare_new_reuses_previous_options(void **state)
 }
 
 /* Clients that connect during `new` must not be served until the new cluster's faults are installed. */
-static void new_installs_faults_before_serving_requests(void **state)
+TEST(new_installs_faults_before_serving_requests, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), early[8];
 
     send_text(control, "new 4 then fault one = any on PING x8 : error -LATE then refuse D then hits one\r\n");
@@ -590,9 +571,8 @@ static void new_installs_faults_before_serving_requests(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void new_fails_pending_steps(void **state)
+TEST(new_fails_pending_steps, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), other = connect_port(f, f->control);
 
     send_text(other, "faults\r\nexpect A PING within 1h\r\n");
@@ -604,9 +584,8 @@ static void new_fails_pending_steps(void **state)
 }
 
 /* A single node has no periodic timer, so the client's request itself must wake the blocked step. */
-static void client_request_completes_pending_step(void **state)
+TEST(client_request_completes_pending_step, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control, client;
 
     START(f, "--port", "0", "--control", "0");
@@ -624,9 +603,8 @@ static void client_request_completes_pending_step(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void chained_steps_run_in_order(void **state)
+TEST(chained_steps_run_in_order, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
 
     assert_error(control, "fault once = A on PING : error -ONCE then hits once 1 within 1ms then crash B",
@@ -640,9 +618,8 @@ static void chained_steps_run_in_order(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void accepts_step_as_single_argument(void **state)
+TEST(accepts_step_as_single_argument, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
 
     assert_roundtrip(control, "\"fault late = A on PING : error '-LATE again'\"", "+OK\r\n");
@@ -656,9 +633,8 @@ static void accepts_step_as_single_argument(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void faults_command_lists_active_faults(void **state)
+TEST(faults_command_lists_active_faults, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control;
 
     START(f, "--nodes", "3", "--port", "0", "--control", "0", "--clock", "manual");
@@ -679,9 +655,8 @@ static void faults_command_lists_active_faults(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void failed_new_leaves_no_ports_open(void **state)
+TEST(failed_new_leaves_no_ports_open, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), port_d = f->ports[2] + 1, other = socket(AF_INET, SOCK_STREAM, 0);
     struct sockaddr_in address_e = {.sin_family = AF_INET,
                                     .sin_port = htons((uint16_t)(port_d + 1)),
@@ -699,9 +674,8 @@ static void failed_new_leaves_no_ports_open(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void eof_closes_client_with_pending_step(void **state)
+TEST(eof_closes_client_with_pending_step, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
 
     assert_roundtrip(control, "fault f = any optional : close", "+OK\r\n");
@@ -712,9 +686,8 @@ static void eof_closes_client_with_pending_step(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void protocol_error_closes_connection(void **state)
+TEST(protocol_error_closes_connection, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
 
     send_text(control, "*1\r\n:1\r\n");
@@ -723,14 +696,13 @@ static void protocol_error_closes_connection(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void rejects_http_requests(void **state)
+TEST(rejects_http_requests, struct daemon_fixture *f)
 {
     static const char *const requests[] = {
         "POST / HTTP/1.1\r\nHost: localhost\r\n\r\ncrash A\r\nSHUTDOWN\r\n",
         "post / HTTP/1.1\r\n\r\ncrash A\r\nSHUTDOWN\r\n",
         "Host: localhost\r\n\r\ncrash A\r\nSHUTDOWN\r\n",
     };
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f);
     char reply[256];
 
@@ -761,10 +733,9 @@ static size_t read_to_end(int fd)
 }
 
 /* The daemon must keep serving other clients while the slow client's replies are buffered. */
-static void slow_reader_receives_all_replies(void **state)
+TEST(slow_reader_receives_all_replies, struct daemon_fixture *f)
 {
     enum { REQUESTS = 2000 };
-    struct daemon_fixture *f = *state;
     int control = start_cluster(f), slow_client;
     size_t reply_size;
 
@@ -781,42 +752,4 @@ static void slow_reader_receives_all_replies(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(steps_crash_and_restart_node),
-        DAEMON_TEST(accepts_redis_connection_setup_commands),
-        DAEMON_TEST(refuse_keeps_existing_connections),
-        DAEMON_TEST(ignore_leaves_connections_pending),
-        DAEMON_TEST(step_and_node_names_are_case_insensitive),
-        DAEMON_TEST(errors_identify_invalid_input),
-        DAEMON_TEST(help_lists_all_commands_and_steps),
-        DAEMON_TEST(nodes_command_reports_node_states),
-        DAEMON_TEST(log_returns_most_recent_events),
-        DAEMON_TEST(transcript_uses_scenario_syntax),
-        DAEMON_TEST(requests_are_listed_by_connection),
-        DAEMON_TEST(jobs_command_reports_job_outcomes),
-        DAEMON_TEST(why_diagnoses_all_jobs_or_one),
-        DAEMON_TEST(why_suggests_fixes_for_client_errors),
-        DAEMON_TEST(transcript_omits_harmless_setup_errors),
-        DAEMON_TEST(transcript_runs_as_scenario),
-        DAEMON_TEST(new_creates_empty_cluster_on_same_ports),
-        DAEMON_TEST(new_accepts_cluster_options),
-        DAEMON_TEST(announced_address_persists_across_new),
-        DAEMON_TEST(fresh_ports_discards_old_ports_and_announcements),
-        DAEMON_TEST(bare_new_reuses_previous_options),
-        DAEMON_TEST(new_installs_faults_before_serving_requests),
-        DAEMON_TEST(new_fails_pending_steps),
-        DAEMON_TEST(client_request_completes_pending_step),
-        DAEMON_TEST(chained_steps_run_in_order),
-        DAEMON_TEST(accepts_step_as_single_argument),
-        DAEMON_TEST(faults_command_lists_active_faults),
-        DAEMON_TEST(failed_new_leaves_no_ports_open),
-        DAEMON_TEST(eof_closes_client_with_pending_step),
-        DAEMON_TEST(protocol_error_closes_connection),
-        DAEMON_TEST(rejects_http_requests),
-        DAEMON_TEST(slow_reader_receives_all_replies),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -10,22 +10,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 #define OTHER_NODE_ID "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
-
-static void write_file(const char *path, const char *text)
-{
-    FILE *file = fopen(path, "w");
-
-    assert_non_null(file);
-    fputs(text, file);
-    fclose(file);
-}
-
-static void assert_contains(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL)
-        fail_msg("expected \"%s\" in \"%s\"", part, text);
-}
 
 /* Sends `command` on a new connection to the first node and reads the reply until `end` appears. */
 static void query(struct daemon_fixture *f, const char *command, const char *end, char *reply, size_t size)
@@ -36,9 +24,8 @@ static void query(struct daemon_fixture *f, const char *command, const char *end
     read_until(client, end, reply, size);
 }
 
-static void restart_preserves_node_id_and_jobs(void **state)
+TEST(restart_preserves_node_id_and_jobs, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], id[128], job[128], reply[4096], show[256];
 
     write_file(fixture_path(f, "disque.conf", path, sizeof(path)), "appendonly yes\n");
@@ -62,10 +49,9 @@ static void restart_preserves_node_id_and_jobs(void **state)
 }
 
 /* Job IDs must differ between runs even though the virtual clock always starts at the same time. */
-static void job_ids_are_unique_across_restarts(void **state)
+TEST(job_ids_are_unique_across_restarts, struct daemon_fixture *f)
 {
     enum { RUNS = 5 };
-    struct daemon_fixture *f = *state;
     char path[96], ids[RUNS][128];
 
     write_file(fixture_path(f, "disque.conf", path, sizeof(path)), "appendonly yes\n");
@@ -81,9 +67,8 @@ static void job_ids_are_unique_across_restarts(void **state)
 }
 
 /* After a restart, the nodes must also learn each other's new ports. */
-static void each_node_has_its_own_directory(void **state)
+TEST(each_node_has_its_own_directory, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], first[4096], second[4096], name[32], port[32];
 
     fixture_path(f, "deep", path, sizeof(path));
@@ -105,9 +90,8 @@ static void each_node_has_its_own_directory(void **state)
 }
 
 /* The test never stops the first daemon, so it relies on --exit-with-parent for cleanup. */
-static void second_server_rejects_locked_directory(void **state)
+TEST(second_server_rejects_locked_directory, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char err[4096];
 
     START(f, "--port", "0", "--exit-with-parent", "--dir", f->dir);
@@ -119,7 +103,7 @@ static void second_server_rejects_locked_directory(void **state)
 }
 
 /* Both daemons start before nodes.conf exists, so they race to create and lock the file. */
-static void concurrent_servers_cannot_share_empty_directory(void **state)
+TEST(concurrent_servers_cannot_share_empty_directory)
 {
     enum { ROUNDS = 10 };
     struct daemon_fixture *f = *state, other = {.in = -1, .out = -1, .err = -1};
@@ -142,9 +126,8 @@ static void concurrent_servers_cannot_share_empty_directory(void **state)
     close_streams(&other);
 }
 
-static void reports_unusable_files(void **state)
+TEST(reports_unusable_files, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], err[4096];
 
     write_file(fixture_path(f, "file", path, sizeof(path)), "");
@@ -171,9 +154,8 @@ static void reports_unusable_files(void **state)
     assert_contains(err, "disque.aof: not a regular file");
 }
 
-static void daemon_exits_after_all_nodes_shut_down(void **state)
+TEST(daemon_exits_after_all_nodes_shut_down, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char err[4096];
 
     START(f, "--port", "0", "--nodes", "2");
@@ -186,17 +168,4 @@ static void daemon_exits_after_all_nodes_shut_down(void **state)
     assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(restart_preserves_node_id_and_jobs),
-        DAEMON_TEST(each_node_has_its_own_directory),
-        DAEMON_TEST(job_ids_are_unique_across_restarts),
-        DAEMON_TEST(second_server_rejects_locked_directory),
-        DAEMON_TEST(concurrent_servers_cannot_share_empty_directory),
-        DAEMON_TEST(reports_unusable_files),
-        DAEMON_TEST(daemon_exits_after_all_nodes_shut_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -12,12 +12,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 enum { ECHOES = 40, ECHO_SIZE = 1 << 20 };
 
 /* The client reads only when sending would block, which fills the daemon's buffers in both directions. */
-static void slow_reader_receives_all_replies(void **state)
+TEST(slow_reader_receives_all_replies, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     struct buffer request = {0};
     static char reply[1 << 16];
     size_t sent = 0, received = 0, to_send, to_receive;
@@ -97,10 +99,9 @@ static struct buffer add_large_job(int client, char id[64])
     return request;
 }
 
-static void accepts_large_pipeline_before_client_reads(void **state)
+TEST(accepts_large_pipeline_before_client_reads, struct daemon_fixture *f)
 {
     enum { JOBS = 300, PEEKS = 400000 };
-    struct daemon_fixture *f = *state;
     struct buffer request = {0}, add;
     char id[64];
     int client;
@@ -156,9 +157,8 @@ static void wait_until_unresponsive(int client)
 }
 
 /* Because the node stops reading, the kernel's socket buffers fill up and the client can no longer send. */
-static void frozen_node_stops_reading(void **state)
+TEST(frozen_node_stops_reading, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int client;
 
     START(f, "--port", "0");
@@ -174,11 +174,10 @@ enum { CLIENT_COUNT = 10000 };
 
 /* Resets all connections at once while the clients are in different states: idle, blocked, partway through a
  * request, or with an unread reply. */
-static void survives_ten_thousand_client_resets(void **state)
+TEST(survives_ten_thousand_client_resets, struct daemon_fixture *f)
 {
     static const char *const requests[] = {"PING\r\n", "*2\r\n$4\r\nPI", "GETJOB FROM q\r\n", ""};
     struct rlimit limit;
-    struct daemon_fixture *f = *state;
     static int fds[CLIENT_COUNT];
 
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
@@ -202,14 +201,4 @@ static void survives_ten_thousand_client_resets(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(slow_reader_receives_all_replies),
-        DAEMON_TEST(accepts_large_pipeline_before_client_reads),
-        DAEMON_TEST(frozen_node_stops_reading),
-        DAEMON_TEST(survives_ten_thousand_client_resets),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -13,6 +13,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 /* Listens on an ephemeral port and returns its number. Retries if the port is too high for a node. */
 static int occupy_port(struct daemon_fixture *f)
 {
@@ -31,9 +34,8 @@ static int occupy_port(struct daemon_fixture *f)
     return ntohs(address.sin_port);
 }
 
-static void reports_node_port_in_use(void **state)
+TEST(reports_node_port_in_use, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char port[16], expected[64], err[4096];
 
     snprintf(port, sizeof(port), "%d", occupy_port(f));
@@ -63,9 +65,8 @@ static int find_high_port(void)
     return 0;
 }
 
-static void high_port_requires_disabled_bus(void **state)
+TEST(high_port_requires_disabled_bus, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int number = find_high_port();
     char port[16], err[4096];
 
@@ -81,9 +82,8 @@ static void high_port_requires_disabled_bus(void **state)
 }
 
 /* 192.0.2.1 is reserved for documentation (RFC 5737), so it is never a local address. */
-static void reports_unavailable_bind_address(void **state)
+TEST(reports_unavailable_bind_address, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char err[4096];
 
     daemon_spawn(f, (const char *const[]){"--port", "0", "--bind", "127.0.0.1,192.0.2.1", NULL});
@@ -102,9 +102,8 @@ static void reports_unavailable_bind_address(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void clients_see_announced_host(void **state)
+TEST(clients_see_announced_host, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     static const char *const invalid[] = {"two words", "localhost:7711", "[::1]:7711"};
     char expected[64], reply[1024], err[4096];
     int client;
@@ -132,10 +131,9 @@ static void clients_see_announced_host(void **state)
     }
 }
 
-static void reports_unwritable_output_files(void **state)
+TEST(reports_unwritable_output_files, struct daemon_fixture *f)
 {
     static const char *const options[] = {"--log", "--pidfile"};
-    struct daemon_fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(options); i++) {
         char path[96], err[4096];
@@ -148,11 +146,10 @@ static void reports_unwritable_output_files(void **state)
     }
 }
 
-static void outputs_never_overwrite_unrelated_files(void **state)
+TEST(outputs_never_overwrite_unrelated_files, struct daemon_fixture *f)
 {
     static const char *const options[] = {"--log", "--pidfile", "--record"};
     static const struct bytes files[] = {{"12 eggs\n", 8}, {"\0\0\0 ftypisom", 12}, {"0.1 1.0\n", 8}};
-    struct daemon_fixture *f = *state;
     char path[96], text[4096];
     fixture_path(f, "mine", path, sizeof(path));
     for (size_t i = 0; i < ARRAY_LEN(options) * ARRAY_LEN(files); i++) {
@@ -171,9 +168,8 @@ static void outputs_never_overwrite_unrelated_files(void **state)
 
 /* Saving fails because an unrelated file is created at the --record path after startup. The error must reach
  * stderr even if --ready-fd also uses that descriptor. */
-static void reports_failure_to_save_recording(void **state)
+TEST(reports_failure_to_save_recording, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], expected[256], err[4096];
     FILE *file;
 
@@ -191,9 +187,8 @@ static void reports_failure_to_save_recording(void **state)
     assert_non_null(strstr(err, expected));
 }
 
-static void reports_event_log_write_failure(void **state)
+TEST(reports_event_log_write_failure, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char err[4096];
 
     START(f, "--port", "0", "--log", "/dev/full", "--pidfile", "/dev/null");
@@ -204,7 +199,7 @@ static void reports_event_log_write_failure(void **state)
     assert_int_equal(access("/dev/null", W_OK), 0);
 }
 
-static void rejects_invalid_options(void **state)
+TEST(rejects_invalid_options, struct daemon_fixture *f)
 {
     static const struct {
         const char *args[5];
@@ -236,7 +231,6 @@ static void rejects_invalid_options(void **state)
         {{"--wat"}, "--wat"},
         {{"7711"}, "7711"},
     };
-    struct daemon_fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char err[4096];
@@ -247,10 +241,9 @@ static void rejects_invalid_options(void **state)
     }
 }
 
-static void port_conflict_error_names_option(void **state)
+TEST(port_conflict_error_names_option, struct daemon_fixture *f)
 {
     static const char *const options[] = {"--control", "--web"};
-    struct daemon_fixture *f = *state;
     char port[16], expected[64], err[4096];
 
     snprintf(port, sizeof(port), "%d", occupy_port(f));
@@ -262,9 +255,8 @@ static void port_conflict_error_names_option(void **state)
     }
 }
 
-static void version_prints_program_name(void **state)
+TEST(version_prints_program_name, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char version[4096], err[4096];
 
     daemon_spawn(f, (const char *const[]){"--version", NULL});
@@ -274,21 +266,4 @@ static void version_prints_program_name(void **state)
     assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(reports_node_port_in_use),
-        DAEMON_TEST(high_port_requires_disabled_bus),
-        DAEMON_TEST(port_conflict_error_names_option),
-        DAEMON_TEST(reports_unavailable_bind_address),
-        DAEMON_TEST(clients_see_announced_host),
-        DAEMON_TEST(reports_unwritable_output_files),
-        DAEMON_TEST(outputs_never_overwrite_unrelated_files),
-        DAEMON_TEST(reports_failure_to_save_recording),
-        DAEMON_TEST(reports_event_log_write_failure),
-        DAEMON_TEST(rejects_invalid_options),
-        DAEMON_TEST(version_prints_program_name),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

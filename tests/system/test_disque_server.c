@@ -18,6 +18,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#define SET_UP    setup
+#define TEAR_DOWN teardown
+
 static int setup(void **state)
 {
     int rc = daemon_setup(state);
@@ -30,15 +33,6 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     return chdir("/") != 0 || daemon_teardown(state) != 0;
-}
-
-static void write_file(const char *path, const char *text)
-{
-    FILE *file = fopen(path, "w");
-
-    assert_non_null(file);
-    fputs(text, file);
-    fclose(file);
 }
 
 static void assert_file_is(const char *path, const char *expected)
@@ -78,9 +72,8 @@ static void assert_config(int client, const char *name, const char *value)
     assert_roundtrip(client, line, expected);
 }
 
-static void listens_on_configured_port(void **state)
+TEST(listens_on_configured_port, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char port[16], ready[64], log[4096];
     int number = reserve_ports(1);
 
@@ -96,9 +89,8 @@ static void listens_on_configured_port(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void listens_on_bound_or_all_addresses(void **state)
+TEST(listens_on_bound_or_all_addresses, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char port[16], log[4096];
 
     if (!has_ipv6())
@@ -118,10 +110,9 @@ static void listens_on_bound_or_all_addresses(void **state)
     }
 }
 
-static void listens_on_unix_socket(void **state)
+TEST(listens_on_unix_socket, struct daemon_fixture *f)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "disque.sock"};
-    struct daemon_fixture *f = *state;
     int stale = socket(AF_UNIX, SOCK_STREAM, 0);
 
     assert_int_equal(bind(stale, (struct sockaddr *)&address, sizeof(address)), 0);
@@ -133,9 +124,8 @@ static void listens_on_unix_socket(void **state)
     assert_int_equal(access("disque.sock", F_OK), -1);
 }
 
-static void options_override_config_file(void **state)
+TEST(options_override_config_file, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int client;
 
     write_file("my.conf", "# of mine\ntimeout 5\nhz 20\naof-enqueue-jobs-once no\n");
@@ -146,9 +136,8 @@ static void options_override_config_file(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void reads_config_from_stdin(void **state)
+TEST(reads_config_from_stdin, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int client;
 
     write_file("text", "requirepass \"open sesame\"\n");
@@ -161,7 +150,7 @@ static void reads_config_from_stdin(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void reports_startup_errors(void **state)
+TEST(reports_startup_errors, struct daemon_fixture *f)
 {
     static const struct {
         const char *args[6];
@@ -182,7 +171,6 @@ static void reports_startup_errors(void **state)
         {{"--logfile", "no/such"}, "no/such: No such file or directory\n"},
         {{"--unixsocket", "bad.conf"}, "cannot listen on bad.conf: Address already in use\n"},
     };
-    struct daemon_fixture *f = *state;
     char err[4096];
 
     write_file("bad.conf", "hz 10\n# then\nappendonly maybe");
@@ -193,9 +181,8 @@ static void reports_startup_errors(void **state)
     }
 }
 
-static void stores_files_in_configured_directory(void **state)
+TEST(stores_files_in_configured_directory, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char id[128], second_id[128], job[128];
     int client;
 
@@ -224,9 +211,8 @@ static int peer_port(int client)
     return ntohs(address.sin_port);
 }
 
-static void config_rewrite_preserves_comments(void **state)
+TEST(config_rewrite_preserves_comments, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char expected[512];
     int client;
 
@@ -244,9 +230,8 @@ static void config_rewrite_preserves_comments(void **state)
     assert_file_is("my.conf", expected);
 }
 
-static void info_reports_pid_and_config_file(void **state)
+TEST(info_reports_pid_and_config_file, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char expected[128], info[2048];
     int client;
 
@@ -262,9 +247,8 @@ static void info_reports_pid_and_config_file(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void daemonize_matches_disque_server(void **state)
+TEST(daemonize_matches_disque_server, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char pid[16], log[4096], err[4096], port[16];
     int client, number = reserve_ports(1);
 
@@ -292,19 +276,16 @@ static void daemonize_matches_disque_server(void **state)
     assert_non_null(strstr(log, " * The server is now ready to accept connections on port "));
 }
 
-static void foreground_server_writes_no_pidfile(void **state)
+TEST(foreground_server_writes_no_pidfile, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START_SERVER(f, "--pidfile", "pid");
 
     assert_int_equal(access("pid", F_OK), -1);
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void sighup_is_ignored(void **state)
+TEST(sighup_is_ignored, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int client = START_SERVER(f, "--hz", "10");
 
     kill(f->pid, SIGHUP);
@@ -313,9 +294,8 @@ static void sighup_is_ignored(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void accepts_mockd_options(void **state)
+TEST(accepts_mockd_options, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char ready[4096], number[16];
     int pipe_fds[2];
 
@@ -365,12 +345,11 @@ static int start_with_control(struct daemon_fixture *f, const char *const *args)
 
 #define START_WITH_CONTROL(f, ...) start_with_control(f, (const char *const[]){__VA_ARGS__, NULL})
 
-static void unix_socket_reopens_with_its_node(void **state)
+TEST(unix_socket_reopens_with_its_node, struct daemon_fixture *f)
 {
     static const char *const steps[][2] = {
         {"crash A", "restart A"}, {"refuse A", "accept A"}, {"ignore A", "accept A"}};
     struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = "disque.sock"};
-    struct daemon_fixture *f = *state;
     int control = START_WITH_CONTROL(f, "--unixsocket", "disque.sock");
 
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
@@ -395,10 +374,9 @@ static void add_job(struct daemon_fixture *f)
     assert_memory_equal(reply, "+D-", 3);
 }
 
-static void appends_to_existing_log_file(void **state)
+TEST(appends_to_existing_log_file, struct daemon_fixture *f)
 {
     static const char earlier[] = "of an earlier server\n";
-    struct daemon_fixture *f = *state;
     char log[4096];
 
     write_file("log", earlier);
@@ -410,9 +388,8 @@ static void appends_to_existing_log_file(void **state)
     assert_non_null(strstr(log, "bye bye"));
 }
 
-static void new_resets_files_in_working_directory(void **state)
+TEST(new_resets_files_in_working_directory, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char before[256] = "", after[256] = "";
     int control;
 
@@ -436,9 +413,8 @@ static void new_resets_files_in_working_directory(void **state)
     }
 }
 
-static void jobs_added_after_new_survive_restart(void **state)
+TEST(jobs_added_after_new_survive_restart, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char info[4096];
 
     assert_roundtrip(START_WITH_CONTROL(f, "--appendonly", "yes"), "new", "+OK\r\n");
@@ -451,9 +427,8 @@ static void jobs_added_after_new_survive_restart(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void new_preserves_preexisting_files(void **state)
+TEST(new_preserves_preexisting_files, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char before[4096], id[4096], after[4096];
 
     START_WITH_CONTROL(f, "--appendonly", "yes");
@@ -477,9 +452,9 @@ static void new_preserves_preexisting_files(void **state)
 }
 
 /* The servers use different cluster configuration files, so only the append-only file conflicts. */
-static void servers_cannot_share_append_only_file(void **state)
+TEST(servers_cannot_share_append_only_file, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state, other = {.program = f->program, .in = -1, .out = -1, .err = -1};
+    struct daemon_fixture other = {.program = f->program, .in = -1, .out = -1, .err = -1};
     char before[4096], text[4096], port[16];
 
     START_WITH_CONTROL(f, "--appendonly", "yes");
@@ -500,9 +475,8 @@ static void servers_cannot_share_append_only_file(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void new_can_increase_node_count(void **state)
+TEST(new_can_increase_node_count, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control;
 
     write_file("my.conf", "timeout 5\n");
@@ -516,19 +490,16 @@ static void new_can_increase_node_count(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void dir_option_disables_new(void **state)
+TEST(dir_option_disables_new, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     assert_int_equal(mkdir("data", 0755), 0);
     assert_error(START_WITH_CONTROL(f, "--dir", "data"), "new", "ERR", "--dir");
     assert_clean_shutdown(f, SIGTERM);
 }
 
 /* Node IDs must be random if the bus is enabled, because nodes on other hosts may use the same port. */
-static void port_determines_node_id_without_bus(void **state)
+TEST(port_determines_node_id_without_bus, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int first = reserve_ports(2);
     char ids[3][128];
 
@@ -550,10 +521,9 @@ static void port_determines_node_id_without_bus(void **state)
     assert_string_equal(ids[0], ids[2]);
 }
 
-static void version_and_help_match_disque_server(void **state)
+TEST(version_and_help_match_disque_server, struct daemon_fixture *f)
 {
     static const char *const args[] = {"-v", "--version"}, *const help_args[] = {"-h", "--help"};
-    struct daemon_fixture *f = *state;
     char text[4096], err[4096];
 
     for (int i = 0; i < 2; i++) {
@@ -567,35 +537,4 @@ static void version_and_help_match_disque_server(void **state)
     }
 }
 
-#define SERVER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        SERVER_TEST(listens_on_configured_port),
-        SERVER_TEST(listens_on_bound_or_all_addresses),
-        SERVER_TEST(listens_on_unix_socket),
-        SERVER_TEST(unix_socket_reopens_with_its_node),
-        SERVER_TEST(options_override_config_file),
-        SERVER_TEST(reads_config_from_stdin),
-        SERVER_TEST(reports_startup_errors),
-        SERVER_TEST(stores_files_in_configured_directory),
-        SERVER_TEST(config_rewrite_preserves_comments),
-        SERVER_TEST(info_reports_pid_and_config_file),
-        SERVER_TEST(daemonize_matches_disque_server),
-        SERVER_TEST(foreground_server_writes_no_pidfile),
-        SERVER_TEST(sighup_is_ignored),
-        SERVER_TEST(accepts_mockd_options),
-        SERVER_TEST(appends_to_existing_log_file),
-        SERVER_TEST(new_resets_files_in_working_directory),
-        SERVER_TEST(jobs_added_after_new_survive_restart),
-        SERVER_TEST(new_preserves_preexisting_files),
-        SERVER_TEST(servers_cannot_share_append_only_file),
-        SERVER_TEST(new_can_increase_node_count),
-        SERVER_TEST(dir_option_disables_new),
-        SERVER_TEST(port_determines_node_id_without_bus),
-        SERVER_TEST(version_and_help_match_disque_server),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -30,7 +30,7 @@ static int count_violations(const char *path, const char *text)
     return result.violations;
 }
 
-static void allows_include_of_lower_layer(void **state)
+TEST_NO_FIXTURE(allows_include_of_lower_layer)
 {
     assert_int_equal(count_violations("mockd/server/daemon.c", "#include \"mockd/cluster/cluster.h\"\n"), 0);
     assert_int_equal(count_violations("mockd/conn/session.c", "#include \"mockd/node/job.h\"\n"), 0);
@@ -40,7 +40,7 @@ static void allows_include_of_lower_layer(void **state)
     assert_int_equal(count_violations("scenarios/scn/runner/text.h", "#include \"mockd/base/bytes.h\"\n"), 0);
 }
 
-static void rejects_include_of_higher_layer(void **state)
+TEST_NO_FIXTURE(rejects_include_of_higher_layer)
 {
     assert_int_equal(count_violations("mockd/sim/bus.c", "#include \"mockd/node/node.h\"\n"), 1);
     assert_int_equal(count_violations("mockd/node/node.c", "#include \"mockd/command/command.h\"\n"), 1);
@@ -49,7 +49,7 @@ static void rejects_include_of_higher_layer(void **state)
     assert_int_equal(count_violations("mockd/cluster/cluster.c", "#include \"mockd/steps/control.h\"\n"), 1);
 }
 
-static void rejects_forbidden_includes(void **state)
+TEST_NO_FIXTURE(rejects_forbidden_includes)
 {
     assert_int_equal(count_violations("mockd/sim/clock.c", "#include <event2/event.h>\n"), 1);
     assert_int_equal(count_violations("mockd/base/resp.c", "#include <hiredis/read.h>\n"), 1);
@@ -61,7 +61,7 @@ static void rejects_forbidden_includes(void **state)
     assert_int_equal(count_violations("client/base/conn.c", "#include \"pool.h\"\n"), 1);
 }
 
-static void rejects_direct_clock_and_random_calls(void **state)
+TEST_NO_FIXTURE(rejects_direct_clock_and_random_calls)
 {
     assert_int_equal(count_violations("mockd/node/node.c", "long now = time(NULL);\n"), 1);
     assert_int_equal(count_violations("client/state/call.c", "clock_gettime(CLOCK_MONOTONIC, &ts);\n"), 2);
@@ -74,14 +74,14 @@ static void rejects_direct_clock_and_random_calls(void **state)
     assert_int_equal(count_violations("mockd/node/job.c", "job_time(job); int time = 3;\n"), 0);
 }
 
-static void ignores_comments_and_literals(void **state)
+TEST_NO_FIXTURE(ignores_comments_and_literals)
 {
     assert_int_equal(count_violations("client/a.c", "/* time(2)\n * rand()\n */ // sleep(1)\n"), 0);
     assert_int_equal(count_violations("client/a.c", "puts(\"time( \\\" rand()\"); char c = '\"';\n"), 0);
     assert_int_equal(count_violations("client/a.c", "/* it's */ rand(); /* '\" */\n"), 1);
 }
 
-static void violation_reports_line_number(void **state)
+TEST_NO_FIXTURE(violation_reports_line_number)
 {
     struct check_result result = {0};
 
@@ -128,7 +128,7 @@ static int check_file(const char *path, const struct stat *stat, int type, struc
     return 0;
 }
 
-static void source_tree_has_no_violations(void **state)
+TEST_NO_FIXTURE(source_tree_has_no_violations)
 {
     static const char *const dirs[] = {"mockd", "client", "scenarios", "tests"};
 
@@ -184,7 +184,7 @@ static bool next_symbol(char **lines, char **file, char **symbol)
     return true;
 }
 
-static void objects_use_no_higher_layer_symbols(void **state)
+TEST_NO_FIXTURE(objects_use_no_higher_layer_symbols)
 {
     char *client_h = read_text("client/state/client.h");
     char *defined = command_output(NM " -g --defined-only"), *used = command_output(NM " --undefined-only");
@@ -213,18 +213,4 @@ static void objects_use_no_higher_layer_symbols(void **state)
     free(used);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(allows_include_of_lower_layer),
-        cmocka_unit_test(rejects_include_of_higher_layer),
-        cmocka_unit_test(rejects_forbidden_includes),
-        cmocka_unit_test(rejects_direct_clock_and_random_calls),
-        cmocka_unit_test(ignores_comments_and_literals),
-        cmocka_unit_test(violation_reports_line_number),
-        cmocka_unit_test(source_tree_has_no_violations),
-        cmocka_unit_test(objects_use_no_higher_layer_symbols),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -128,7 +128,7 @@ static bool is_listed(const char *path, const char *const *paths, size_t count)
     return false;
 }
 
-static void all_scenarios_record_and_replay(void **state)
+TEST_NO_FIXTURE(all_scenarios_record_and_replay)
 {
     struct files files = {0};
     size_t failed = 0;
@@ -147,7 +147,7 @@ static void all_scenarios_record_and_replay(void **state)
     assert_int_equal(failed, 0);
 }
 
-static void random_scenarios_record_and_replay(void **state)
+TEST_NO_FIXTURE(random_scenarios_record_and_replay)
 {
     size_t failed = 0;
 
@@ -165,12 +165,4 @@ static void random_scenarios_record_and_replay(void **state)
     assert_int_equal(failed, 0);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_scenarios_record_and_replay),
-        cmocka_unit_test(random_scenarios_record_and_replay),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -11,6 +11,9 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 enum { BUS_PORT_OFFSET = 10000, HEADER_SIZE = 144, TYPE_OFFSET = 13, PORT_OFFSET = 136, MESSAGE_MAX = 1024 };
 enum { GOSSIP_SIZE = 104, GOSSIP_HOST_OFFSET = 48, GOSSIP_PORT_OFFSET = 94 };
 enum { PING, PONG, MEET };
@@ -192,7 +195,7 @@ static void sync_with_node(struct replay_fixture *f)
     }
 }
 
-static void handshake_matches_real_disque(void **state)
+TEST(handshake_matches_real_disque)
 {
     struct replay_fixture f = {.daemon = *state, .node = 1};
 
@@ -201,7 +204,7 @@ static void handshake_matches_real_disque(void **state)
     assert_clean_shutdown(f.daemon, SIGTERM);
 }
 
-static void bus_replies_match_real_disque(void **state)
+TEST(bus_replies_match_real_disque)
 {
     static const struct {
         const char *recording;
@@ -243,12 +246,4 @@ static void bus_replies_match_real_disque(void **state)
     }
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(handshake_matches_real_disque),
-        DAEMON_TEST(bus_replies_match_real_disque),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

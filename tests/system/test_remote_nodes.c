@@ -12,6 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define SET_UP    setup
+#define TEAR_DOWN teardown
+
 enum { SERVERS = 3, BUS_PORT_OFFSET = 10000 };
 
 /* Runs the clock at ten times real time to shorten waits for timeouts. */
@@ -82,7 +85,7 @@ static void assert_reply_contains(struct daemon_fixture *server, const char *com
     assert_non_null(strstr(reply, text));
 }
 
-static void job_is_requeued_after_process_kill(void **state)
+TEST(job_is_requeued_after_process_kill)
 {
     struct daemon_fixture **servers = *state;
 
@@ -98,7 +101,7 @@ static void job_is_requeued_after_process_kill(void **state)
     assert_clean_shutdown(servers[2], SIGTERM);
 }
 
-static void node_learns_own_address_from_meet(void **state)
+TEST(node_learns_own_address_from_meet)
 {
     struct daemon_fixture **servers = *state;
     char line[64], expected[64];
@@ -113,7 +116,7 @@ static void node_learns_own_address_from_meet(void **state)
     assert_clean_shutdown(servers[1], SIGTERM);
 }
 
-static void ack_deletes_job_in_all_processes(void **state)
+TEST(ack_deletes_job_in_all_processes)
 {
     struct daemon_fixture **servers = *state;
     char reply[128], line[128];
@@ -135,7 +138,7 @@ static void ack_deletes_job_in_all_processes(void **state)
 
 /* Transferring this job takes longer than the REPLJOB retry interval. The test runs in real time so that a
  * PING queued behind the job does not time out. */
-static void large_job_replicates_across_processes(void **state)
+TEST(large_job_replicates_across_processes)
 {
     enum { SIZE = 16 << 20 };
     struct daemon_fixture **servers = *state;
@@ -160,7 +163,7 @@ static void large_job_replicates_across_processes(void **state)
     assert_clean_shutdown(servers[1], SIGTERM);
 }
 
-static void membership_survives_restart(void **state)
+TEST(membership_survives_restart)
 {
     struct daemon_fixture **servers = *state;
     char port[16];
@@ -179,7 +182,7 @@ static void membership_survives_restart(void **state)
     assert_clean_shutdown(servers[1], SIGTERM);
 }
 
-static void crashed_node_refuses_bus_connections(void **state)
+TEST(crashed_node_refuses_bus_connections)
 {
     struct daemon_fixture *server = *(struct daemon_fixture **)*state;
     int control;
@@ -197,7 +200,7 @@ static void crashed_node_refuses_bus_connections(void **state)
     assert_clean_shutdown(server, SIGTERM);
 }
 
-static void crash_closes_idle_bus_connections(void **state)
+TEST(crash_closes_idle_bus_connections)
 {
     struct daemon_fixture *server = *(struct daemon_fixture **)*state;
     int control, peer;
@@ -210,7 +213,7 @@ static void crash_closes_idle_bus_connections(void **state)
     assert_clean_shutdown(server, SIGTERM);
 }
 
-static void bus_can_be_disabled(void **state)
+TEST(bus_can_be_disabled)
 {
     struct daemon_fixture *server = *(struct daemon_fixture **)*state;
 
@@ -219,16 +222,4 @@ static void bus_can_be_disabled(void **state)
     assert_clean_shutdown(server, SIGTERM);
 }
 
-#define REMOTE_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        REMOTE_TEST(job_is_requeued_after_process_kill), REMOTE_TEST(node_learns_own_address_from_meet),
-        REMOTE_TEST(ack_deletes_job_in_all_processes),   REMOTE_TEST(large_job_replicates_across_processes),
-        REMOTE_TEST(membership_survives_restart),        REMOTE_TEST(crashed_node_refuses_bus_connections),
-        REMOTE_TEST(crash_closes_idle_bus_connections),  REMOTE_TEST(bus_can_be_disabled),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

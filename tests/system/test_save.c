@@ -12,6 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 static int start_recording(struct daemon_fixture *f)
 {
     f->starts_in_dir = true;
@@ -41,22 +44,20 @@ static void assert_replays(const char *path)
     assert_int_equal(system(command), 0);
 }
 
-static void assert_contains(const char *path, const char *const *lines)
+static void assert_file_contains(const char *path, const char *const *lines)
 {
     char text[1 << 16];
 
     assert_true(read_file(path, text, sizeof(text)));
     for (; *lines != NULL; lines++)
-        if (strstr(text, *lines) == NULL)
-            fail_msg("expected `%s` in:\n%s", *lines, text);
+        assert_contains(text, *lines);
 }
 
-#define ASSERT_CONTAINS(path, ...) assert_contains(path, (const char *const[]){__VA_ARGS__, NULL})
+#define ASSERT_CONTAINS(path, ...) assert_file_contains(path, (const char *const[]){__VA_ARGS__, NULL})
 
-static void pipelines_and_binary_bodies_are_replayed(void **state)
+TEST(pipelines_and_binary_bodies_are_replayed, struct daemon_fixture *f)
 {
     static const char job[] = "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$9\r\n\0\r\n\"$1\\\xff\n\r\n$1\r\n0\r\n";
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), client = new_client(f, 0);
     char reply[512], path[96];
 
@@ -81,9 +82,8 @@ static void pipelines_and_binary_bodies_are_replayed(void **state)
 }
 
 /* The node receives the second request before the other nodes have responded to the first. */
-static void pipeline_replays_with_zero_link_delay(void **state)
+TEST(pipeline_replays_with_zero_link_delay, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char reply[64], path[96];
     int client, producer;
 
@@ -101,9 +101,8 @@ static void pipeline_replays_with_zero_link_delay(void **state)
     assert_replays(path);
 }
 
-static void blocked_and_disconnected_clients_are_replayed(void **state)
+TEST(blocked_and_disconnected_clients_are_replayed, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), producer = new_client(f, 0), consumer = new_client(f, 0);
     char reply[512], path[96];
 
@@ -128,9 +127,8 @@ static void blocked_and_disconnected_clients_are_replayed(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void faults_are_replayed(void **state)
+TEST(faults_are_replayed, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), client = new_client(f, 0);
     char reply[512], path[96];
 
@@ -157,9 +155,8 @@ static void faults_are_replayed(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void failed_settle_is_replayed(void **state)
+TEST(failed_settle_is_replayed, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), client = new_client(f, 0);
     char path[96], reply[64];
 
@@ -180,9 +177,8 @@ static void failed_settle_is_replayed(void **state)
 }
 
 /* `chaos` may try to crash a node that is already down. Such attempts must not appear in the recording. */
-static void recording_includes_chaos_faults(void **state)
+TEST(recording_includes_chaos_faults, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], text[1 << 16];
     int control;
 
@@ -200,9 +196,8 @@ static void recording_includes_chaos_faults(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void config_reply_with_port_is_replayed(void **state)
+TEST(config_reply_with_port_is_replayed, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), client = new_client(f, 0);
     char path[96], reply[4096];
 
@@ -214,9 +209,8 @@ static void config_reply_with_port_is_replayed(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void job_containing_node_port_is_replayed(void **state)
+TEST(job_containing_node_port_is_replayed, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), client = new_client(f, 0);
     char line[128], path[96], reply[4096];
 
@@ -229,11 +223,10 @@ static void job_containing_node_port_is_replayed(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void truncated_recording_reports_omissions(void **state)
+TEST(truncated_recording_reports_omissions, struct daemon_fixture *f)
 {
     enum { JOBS = 300, BODY = 60000 };
     static char line[BODY + 64];
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), client = new_client(f, 0), size;
     char reply[512], path[96], text[200];
     FILE *file;
@@ -259,9 +252,8 @@ static void truncated_recording_reports_omissions(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void save_overwrites_only_recordings(void **state)
+TEST(save_overwrites_only_recordings, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f);
     char path[96], text[512];
     FILE *file;
@@ -280,9 +272,8 @@ static void save_overwrites_only_recordings(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void save_preserves_read_only_file(void **state)
+TEST(save_preserves_read_only_file, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f);
     char path[96], before[512], after[512];
 
@@ -297,22 +288,12 @@ static void save_preserves_read_only_file(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void write_unrelated_file(const char *path)
-{
-    FILE *file = fopen(path, "w");
-
-    assert_non_null(file);
-    fputs("mine\n", file);
-    fclose(file);
-}
-
 /* If `save` could write to any path, anyone with access to the control port could run arbitrary code by
  * saving a job body to a shell startup file. */
-static void save_is_confined_to_working_directory(void **state)
+TEST(save_is_confined_to_working_directory, struct daemon_fixture *f)
 {
     static const char *const rejected[] = {"save .profile", "save x.txt",           "save ../x.scn",
                                            "save .scn",     "save sub/../../x.scn", "save /tmp/mockd-x.scn"};
-    struct daemon_fixture *f = *state;
     int control = start_recording(f);
     char path[96], reply[256];
 
@@ -328,9 +309,8 @@ static void save_is_confined_to_working_directory(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void recording_redacts_passwords(void **state)
+TEST(recording_redacts_passwords, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     int control = start_recording(f), client;
     char path[96], text[4096], reply[512];
 
@@ -367,9 +347,8 @@ static void recording_redacts_passwords(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void record_option_writes_file_on_exit(void **state)
+TEST(record_option_writes_file_on_exit, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96], err[512];
 
     START(f, "--port", "0", "--record", fixture_path(f, "session.scn", path, sizeof(path)));
@@ -383,9 +362,8 @@ static void record_option_writes_file_on_exit(void **state)
     assert_non_null(strstr(err, "--record: cannot save /no/such/dir/x.scn: No such file"));
 }
 
-static void unused_cluster_keeps_previous_recording(void **state)
+TEST(unused_cluster_keeps_previous_recording, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char path[96];
 
     for (int i = 0; i < 2; i++) {
@@ -401,9 +379,8 @@ static void unused_cluster_keeps_previous_recording(void **state)
         path, "\nA.1> PING\n  +PONG\n"); /* not overwritten, because the second cluster was never used */
 }
 
-static void record_option_writes_file_per_cluster(void **state)
+TEST(record_option_writes_file_per_cluster, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char first[96], second[96], third[96], text[512];
     int control;
 
@@ -413,7 +390,7 @@ static void record_option_writes_file_per_cluster(void **state)
     assert_roundtrip(new_client(f, 0), "QLEN one", ":0\r\n");
     assert_roundtrip(control, "new", "+OK\r\n");
     assert_roundtrip(new_client(f, 0), "QLEN two", ":0\r\n");
-    write_unrelated_file(fixture_path(f, "session.2.scn", second, sizeof(second)));
+    write_file(fixture_path(f, "session.2.scn", second, sizeof(second)), "mine\n");
     assert_error(control, "new", "ERR", "session.2.scn: file exists");
     assert_int_equal(unlink(second), 0);
     assert_roundtrip(control, "new", "+OK\r\n");
@@ -427,9 +404,8 @@ static void record_option_writes_file_per_cluster(void **state)
     assert_null(strstr(text, "QLEN two"));
 }
 
-static void recording_number_ignores_dot_in_directory(void **state)
+TEST(recording_number_ignores_dot_in_directory, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char dir[96], first[96], second[96];
 
     assert_int_equal(mkdir(fixture_path(f, "runs.d", dir, sizeof(dir)), 0700), 0);
@@ -442,27 +418,4 @@ static void recording_number_ignores_dot_in_directory(void **state)
     ASSERT_CONTAINS(fixture_path(f, "runs.d/session.2", second, sizeof(second)), "\nA.1> QLEN two\n");
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(pipelines_and_binary_bodies_are_replayed),
-        DAEMON_TEST(pipeline_replays_with_zero_link_delay),
-        DAEMON_TEST(blocked_and_disconnected_clients_are_replayed),
-        DAEMON_TEST(faults_are_replayed),
-        DAEMON_TEST(failed_settle_is_replayed),
-        DAEMON_TEST(recording_includes_chaos_faults),
-        DAEMON_TEST(config_reply_with_port_is_replayed),
-        DAEMON_TEST(job_containing_node_port_is_replayed),
-        DAEMON_TEST(truncated_recording_reports_omissions),
-        DAEMON_TEST(save_overwrites_only_recordings),
-        DAEMON_TEST(save_is_confined_to_working_directory),
-        DAEMON_TEST(save_preserves_read_only_file),
-        DAEMON_TEST(recording_redacts_passwords),
-        DAEMON_TEST(record_option_writes_file_on_exit),
-        DAEMON_TEST(unused_cluster_keeps_previous_recording),
-        DAEMON_TEST(record_option_writes_file_per_cluster),
-        DAEMON_TEST(recording_number_ignores_dot_in_directory),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

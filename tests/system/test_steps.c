@@ -33,7 +33,7 @@ static void mark_scenario_steps(const char *path, bool *is_used)
     scenario_free(scenario);
 }
 
-static void scenarios_cover_every_step(void **state)
+TEST_NO_FIXTURE(scenarios_cover_every_step)
 {
     struct files files = {0};
     bool is_used[KINDS_MAX] = {0};
@@ -48,11 +48,4 @@ static void scenarios_cover_every_step(void **state)
             fail_msg("no scenario uses this step: %s", line_usage(i));
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scenarios_cover_every_step),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -21,17 +21,10 @@ static void assert_faults_documented(const char *path, unsigned where)
 }
 
 /* The documentation must match the fault descriptions in fault.c, which reports and --help also use. */
-static void docs_match_fault_descriptions(void **state)
+TEST_NO_FIXTURE(docs_match_fault_descriptions)
 {
     assert_faults_documented("docs/sweep.md", CLUSTER);
     assert_faults_documented("docs/sweep-redis.md", REAL_SERVER);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(docs_match_fault_descriptions),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -9,6 +9,9 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 enum { BUS_PORT_OFFSET = 10000 };
 
 /* Runs the clock at ten times real time to shorten waits for timeouts. */
@@ -50,9 +53,8 @@ static void assert_pong(struct daemon_fixture *f, int type, const char *sender, 
 
 #define UNKNOWN_ID "0123456789012345678901234567890123456789"
 
-static void spoofed_node_id_has_no_effect(void **state)
+TEST(spoofed_node_id_has_no_effect, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char first[HEADER_SIZE], pong[HEADER_SIZE];
 
     START(f, OPTIONS);
@@ -64,9 +66,8 @@ static void spoofed_node_id_has_no_effect(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void oversized_message_closes_connection(void **state)
+TEST(oversized_message_closes_connection, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char first[8];
     int peer;
 
@@ -80,9 +81,8 @@ static void oversized_message_closes_connection(void **state)
 }
 
 /* After a connection reset, the node can still read the MEET message but cannot get the sender's address. */
-static void meet_on_reset_connection_is_ignored(void **state)
+TEST(meet_on_reset_connection_is_ignored, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char message[HEADER_SIZE], info[1024];
     int peer;
 
@@ -100,13 +100,4 @@ static void meet_on_reset_connection_is_ignored(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(spoofed_node_id_has_no_effect),
-        DAEMON_TEST(oversized_message_closes_connection),
-        DAEMON_TEST(meet_on_reset_connection_is_ignored),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -9,6 +9,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
 #define LOCAL "Host: localhost\r\n"
 #define STEP  "Content-Type: application/x-mockd-step\r\n"
 
@@ -58,10 +61,8 @@ static void send_pings(int client, int count)
     }
 }
 
-static void page_has_security_headers(void **state)
+TEST(page_has_security_headers, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START(f, "--port", "0", "--web", "0");
 
     assert_http(f, "GET /", LOCAL, "", 200, "connect-src 'self'");
@@ -93,7 +94,7 @@ static void assert_http_exact(struct daemon_fixture *f, const char *target, cons
     assert_string_equal(rest, expected);
 }
 
-static void responses_have_expected_status_and_headers(void **state)
+TEST(responses_have_expected_status_and_headers, struct daemon_fixture *f)
 {
 #define OTHER_HOST "Host: example.com\r\n"
 #define NOT_FOUND  "not found\n"
@@ -114,7 +115,6 @@ static void responses_have_expected_status_and_headers(void **state)
         {"GET /", OTHER_HOST, "", 403, FORBIDDEN},
         {"POST /step", OTHER_HOST, "heal", 403, FORBIDDEN},
     };
-    struct daemon_fixture *f = *state;
 
     START(f, "--port", "0", "--web", "0");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
@@ -124,10 +124,8 @@ static void responses_have_expected_status_and_headers(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void step_runs_without_control_port(void **state)
+TEST(step_runs_without_control_port, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START(f, "--port", reserve_port_arg(), "--nodes", "3", "--web", "0");
 
     assert_int_equal(f->control, 0);
@@ -140,17 +138,15 @@ static void step_runs_without_control_port(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void advance_step_works_with_manual_clock(void **state)
+TEST(advance_step_works_with_manual_clock, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START(f, "--port", "0", "--clock", "manual", "--web", "0");
 
     assert_step(f, "advance 1h", "\r\n+OK\r\n");
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void rejects_cross_origin_requests(void **state)
+TEST(rejects_cross_origin_requests, struct daemon_fixture *f)
 {
     static const char *const headers[] = {
         "Host: example.com\r\n" STEP,
@@ -164,7 +160,6 @@ static void rejects_cross_origin_requests(void **state)
         LOCAL "Origin: null\r\n" STEP,
         STEP,
     };
-    struct daemon_fixture *f = *state;
 
     START(f, "--port", "0", "--web", "0");
 
@@ -176,7 +171,7 @@ static void rejects_cross_origin_requests(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void accepts_localhost_and_ip_addresses(void **state)
+TEST(accepts_localhost_and_ip_addresses, struct daemon_fixture *f)
 {
     static const char *const headers[] = {
         "Host: localhost:80\r\nOrigin: http://localhost:80\r\n" STEP,
@@ -184,7 +179,6 @@ static void accepts_localhost_and_ip_addresses(void **state)
         "Host: 192.0.2.1:8080\r\n" STEP,
         "Host: [::1]:8080\r\nOrigin: http://[::1]:8080\r\n" STEP,
     };
-    struct daemon_fixture *f = *state;
 
     START(f, "--port", "0", "--web", "0");
 
@@ -193,10 +187,8 @@ static void accepts_localhost_and_ip_addresses(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void web_hosts_option_allows_listed_names(void **state)
+TEST(web_hosts_option_allows_listed_names, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START(f, "--port", "0", "--web", "0", "--web-hosts", "mockd,Disque.test");
 
     assert_http(f, "POST /step", "Host: mockd:8080\r\nOrigin: http://mockd:8080\r\n" STEP, "heal", 200,
@@ -210,7 +202,7 @@ static void web_hosts_option_allows_listed_names(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void rejects_steps_from_html_forms(void **state)
+TEST(rejects_steps_from_html_forms, struct daemon_fixture *f)
 {
     static const char *const headers[] = {
         LOCAL,
@@ -218,7 +210,6 @@ static void rejects_steps_from_html_forms(void **state)
         LOCAL "Content-Type: application/x-www-form-urlencoded\r\n",
         LOCAL "Content-Type: multipart/form-data\r\n",
     };
-    struct daemon_fixture *f = *state;
 
     START(f, "--port", "0", "--web", "0");
 
@@ -229,9 +220,8 @@ static void rejects_steps_from_html_forms(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void events_are_streamed(void **state)
+TEST(events_are_streamed, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char events[4096], path[96];
     int browser;
 
@@ -246,9 +236,8 @@ static void events_are_streamed(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void events_are_flushed_under_load(void **state)
+TEST(events_are_flushed_under_load, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char events[4096];
     int browser, client;
 
@@ -261,11 +250,10 @@ static void events_are_flushed_under_load(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void rejects_oversized_headers(void **state)
+TEST(rejects_oversized_headers, struct daemon_fixture *f)
 {
     enum { HEADER_SIZE = 66000 };
     static char header[HEADER_SIZE];
-    struct daemon_fixture *f = *state;
     char response[1024];
     int browser;
 
@@ -281,9 +269,8 @@ static void rejects_oversized_headers(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void all_subscribers_receive_same_events(void **state)
+TEST(all_subscribers_receive_same_events, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char events[3][4096];
     int browsers[3];
 
@@ -302,9 +289,8 @@ static void all_subscribers_receive_same_events(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void response_waits_for_step_completion(void **state)
+TEST(response_waits_for_step_completion, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char response[4096];
     int pending;
 
@@ -319,13 +305,12 @@ static void response_waits_for_step_completion(void **state)
 }
 
 /* Request bodies are limited to 64 KB, but responses may be larger. */
-static void size_limit_applies_only_to_requests(void **state)
+TEST(size_limit_applies_only_to_requests, struct daemon_fixture *f)
 {
     enum { BODY_MAX = 65536, PINGS = 1500 };
     static const char request[] = "[\"conn\", 1, \"opened-after\", 0, \"node\", \"A\", "
                                   "\"command\", \"PING\", \"fault\", \"\"]";
     static char step[BODY_MAX + 2], response[PINGS * sizeof(request) * 2];
-    struct daemon_fixture *f = *state;
     int count = 0;
 
     START(f, "--port", "0", "--web", "0");
@@ -350,9 +335,8 @@ static void size_limit_applies_only_to_requests(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-static void new_cluster_closes_event_stream(void **state)
+TEST(new_cluster_closes_event_stream, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char events[4096];
     int browser;
 
@@ -370,9 +354,8 @@ static void new_cluster_closes_event_stream(void **state)
 }
 
 /* This test relies on AddressSanitizer to detect leaks after a client disconnects. */
-static void disconnect_frees_pending_requests(void **state)
+TEST(disconnect_frees_pending_requests, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
     char events[4096];
 
     START(f, "--port", "0", "--web", "0");
@@ -408,10 +391,8 @@ static void assert_events(struct daemon_fixture *f, const char *step, const char
 }
 
 /* Each PING logs two events, and each step logs one. */
-static void event_backlog_overflow_leaves_gap(void **state)
+TEST(event_backlog_overflow_leaves_gap, struct daemon_fixture *f)
 {
-    struct daemon_fixture *f = *state;
-
     START(f, "--port", "0", "--web", "0");
     send_pings(new_client(f, 0), 4998); /* cluster startup and the connection log one event each */
     assert_step(f, "heal", "+OK");
@@ -421,27 +402,4 @@ static void event_backlog_overflow_leaves_gap(void **state)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        DAEMON_TEST(page_has_security_headers),
-        DAEMON_TEST(responses_have_expected_status_and_headers),
-        DAEMON_TEST(step_runs_without_control_port),
-        DAEMON_TEST(advance_step_works_with_manual_clock),
-        DAEMON_TEST(rejects_cross_origin_requests),
-        DAEMON_TEST(accepts_localhost_and_ip_addresses),
-        DAEMON_TEST(web_hosts_option_allows_listed_names),
-        DAEMON_TEST(rejects_steps_from_html_forms),
-        DAEMON_TEST(events_are_streamed),
-        DAEMON_TEST(events_are_flushed_under_load),
-        DAEMON_TEST(rejects_oversized_headers),
-        DAEMON_TEST(all_subscribers_receive_same_events),
-        DAEMON_TEST(response_waits_for_step_completion),
-        DAEMON_TEST(size_limit_applies_only_to_requests),
-        DAEMON_TEST(new_cluster_closes_event_stream),
-        DAEMON_TEST(disconnect_frees_pending_requests),
-        DAEMON_TEST(event_backlog_overflow_leaves_gap),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+RUN_TESTS

@@ -190,7 +190,6 @@ static void *start_client(void *context)
     return NULL;
 }
 
-/* The client is forked from a secondary thread of the test process. */
 TEST_NO_FIXTURE(kills_process_tree_forked_from_thread)
 {
     struct client_processes processes = {0};

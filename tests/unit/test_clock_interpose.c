@@ -465,8 +465,7 @@ static void expect_error(struct mockd_serve_options options, const char *expecte
     char error[300] = "";
 
     assert_null(mockd_serve(&options, error, sizeof(error)));
-    if (strstr(error, expected) == NULL)
-        fail_msg("expected an error with \"%s\", got \"%s\"", expected, error);
+    assert_contains(error, expected);
 }
 
 TEST(rejects_unsupported_configurations, struct fixture *f)

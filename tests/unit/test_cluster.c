@@ -94,7 +94,6 @@ TEST(iteration_stops_at_deleted_job)
     assert_false(mockd_next_job(*state, A, &job));
 }
 
-/* A job's requeue time is reported in cluster time, regardless of the node's clock skew. */
 TEST(requeue_time_ignores_node_clock_skew)
 {
     struct mockd_job job = {0};

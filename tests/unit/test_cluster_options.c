@@ -121,7 +121,6 @@ TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
     free(config);
 }
 
-/* Each argument must change only the option that it names. */
 TEST_NO_FIXTURE(each_argument_sets_its_option)
 {
     static const struct {

@@ -175,7 +175,6 @@ TEST(client_copies_its_options, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->b), "AUTH secret|HELLO|PING|");
 }
 
-/* The error message names the invalid argument and its value. */
 TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});

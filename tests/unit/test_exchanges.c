@@ -246,8 +246,7 @@ TEST(rejects_invalid_fault_steps, struct fixture *f)
 
         assert_false(exchanges_reset(&f->all, bytes_of(cases[i][0]), &error));
         assert_int_equal(error.data[0], '-');
-        if (strstr(error.data, cases[i][1]) == NULL)
-            fail_msg("expected %s in %s", cases[i][1], error.data);
+        assert_contains(error.data, cases[i][1]);
         buffer_fini(&error);
     }
 #undef UNSUPPORTED

@@ -124,8 +124,7 @@ TEST(markup_is_escaped_in_all_fields, struct fixture *f)
 
 static void assert_has(const struct fixture *f, const char *member)
 {
-    if (strstr(f->content.data, member) == NULL)
-        fail_msg("expected %s in %s", member, f->content.data);
+    assert_contains(f->content.data, member);
 }
 
 /* page.js depends on these JSON member names. */

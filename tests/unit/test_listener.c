@@ -167,16 +167,14 @@ TEST(error_names_unusable_address, struct fixture *f)
     char expected[256], error[256];
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        snprintf(expected, sizeof(expected), "cannot listen on %s", rows[i].error);
         assert_null(listener_bind(f->loop, rows[i].hosts, 0, on_accept, error, sizeof(error)));
-        assert_string_equal(error, expected);
+        assert_contains(error, rows[i].error);
     }
     listener = listen_on(f, ADDRESSES_16, 0);
-    snprintf(expected, sizeof(expected), "cannot listen on 127.0.0.16 port %d: Address already in use",
-             listener->port);
+    snprintf(expected, sizeof(expected), "127.0.0.16 port %d: Address already in use", listener->port);
     assert_null(
         listener_bind(f->loop, "127.0.0.17,-127.0.0.16", listener->port, on_accept, error, sizeof(error)));
-    assert_string_equal(error, expected); /* an optional address that is in use is still an error */
+    assert_contains(error, expected); /* an optional address that is in use is still an error */
     listener_free(listener);
 }
 

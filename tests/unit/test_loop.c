@@ -296,7 +296,6 @@ TEST(real_clock_stops_just_before_timer, struct fixture *f)
     assert_int_equal(clock_now_us(f->clock), START_US + 11000);
 }
 
-/* loop_serve_at returns the real time at which the next timer or task is due. */
 TEST(serve_returns_next_due_time, struct fixture *f)
 {
     struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 3000};
@@ -384,7 +383,6 @@ static int64_t send_on_third_run(struct task *task)
     return MOCKD_EPOCH_US + requester->runs * 1000000;
 }
 
-/* A request sent by a task is executed before virtual time advances. */
 TEST_NO_FIXTURE(task_request_runs_before_clock_advances)
 {
     struct loop *loop = loop_new();

@@ -99,8 +99,7 @@ static void send_request(struct fixture *f, struct mockd_conn *conn, const char 
 static void assert_logged(struct fixture *f, const char *text)
 {
     fflush(f->out);
-    if (strstr(f->text, text) == NULL)
-        fail_msg("expected %s in:\n%s", text, f->text);
+    assert_contains(f->text, text);
 }
 
 #define SET_UP    set_up

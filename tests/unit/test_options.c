@@ -79,7 +79,6 @@ TEST_NO_FIXTURE(error_names_invalid_argument)
     buffer_fini(&error);
 }
 
-/* Checks values on both sides of each limit. */
 TEST_NO_FIXTURE(value_parsers_enforce_limits)
 {
     static const struct {

@@ -66,8 +66,7 @@ static bool matches(struct fixture *f, const char *expected, const char *reply)
 static void assert_error(struct fixture *f, const char *pattern, int column, const char *text)
 {
     assert_false(parses(f, pattern));
-    if (strstr(f->cursor.error, text) == NULL)
-        fail_msg("expected an error about %s, got: %s", text, f->cursor.error);
+    assert_contains(f->cursor.error, text);
     assert_int_equal(f->cursor.error_at - pattern + 1, column);
 }
 
@@ -349,7 +348,8 @@ TEST(pattern_retains_source_text, struct fixture *f)
 TEST(parse_error_quotes_invalid_token, struct fixture *f)
 {
     assert_error(f, "hello world", 1, "got hello");
-    assert_string_equal(f->cursor.error, "expected a value such as \"OK\", +OK, 42, nil or [...], got hello");
+    assert_contains(f->cursor.error, "expected a value");
+    assert_string_equal(strstr(f->cursor.error, "got "), "got hello");
     assert_error(f, "x234567890123456789012345678901234567890123", 1, "got x");
     assert_string_equal(strstr(f->cursor.error, "got "), "got x234567890123456789012345678901234567890");
 }

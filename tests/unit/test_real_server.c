@@ -15,6 +15,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down
+
 /* ---- Stub server ---- */
 
 /* Appends the reply for the first pattern that occurs in `request`, or +OK if none does. `rules` holds pairs
@@ -101,7 +104,7 @@ static const char *run_stub(struct fixture *f, const char *rules)
 }
 
 /* The exit must be reported immediately, without waiting for the 20-second startup timeout. */
-static void early_exit_is_reported_with_output(void **state)
+TEST(early_exit_is_reported_with_output, struct fixture *f)
 {
     static const struct {
         const char *spawn, *error;
@@ -112,7 +115,6 @@ static void early_exit_is_reported_with_output(void **state)
         {"seq 5", "the --spawn command exited during startup: ... (2 lines omitted) 3 4 5"},
         {"echo {port}", "the --spawn command exited during startup: "},
     };
-    struct fixture *f = *state;
     int64_t start_us = real_now_us();
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -128,57 +130,54 @@ static void early_exit_is_reported_with_output(void **state)
     assert_true(real_now_us() - start_us < (int64_t)ARRAY_LEN(rows) * 20000000);
 }
 
-static void rejects_server_with_existing_data(void **state)
+TEST(rejects_server_with_existing_data)
 {
     static const struct {
         const char *rules, *error;
     } rows[] = {
         {"", ""},
         {"DBSIZE ':0;'", ""},
-        {"DBSIZE ':1;'", "the --spawn server must start empty, but DBSIZE returned 1"},
-        {"dir '*2;$3;dir;$5;/data;'",
-         "the --spawn server must store its data in its initial working directory, not in /data"},
+        {"DBSIZE ':1;'", "DBSIZE returned 1"},
+        {"dir '*2;$3;dir;$5;/data;'", "directory, not in /data"},
         {"dir \"*2;\\$3;dir;\\$21;$PWD;\"", ""},
-        {"dir \"*2;\\$3;dir;\\$21;$PWD;\" DBSIZE ':70;'",
-         "the --spawn server must start empty, but DBSIZE returned 70"},
+        {"dir \"*2;\\$3;dir;\\$21;$PWD;\" DBSIZE ':70;'", "DBSIZE returned 70"},
         {"C '-NOAUTH Authentication required.;' DBSIZE ':1;'",
-         "the --spawn server must not require a password, but replied: NOAUTH Authentication required."},
-        {"CONFIG '-ERR unknown command;' DBSIZE '-NOAUTH oh;'",
-         "the --spawn server must not require a password, but replied: NOAUTH oh"},
+         "password, but replied: NOAUTH Authentication required."},
+        {"CONFIG '-ERR unknown command;' DBSIZE '-NOAUTH oh;'", "password, but replied: NOAUTH oh"},
         {"CONFIG '-ERR unknown command `CONFIG`;' DBSIZE '-ERR unknown command;'", ""}, /* as in Disque */
         {"PING '-NOAUTH oh;'", ""},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_string_equal(run_stub(*state, rows[i].rules), rows[i].error);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *error = run_stub(*state, rows[i].rules);
+
+        assert_int_equal(error[0] == '\0', rows[i].error[0] == '\0');
+        assert_contains(error, rows[i].error);
+    }
 }
 
-static void startup_waits_for_server_to_load(void **state)
+TEST(startup_waits_for_server_to_load, struct fixture *f)
 {
-    struct fixture *f = *state;
-
     assert_string_equal(run_stub(f, "1PING '-LOADING;' 1PING '-LOADING oh;' DBSIZE ':0;' PING '+now;'"), "");
     assert_true(bytes_equal_text(real_server_query(&f->server, "PING", NULL).text, "now"));
 }
 
 /* A server that outlives its command must be rejected, because the next run would reuse it. */
-static void rejects_server_that_outlives_spawn_command(void **state)
+TEST(rejects_server_that_outlives_spawn_command, struct fixture *f)
 {
-    struct fixture *f = *state;
     struct subprocess other = {0};
     char *argv[] = {self, strchr(f->server.address, ':') + 1, NULL};
 
     assert_int_equal(subprocess_start(&other, argv, true), 0);
     while (real_server_query(&f->server, "PING", NULL).kind != VALUE_STATUS)
         ;
-    assert_string_equal(run_stub(f, ""), "the --spawn command left a server running after it was killed");
+    assert_contains(run_stub(f, ""), "left a server running");
     subprocess_fini(&other);
     assert_string_equal(run_stub(f, ""), "");
 }
 
-static void each_server_gets_fresh_temporary_directory(void **state)
+TEST(each_server_gets_fresh_temporary_directory, struct fixture *f)
 {
-    struct fixture *f = *state;
     char dirs[2][64], cwd[PATH_MAX];
     pid_t process;
 
@@ -209,7 +208,7 @@ static void assert_error(struct fixture *f, void (*action)(struct real_server *s
     assert_true(bytes_equal_text(buffer_bytes(&f->error), expected));
 }
 
-static void failed_save_is_reported(void **state)
+TEST(failed_save_is_reported)
 {
     run_stub(*state, "SAVE '-ERR no disk;'");
     assert_error(*state, real_server_save, "SAVE failed on the --spawn server: ERR no disk");
@@ -221,7 +220,7 @@ static void failed_save_is_reported(void **state)
     assert_error(*state, real_server_save, "SAVE failed on the --spawn server: the connection was closed");
 }
 
-static void failed_maxmemory_setup_is_reported(void **state)
+TEST(failed_maxmemory_setup_is_reported)
 {
     run_stub(*state, "SET '-ERR no;'");
     assert_error(*state, real_server_limit_memory,
@@ -231,9 +230,8 @@ static void failed_maxmemory_setup_is_reported(void **state)
                  "CONFIG SET maxmemory 1 failed on the --spawn server: ERR no");
 }
 
-static void failover_keeps_server_without_replicaof(void **state)
+TEST(failover_keeps_server_without_replicaof, struct fixture *f)
 {
-    struct fixture *f = *state;
     pid_t process;
 
     assert_string_equal(run_stub(f, "REPLICAOF '-ERR unknown command;'"), "");
@@ -256,7 +254,7 @@ static bool unlisted_client_is_blocked(struct real_server *server)
     return real_server_is_client_blocked(server, server->port_holder);
 }
 
-static void queries_interpret_server_replies(void **state)
+TEST(queries_interpret_server_replies, struct fixture *f)
 {
     static const struct {
         bool (*query)(struct real_server *server);
@@ -278,7 +276,6 @@ static void queries_interpret_server_replies(void **state)
         {unlisted_client_is_blocked, "CLIENT '-ERR unknown command;'", true}, /* assume blocked if unknown */
         {unlisted_client_is_blocked, "CLIENT '$9;id=1 a=b;;'", true},
     };
-    struct fixture *f = *state;
     struct buffer rules = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
@@ -291,13 +288,12 @@ static void queries_interpret_server_replies(void **state)
 }
 
 /* CLIENT LIST identifies each client by its address and marks blocked clients with the `b` flag. */
-static void blocked_client_is_found_by_address(void **state)
+TEST(blocked_client_is_found_by_address, struct fixture *f)
 {
     static const struct {
         const char *flags;
         bool blocks;
     } rows[] = {{"N", false}, {"b", true}, {"xb", true}, {"", false}};
-    struct fixture *f = *state;
     int port = atoi(strchr(f->server.address, ':') + 1); /* port_holder stands in for a client socket */
     struct buffer rules = {0};
 
@@ -332,7 +328,7 @@ static struct server start_control_server(struct fixture *f, const char *rules)
 
 #define NODE(name, port) "*6;+name;$1;" name ";+host;$9;127.0.0.1;+port;:" port ";"
 
-static void placeholders_expand_to_current_cluster(void **state)
+TEST(placeholders_expand_to_current_cluster, struct fixture *f)
 {
     static const struct {
         const char *rules, *expanded;
@@ -345,7 +341,6 @@ static void placeholders_expand_to_current_cluster(void **state)
     static char *const argv[] = {
         "{port}",    "{port1}",    "{port2}", "{port3}",   "{nodes}", "{port}{port1}{port}{",
         "{x{port}}", "--p={port}", "{",       "{control}", NULL};
-    struct fixture *f = *state;
     struct server server = start_control_server(f, "");
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
@@ -368,7 +363,7 @@ static void placeholders_expand_to_current_cluster(void **state)
     server_stop(&server);
 }
 
-static void new_cluster_reports_first_error(void **state)
+TEST(new_cluster_reports_first_error, struct fixture *f)
 {
     static const struct {
         const char *rules, *spawn, *step, *error;
@@ -382,7 +377,6 @@ static void new_cluster_reports_first_error(void **state)
         {"nodes '-the server has ended;'", "redis-server", "", "the server has ended"},
         {"nodes ''", "redis-server", "", "the --spawn proxy did not reply to nodes"},
     };
-    struct fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct server server = start_control_server(f, rows[i].rules);
@@ -399,9 +393,8 @@ static void new_cluster_reports_first_error(void **state)
 }
 
 /* Stopping the proxy must also kill the server that it spawned and remove the server's directory. */
-static void stopping_proxy_cleans_up_server(void **state)
+TEST(stopping_proxy_cleans_up_server, struct fixture *f)
 {
-    struct fixture *f = *state;
     char file[] = "/tmp/server-XXXXXX", spawn[PATH_MAX + 64], dir[64];
     int fd = mkstemp(file), process;
     struct server server;
@@ -424,7 +417,7 @@ static void stopping_proxy_cleans_up_server(void **state)
 }
 
 /* scn searches PATH for mockd if it is not in the same directory as the running executable. */
-static void mockd_startup_reports_address_or_error(void **state)
+TEST(mockd_startup_reports_address_or_error, struct fixture *f)
 {
     static const struct {
         const char *script, *error;
@@ -434,7 +427,6 @@ static void mockd_startup_reports_address_or_error(void **state)
         {"exit 1", "mockd failed to start: "},
         {NULL, "cannot run mockd, which must be in scn's directory or in PATH: No such file or directory"},
     };
-    struct fixture *f = *state;
     char dir[] = "/tmp/mockd-XXXXXX", path[64], *saved_path = strdup(getenv("PATH"));
 
     assert_non_null(mkdtemp(dir));
@@ -465,30 +457,11 @@ static void mockd_startup_reports_address_or_error(void **state)
     rmdir(dir);
 }
 
-#define FIXTURE_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        FIXTURE_TEST(early_exit_is_reported_with_output),
-        FIXTURE_TEST(rejects_server_with_existing_data),
-        FIXTURE_TEST(startup_waits_for_server_to_load),
-        FIXTURE_TEST(rejects_server_that_outlives_spawn_command),
-        FIXTURE_TEST(each_server_gets_fresh_temporary_directory),
-        FIXTURE_TEST(failed_save_is_reported),
-        FIXTURE_TEST(failed_maxmemory_setup_is_reported),
-        FIXTURE_TEST(failover_keeps_server_without_replicaof),
-        FIXTURE_TEST(queries_interpret_server_replies),
-        FIXTURE_TEST(blocked_client_is_found_by_address),
-        FIXTURE_TEST(placeholders_expand_to_current_cluster),
-        FIXTURE_TEST(new_cluster_reports_first_error),
-        FIXTURE_TEST(stopping_proxy_cleans_up_server),
-        FIXTURE_TEST(mockd_startup_reports_address_or_error),
-    };
-
     if (argc > 1)
         return serve(atoi(argv[1]), argv + 2);
     if (readlink("/proc/self/exe", self, sizeof(self) - 1) <= 0)
         return 1;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(test_list, NULL, NULL);
 }

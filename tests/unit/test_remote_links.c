@@ -440,8 +440,7 @@ static void assert_node_address(struct fixture *f, const char *host)
     snprintf(expected, sizeof(expected), " %s:%d myself ", host, mockd_node_port(f->cluster, 0));
     assert_true(wait_for(f, client, EV_READ, LONG_MS));
     assert_true(recv(client, nodes, sizeof(nodes) - 1, MSG_DONTWAIT) > 0);
-    if (strstr(nodes, expected) == NULL)
-        fail_msg("expected \"%s\" in %s", expected, nodes);
+    assert_contains(nodes, expected);
     close(client);
 }
 

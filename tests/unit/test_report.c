@@ -97,8 +97,7 @@ static void assert_differs(struct fixture *f, const char *steps, const char *exp
     buffer_printf(&scenario, "# T\ncluster 1\n%s\n  %s\n", steps, expected);
     buffer_printf(&line, "    differs:  %s\n", difference);
     run_and_report(f, "x.scn", scenario.data);
-    if (strstr(output(f), line.data) == NULL)
-        fail_msg("expected %s in %s", line.data, f->text);
+    assert_contains(output(f), line.data);
     buffer_fini(&scenario);
     buffer_fini(&line);
 }
@@ -160,12 +159,6 @@ TEST(junit_has_one_test_case_per_scenario, struct fixture *f)
 #undef OTHER
 }
 
-static void assert_printed(struct fixture *f, const char *expected)
-{
-    if (strstr(output(f), expected) == NULL)
-        fail_msg("expected %s in:\n%s", expected, f->text);
-}
-
 /* Heartbeats and NEEDJOBS messages are so frequent that the report omits them from the last events. */
 TEST(last_events_omit_routine_bus_messages, struct fixture *f)
 {
@@ -174,19 +167,19 @@ TEST(last_events_omit_routine_bus_messages, struct fixture *f)
 
     buffer_printf(&text, "# T\ncluster 2\n%s", blocking_steps);
     run_and_report(f, "x.scn", text.data);
-    assert_printed(f, "A.w > \"GETJOB\"");
+    assert_contains(output(f), "A.w > \"GETJOB\"");
     assert_null(strstr(f->text, "->"));
 
     run_and_report(f, "x.scn", "# T\ncluster 3\ncrash C\nwait 40s\nA> PING\n  +PING\n");
-    assert_printed(f, "  A node C fail\n");
+    assert_contains(output(f), "  A node C fail\n");
     assert_null(strstr(f->text, " FAIL "));
 
     /* NEEDJOBS messages are listed if a fault affects them. */
     text.size = 0;
     buffer_printf(&text, "# T\ncluster 2\nhold A->B\n%s", blocking_steps);
     run_and_report(f, "x.scn", text.data);
-    assert_printed(f, "  A->B NEEDJOBS \"q\" #");
-    assert_printed(f, "  A->B held #");
+    assert_contains(output(f), "  A->B NEEDJOBS \"q\" #");
+    assert_contains(output(f), "  A->B held #");
     buffer_fini(&text);
 }
 
@@ -196,8 +189,8 @@ TEST(terminal_output_is_colored, struct fixture *f)
     run_and_report(f, "waits.scn", passing);
     run_and_report(f, "fails.scn", failing);
 
-    assert_printed(f, "\033[32m✓\033[0m waits.scn");
-    assert_printed(f, "\033[31m✗\033[0m fails.scn");
+    assert_contains(output(f), "\033[32m✓\033[0m waits.scn");
+    assert_contains(output(f), "\033[31m✗\033[0m fails.scn");
 }
 
 /* Returns the report text with each job ID replaced by "ID". */

@@ -63,8 +63,7 @@ static void assert_error(struct fixture *f, const char *text, int line, const ch
     run(f, text);
     assert_false(f->passed);
     assert_int_equal(f->run.failure.step->line, line);
-    if (strstr(f->run.failure.error, error) == NULL)
-        fail_msg("expected an error about %s, got: %s", error, f->run.failure.error);
+    assert_contains(f->run.failure.error, error);
 }
 
 static int64_t elapsed_us(const struct fixture *f)

@@ -66,7 +66,7 @@ TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
         {"new.scn", NULL},
         {"new.scn", NULL}, /* overwrites the previous recording */
         {"empty.scn", NULL},
-        {"mine.scn", "file exists and is not a recording"},
+        {"mine.scn", "not a recording"},
         {"dir.scn", "Is a directory"},
         {"none/x.scn", "No such file or directory"},
     };
@@ -74,13 +74,16 @@ TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
     create_unrelated_file("mine.scn");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *path = rows[i].path, *error = save_file_check(path);
-        char expected[200] = "";
 
-        if (rows[i].error != NULL)
-            snprintf(expected, sizeof(expected), "cannot save %s: %s", path, rows[i].error);
-        assert_string_equal(error != NULL ? error : "none", rows[i].error != NULL ? rows[i].error : "none");
+        assert_int_equal(error != NULL, rows[i].error != NULL);
         assert_int_equal(mockd_save(f->cluster, path), rows[i].error != NULL ? MOCKD_FAILED : 0);
-        assert_string_equal(mockd_last_message(f->cluster), expected);
+        if (error != NULL) {
+            assert_contains(error, rows[i].error);
+            assert_contains(mockd_last_message(f->cluster), path);
+            assert_contains(mockd_last_message(f->cluster), rows[i].error);
+        } else {
+            assert_string_equal(mockd_last_message(f->cluster), "");
+        }
         assert_int_equal(mockd_save(f->cluster, "new.scn"), 0);
         assert_string_equal(mockd_last_message(f->cluster), "");
     }

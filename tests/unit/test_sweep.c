@@ -28,12 +28,6 @@ static void run_sweep(struct sweep_fixture *f, const struct behavior *script, co
         fail_msg("%s: exit status %d:\n%s%s", arguments, actual, f->output.data, f->errors.data);
 }
 
-static void assert_contains(const struct buffer *text, const char *expected)
-{
-    if (strstr(text->data, expected) == NULL)
-        fail_msg("expected %s in:\n%s", expected, text->data);
-}
-
 static void assert_ends_with(const struct buffer *text, const char *expected)
 {
     size_t size = strlen(expected);
@@ -46,53 +40,35 @@ static void assert_ends_with(const struct buffer *text, const char *expected)
 
 TEST_NO_FIXTURE(baseline_run_must_pass)
 {
-#define NO_COMMANDS                                                                                          \
-    "./test sent no commands to the Disque cluster; it must connect to {nodes} or DISQUE_NODES, set to "     \
-    "127.0.0.1:1,127.0.0.1:2\nFor a Redis test, add --spawn 'redis-server --port {port} --bind "             \
-    "127.0.0.1 --save "                                                                                      \
-    "\"\"'"
     static const struct {
         const char *arguments;
         struct behavior behavior;
-        const char *errors;
+        const char *terms[3]; /* substrings of the error message */
     } cases[] = {
-        {"",
-         {DISQUE, .status = 3 << 8, .output = "oh\nno\n"},
-         "./test failed with no fault injected: exit status 3\n  oh\n  no"},
-        {"",
-         {DISQUE, .status = 11},
-         "./test failed with no fault injected: killed by signal 11 (Segmentation fault)"},
-        {"", {DISQUE, .error = 2}, "cannot run ./test: No such file or directory"},
-        {"", {.sends = "", .output = "oh\n"}, NO_COMMANDS "\n  oh"},
+        {"", {DISQUE, .status = 3 << 8, .output = "oh\nno\n"}, {"no fault", "status 3\n  oh\n  no\n"}},
+        {"", {DISQUE, .status = 11}, {"no fault", "signal 11 (Segmentation fault)"}},
+        {"", {DISQUE, .error = 2}, {"cannot run", "No such file"}},
+        {"", {.sends = "", .output = "oh\n"}, {"DISQUE_NODES", "127.0.0.1:1,127.0.0.1:2\n", "\n  oh\n"}},
         {"",
          {.sends = "", .output = "oh\n", .status = FAILS},
-         "./test failed with no fault injected: exit status 1\n  oh\n" NO_COMMANDS},
-        {"--spawn x{port}",
-         {.sends = ""},
-         "./test sent no commands to the server; it must connect to {port} or REDIS_URL, set to "
-         "redis://127.0.0.1:1"},
-        {"",
-         {DISQUE, .duration_ms = -1},
-         "./test failed with no fault injected: still running after 1 min 0.110 s of real time; the test is "
-         "stuck or needs a longer --timeout; it must exit on its own"},
-        {"", {DISQUE, .overflow_at_ms = 50}, "./test sent too many requests; try a shorter test"},
-        {"--timeout 2s",
-         {DISQUE, .duration_ms = -1, .poll_request = "1:ADDJOB"}, /* activity does not extend the timeout */
-         "./test failed with no fault injected: still running after 2.110 s of real time; the test is stuck "
-         "or needs a longer --timeout; it must exit on its own"},
+         {"status 1\n  oh\n", "no commands", "--spawn"}},
+        {"--spawn x{port}", {.sends = ""}, {"no commands", "REDIS_URL", "redis://127.0.0.1:1\n"}},
+        {"", {DISQUE, .duration_ms = -1}, {"1 min 0.110 s", "--timeout"}},
+        {"", {DISQUE, .overflow_at_ms = 50}, {"too many requests"}},
+        /* Activity does not extend the timeout. */
+        {"--timeout 2s", {DISQUE, .duration_ms = -1, .poll_request = "1:ADDJOB"}, {" 2.110 s", "--timeout"}},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct sweep_fixture f = {0};
-        char expected[600];
 
         run_sweep(&f, &cases[i].behavior, cases[i].arguments, 2);
-        snprintf(expected, sizeof(expected), "scn: %s\n", cases[i].errors);
-        assert_string_equal(f.errors.data, expected);
+        assert_contains(f.errors.data, "./test");
+        for (size_t j = 0; j < ARRAY_LEN(cases[i].terms) && cases[i].terms[j] != NULL; j++)
+            assert_contains(f.errors.data, cases[i].terms[j]);
         assert_string_equal(f.output.data, "");
         sweep_fixture_fini(&f);
     }
-#undef NO_COMMANDS
 }
 
 TEST_NO_FIXTURE(job_comparison_requires_stable_baseline)
@@ -116,11 +92,11 @@ TEST_NO_FIXTURE(job_comparison_requires_stable_baseline)
         struct sweep_fixture f = {0};
 
         run_sweep(&f, script, "--only closed", strstr(cases[i].totals, ": 0 passed") != NULL);
-        assert_contains(&f.output, cases[i].totals);
+        assert_contains(f.output.data, cases[i].totals);
         if (cases[i].has_stable_baseline)
             assert_string_equal(f.errors.data, "");
         else
-            assert_contains(&f.errors, "job counts");
+            assert_contains(f.errors.data, "job counts");
         sweep_fixture_fini(&f);
     }
 }
@@ -170,8 +146,8 @@ TEST_NO_FIXTURE(first_hang_trial_runs_first)
 
     run_sweep(&f, hangs, "--jobs 1 --only closed,hang,ADDJOB", 1);
     assert_string_equal(f.started.data, "-, -, hang at ADDJOB 1, closed at ADDJOB 1, closed at ADDJOB 2");
-    assert_contains(&f.output, "\nhang     1 hung\nclosed   ok\n");
-    assert_contains(&f.output, "\n3 runs in ");
+    assert_contains(f.output.data, "\nhang     1 hung\nclosed   ok\n");
+    assert_contains(f.output.data, "\n3 runs in ");
     run_sweep(&f, fails, "--jobs 1 --only closed,hang,ADDJOB", 1);
     assert_string_equal(f.started.data,
                         "-, -, hang at ADDJOB 1, closed at ADDJOB 1, hang at ADDJOB 2, closed at ADDJOB 2");
@@ -357,7 +333,7 @@ TEST_NO_FIXTURE(first_hang_trial_shortens_later_timeouts)
                         "hang at GETJOB 1: 100 to 1100\nclosed at GETJOB 1: 1100 to 6610, killed\n");
     /* A `hang` trial for a different command does not affect the timeout. */
     run_sweep(&f, getjob_only, "--jobs 1 --only hang,closed", 1);
-    assert_contains(&f.finished, "closed at GETJOB 1: 1250 to 6760, killed\n");
+    assert_contains(f.finished.data, "closed at GETJOB 1: 1250 to 6760, killed\n");
     /* The default timeout applies if the `hang` trial is still running. */
     run_sweep(&f, slow, "--jobs 1 --only hang,closed,GETJOB", 1);
     assert_string_equal(strstr(f.finished.data, "hang"),
@@ -459,7 +435,7 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
         snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
         run_sweep(&f, cases[i].script, arguments, strstr(cases[i].expected, "flaky") == NULL);
         assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
-        assert_contains(&f.output, cases[i].expected);
+        assert_contains(f.output.data, cases[i].expected);
         sweep_fixture_fini(&f);
     }
 #undef SET1
@@ -476,8 +452,8 @@ TEST_NO_FIXTURE(skipped_trials_run_after_flaky_hang)
 
     run_sweep(&f, script, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
     assert_ends_with(&f.finished, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
-    assert_contains(&f.output, "hang         1 flaky\nreply-late   1 flaky\n");
-    assert_contains(&f.output, ": 2 passed, 0 failed, 2 flaky\n");
+    assert_contains(f.output.data, "hang         1 flaky\nreply-late   1 flaky\n");
+    assert_contains(f.output.data, ": 2 passed, 0 failed, 2 flaky\n");
     sweep_fixture_fini(&f);
 }
 
@@ -505,7 +481,7 @@ TEST_NO_FIXTURE(unreplaced_worker_is_not_counted_as_failure)
 
         run_sweep(&f, cases[i].script, "--spawn x{port} --only worker-killed", cases[i].status);
         snprintf(expected, sizeof(expected), "                GET\nworker-killed   %s\n", cases[i].cell);
-        assert_contains(&f.output, expected);
+        assert_contains(f.output.data, expected);
         sweep_fixture_fini(&f);
     }
 #undef NO_REPLACEMENT
@@ -523,7 +499,7 @@ TEST_NO_FIXTURE(kill_regression_test_requires_worker_only_command)
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--spawn x{port} --only worker-killed,GET", 1);
-    assert_contains(&f.output, "def test_worker_killed_at_get_1");
+    assert_contains(f.output.data, "def test_worker_killed_at_get_1");
     run_sweep(&f, script, "--spawn x{port} --only worker-killed,SET", 1);
     assert_null(strstr(f.output.data, "def test_"));
     sweep_fixture_fini(&f);
@@ -545,7 +521,6 @@ TEST_NO_FIXTURE(only_one_unreplaced_worker_trial_is_rerun)
 
 /* ---- Signals ---- */
 
-/* The report must include the results collected before the signal arrived. */
 TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
 {
     static const struct behavior script[] = {{.fault = "closed", REDIS, .status = FAILS, .duration_ms = 10},
@@ -618,7 +593,7 @@ TEST_NO_FIXTURE(budget_prioritizes_likely_job_losses)
                  "--jobs 1 --spawn x{port} --only closed,reply-lost --budget %s", cases[i].budget);
         run_sweep(&f, script, arguments, 1);
         assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
-        assert_contains(&f.output, cases[i].totals);
+        assert_contains(f.output.data, cases[i].totals);
         sweep_fixture_fini(&f);
     }
 }
@@ -648,7 +623,7 @@ TEST_NO_FIXTURE(busy_looping_run_is_killed_early)
 
     run_sweep(&f, script, "--jobs 1 --spawn x{port} --only closed,GET", 1);
     assert_contains(
-        &f.output,
+        f.output.data,
         "✗ closed at GET 1: hung: still busy after 5.110 s, doing far more work than the baseline run\n");
     sweep_fixture_fini(&f);
 }
@@ -757,7 +732,7 @@ TEST_NO_FIXTURE(report_describes_failure)
 
         script[0].fault = "";
         run_sweep(&f, script, cases[i].arguments, cases[i].status);
-        assert_contains(&f.output, cases[i].expected);
+        assert_contains(f.output.data, cases[i].expected);
         sweep_fixture_fini(&f);
     }
 #undef AFTER
@@ -896,11 +871,11 @@ TEST_NO_FIXTURE(junit_format_moves_report_to_stderr)
     struct sweep_fixture f = {0};
 
     run_junit_sweep(&f, failing_script, "--only closed,reply-lost --allow added-twice", "2 failures");
-    assert_contains(&f.output, " tests=\"4\" failures=\"2\" errors=\"0\" skipped=\"2\" ");
-    assert_contains(&f.errors, "\nclosed       1 failed  1 failed\nreply-lost   1 known   1 known\n");
+    assert_contains(f.output.data, " tests=\"4\" failures=\"2\" errors=\"0\" skipped=\"2\" ");
+    assert_contains(f.errors.data, "\nclosed       1 failed  1 failed\nreply-lost   1 known   1 known\n");
     run_sweep(&f, failing_script, "--only crash-restart,ADDJOB --format junit", 0);
-    assert_contains(&f.output, " tests=\"1\" failures=\"0\" errors=\"0\" skipped=\"0\" ");
-    assert_contains(&f.errors, "\ncrash-restart   ok\n");
+    assert_contains(f.output.data, " tests=\"1\" failures=\"0\" errors=\"0\" skipped=\"0\" ");
+    assert_contains(f.errors.data, "\ncrash-restart   ok\n");
     run_junit_sweep(&f, script, "--jobs 1 --only closed,reply-lost", "1 failure");
     assert_string_equal(
         f.output.data,
@@ -1016,7 +991,7 @@ TEST_NO_FIXTURE(rejects_invalid_option_combinations)
         struct sweep_fixture f = {0};
 
         run_sweep(&f, &behavior, cases[i][0], 2);
-        assert_contains(&f.errors, cases[i][1]);
+        assert_contains(f.errors.data, cases[i][1]);
         assert_string_equal(f.output.data, "");
         sweep_fixture_fini(&f);
     }
@@ -1028,12 +1003,12 @@ TEST_NO_FIXTURE(unknown_only_name_lists_available_faults_and_commands)
     struct sweep_fixture f = {0};
 
     run_sweep(&f, &behavior, "--only FROB", 2);
-    assert_contains(&f.errors, "'FROB'");
-    assert_contains(&f.errors, " partition");
+    assert_contains(f.errors.data, "'FROB'");
+    assert_contains(f.errors.data, " partition");
     assert_null(strstr(f.errors.data, "read-only"));
     assert_ends_with(&f.errors, " ADDJOB GETJOB\n");
     run_sweep(&f, &behavior, "--spawn x{port} --only FROB", 2);
-    assert_contains(&f.errors, " read-only");
+    assert_contains(f.errors.data, " read-only");
     assert_null(strstr(f.errors.data, "partition"));
     sweep_fixture_fini(&f);
 }

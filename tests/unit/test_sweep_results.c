@@ -82,8 +82,7 @@ static const char *write_report(struct fixture *f)
 
 static void assert_output(struct fixture *f, const char *expected)
 {
-    if (strstr(f->text.data, expected) == NULL)
-        fail_msg("expected %s in:\n%s", expected, f->text.data);
+    assert_contains(f->text.data, expected);
 }
 
 /* ---- Results table ---- */

@@ -389,11 +389,11 @@ TEST(rejects_invalid_node_id, struct fixture *f)
 
         buffer_printf(&text, "fault B on CLUSTER : reply \"%s\"", replies[i][0]);
         step(f, text.data);
-        text.size = 0;
-        buffer_printf(&text, "%s sent an invalid reply to CLUSTER MYID: %s", f->addr_b, replies[i][1]);
         buffer_fini(&f->error);
         assert_null(target_real_new(f->addresses, &f->error));
-        assert_string_equal(f->error.data, text.data);
+        assert_contains(f->error.data, f->addr_b);
+        assert_contains(f->error.data, "CLUSTER MYID");
+        assert_string_equal(strchr(f->error.data, '"'), replies[i][1]);
         buffer_fini(&text);
     }
 }

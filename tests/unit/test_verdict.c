@@ -219,7 +219,6 @@ TEST(excerpt_limits_request_count, struct fixture *f)
     buffer_fini(&input);
 }
 
-/* A client may resend a request without waiting for the reply. */
 TEST(detects_resend_before_reply, struct fixture *f)
 {
     assert_resent(f, HIT "A.1>> ADDJOB q a\nA.1> ADDJOB q a\n  $job", "A.1> ADDJOB q a", true);
