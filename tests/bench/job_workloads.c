@@ -105,6 +105,9 @@ static void read_jobs(void *ctx, int64_t jobs)
     struct disq *client = bench->client;
     const struct disq_getjob_options options = {.timeout_ms = 1};
     struct disq_job *job = NULL;
+    /* strnlen costs about 40 more instructions near the end of a page. Acknowledging an aligned copy of the
+     * ID keeps the result independent of where malloc placed the job. */
+    _Alignas(64) char id[DISQ_ID_SIZE + 1];
 
     for (int misses = 0; jobs > 0 && misses < MISSES_MAX;) {
         require(disq_getjob(client, "work", &options, &job) == 0, "GETJOB failed");
@@ -114,7 +117,8 @@ static void read_jobs(void *ctx, int64_t jobs)
         }
         if (bench->pace->job_duration_us > 0)
             tally_outside(process_job, bench);
-        require(disq_ackjob(client, &job->id, 1, NULL) == 0, "ACKJOB failed");
+        memcpy(id, job->id, sizeof(id));
+        require(disq_ackjob(client, &(const char *){id}, 1, NULL) == 0, "ACKJOB failed");
         disq_job_free(client, job);
         jobs--;
     }
