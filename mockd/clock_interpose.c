@@ -33,8 +33,6 @@ void mockd_set_clock(int64_t now_us, uint64_t seed)
     state.now_us = now_us;
 }
 
-/* ---- Time ---- */
-
 #pragma GCC visibility push(default)
 
 int clock_gettime(clockid_t id, struct timespec *now)
@@ -101,8 +99,6 @@ int poll(struct pollfd *fds, nfds_t count, int timeout_ms)
     state.has_warned |= count > 0;
     return 0;
 }
-
-/* ---- Randomness ---- */
 
 ssize_t getrandom(void *bytes, size_t size, unsigned flags)
 {

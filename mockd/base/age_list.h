@@ -31,7 +31,6 @@ void age_list_remove(struct age_list *list, struct age_node *entry);
 /* Returns the oldest entry, or NULL if the list is empty. */
 struct age_node *age_list_first(const struct age_list *list);
 
-/* Returns the entry after `entry`, or NULL at the end of the list. */
 struct age_node *age_list_next(const struct age_list *list, const struct age_node *entry);
 
 /* Returns the first entry whose sequence number is at least `number`, or NULL. The lookup is O(1) when it

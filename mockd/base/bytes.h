@@ -51,13 +51,11 @@ static inline bool bytes_has_prefix(struct bytes bytes, const char *prefix)
     return bytes.size >= size && memcmp(bytes.data, prefix, size) == 0;
 }
 
-/* Returns the slice that follows the first `size` bytes. */
 static inline struct bytes bytes_after(struct bytes bytes, size_t size)
 {
     return (struct bytes){bytes.data + size, bytes.size - size};
 }
 
-/* Returns `bytes` without leading and trailing whitespace. */
 struct bytes bytes_trim(struct bytes bytes);
 
 /* Returns the part of *bytes before the first separator and advances *bytes past that separator. If there is
@@ -153,10 +151,8 @@ void buffer_add_json(struct buffer *buffer, struct bytes text);
 
 enum { TEXT_WIDTH = 80 }; /* line width for wrapped text, in columns */
 
-/* Appends `text`, word-wrapped to `width` columns. Continuation lines are indented by `indent` spaces. */
 void buffer_add_wrapped(struct buffer *buffer, const char *text, size_t indent, size_t width);
 
-/* Removes the first `size` bytes. */
 void buffer_consume(struct buffer *buffer, size_t size);
 
 /* Decodes an escape sequence (\xHH, \n, \r, \t, \a, \b, \\ or \") into *c. `bytes` starts after the

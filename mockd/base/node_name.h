@@ -8,7 +8,6 @@
 
 enum { NODE_NAME_SIZE = 8 }; /* includes the terminating NUL */
 
-/* Writes the name of the node with the given 0-based index. */
 void node_name_format(int index, char name[NODE_NAME_SIZE]);
 
 /* Returns the index for a case-insensitive name, -1 if the name is invalid, or INT_MAX if it is too long. */

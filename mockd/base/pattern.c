@@ -13,7 +13,6 @@
 
 #define METACHARACTERS "\\^$.[]|()*+?{}" /* extended regex metacharacters */
 
-/* Appends `bytes` with all regex metacharacters escaped. */
 static void add_literal(struct buffer *expression, struct bytes bytes)
 {
     for (size_t i = 0; i < bytes.size; i++) {
@@ -23,7 +22,6 @@ static void add_literal(struct buffer *expression, struct bytes bytes)
     }
 }
 
-/* Parses a backslash escape, which makes the next character literal. */
 static bool parse_escape(struct word *regex, struct cursor *cursor)
 {
     const char *at = cursor->at;
@@ -92,7 +90,6 @@ static struct bytes parse_line_text(struct cursor *cursor, bool is_in_array)
     return (struct bytes){begin, (size_t)(end - begin)};
 }
 
-/* Returns true if the cursor is at a delimiter or at the end of the input. */
 static bool is_at_value_end(const struct cursor *cursor)
 {
     char c = cursor_peek(cursor);
@@ -110,7 +107,6 @@ static struct bytes error_excerpt(const struct cursor *cursor, const char *at)
     return (struct bytes){at, (size_t)(end - at)};
 }
 
-/* Records an "expected a value" error at `at` and returns false. */
 static bool fail_expected_value(struct cursor *cursor, const char *at)
 {
     struct bytes word = error_excerpt(cursor, at);

@@ -36,7 +36,6 @@ enum resp_result {
 
 void resp_fini(struct resp *resp);
 
-/* Copies `size` bytes of input into the parser's buffer. */
 void resp_feed(struct resp *resp, const void *bytes, size_t size);
 
 /* Parses the next request. Empty requests are skipped, so *argc is at least 1. The arguments remain valid

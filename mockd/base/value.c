@@ -83,7 +83,6 @@ static bool is_plain_line(struct bytes line, bool is_in_array)
     return is_plain;
 }
 
-/* Options for printing a value. */
 struct style {
     bool as_pattern;
     bool is_in_array;

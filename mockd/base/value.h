@@ -42,7 +42,6 @@ ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value
 /* Looks up `key` in an array of alternating keys and values. Returns a nil value if the key is not found. */
 const struct value *value_field(const struct value *map, const char *key);
 
-/* Appends the value in scenario syntax. */
 void value_print(const struct value *value, struct buffer *out);
 
 /* Appends a pattern that matches the first reply in `bytes`, or all of `bytes` as a quoted string if there is

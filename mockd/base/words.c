@@ -377,7 +377,6 @@ bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
 
 /* ---- Tokenizing mockd steps ---- */
 
-/* Lexer state while scanning a reply pattern. */
 enum lex_state {
     AT_VALUE, /* at the start of a value */
     IN_STRING,

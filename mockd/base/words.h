@@ -101,7 +101,6 @@ void word_expand(const struct word *word, const struct vars *vars, struct buffer
 /* Like word_expand, but returns a NUL-terminated string allocated in `arena`. */
 struct bytes word_text(const struct word *word, const struct vars *vars, struct arena *arena);
 
-/* Returns true if the word contains no variable references. */
 bool word_is_literal(const struct word *word);
 
 /* Returns the word's literal prefix, which ends at the first variable or escape sequence. */
@@ -115,7 +114,6 @@ struct words {
     size_t count;
 };
 
-/* Appends and returns an empty word that starts at the cursor. */
 struct word *words_add(struct words *words, struct cursor *cursor);
 
 /* Splits the rest of the line into words. If `allow_keys` is true, also recognizes KEY=VALUE options. */
@@ -134,7 +132,6 @@ bool string_parse(const char *quoted, struct arena *arena, struct bytes *string)
 /* Appends `string` in double quotes, with special characters escaped. */
 void string_print(struct bytes string, struct buffer *out);
 
-/* Appends a word, quoting it only if necessary. */
 void word_print(struct bytes word, struct buffer *out);
 
 #endif

@@ -101,7 +101,6 @@ static void prune_finished_jobs(struct delivery_check *check)
     check->prune_at = check->count + (alive > PRUNE_INTERVAL_MIN ? alive : PRUNE_INTERVAL_MIN);
 }
 
-/* Counts the job in the first finding category that applies to it, if any. */
 static void classify_job(const struct delivery_check *check, const struct tracked_job *tracked,
                          struct delivery_report *report)
 {

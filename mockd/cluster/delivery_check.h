@@ -51,7 +51,6 @@ typedef bool delivery_no_fault_fn(void *ctx, int64_t since_us);
 /* Returns true if any node holds a replica of the job. */
 typedef bool delivery_held_fn(void *ctx, const struct job_id *id);
 
-/* The delivery history of one job. */
 struct tracked_job {
     struct job_id id;
     struct buffer queue; /* queue name; `queue` and `body` are empty unless a client added the job */
@@ -100,7 +99,6 @@ struct delivery_check *delivery_check_new(int64_t link_delay_us, delivery_no_fau
 /* Frees the checker. Does nothing if `check` is NULL. */
 void delivery_check_free(struct delivery_check *check);
 
-/* Fills `report` with the findings as of `now_us`. */
 void delivery_check_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report);
 
 /* Processes a node event (see node_event_fn). Events unrelated to delivery are ignored. */

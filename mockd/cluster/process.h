@@ -42,7 +42,6 @@ void process_stop(struct process *process, bool is_crash);
 /* Freezes or thaws a running node, simulating SIGSTOP or SIGCONT. */
 void process_set_frozen(struct process *process, bool is_frozen);
 
-/* Sets whether a running node refuses new connections. */
 void process_set_refusing(struct process *process, bool is_refusing);
 
 /* Sets the offset of a running node's wall clock from the cluster clock. */

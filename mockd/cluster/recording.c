@@ -180,13 +180,11 @@ static void remove_placeholder(struct recording *recording, struct recorded_conn
         free_if_unused(conn);
 }
 
-/* Returns true if the client's output is being delayed by a fault or by DEBUG SLEEP. */
 static bool is_delayed(const struct session *session)
 {
     return session->throttle != NULL || client_is_frozen(&session->client);
 }
 
-/* Records each complete reply buffered in conn->pending_output. */
 static void record_replies(struct recording *recording, struct recorded_conn *conn)
 {
     struct bytes rest = {conn->pending_output.data, conn->pending_output.size};
@@ -289,7 +287,6 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
 
 /* ---- Lifecycle ---- */
 
-/* Appends a NAME VALUE line for each non-default parameter that CONFIG SET accepts. */
 static void append_non_default_config(const struct config *config, struct buffer *lines)
 {
     struct buffer line = {0};

@@ -36,7 +36,6 @@ enum recorded_kind {
     RECORDED_END,   /* the server ended the connection; the data is "closed" or "reset" */
 };
 
-/* A client connection that appears in the recording. */
 struct recorded_conn {
     struct list_node in_list;
     int node;
@@ -94,7 +93,6 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
  * save time and memory, because most recordings are never read. */
 void recording_parse_requests(struct recording *recording);
 
-/* Removes an event from the recording and frees it. */
 void recording_drop(struct recording *recording, struct recorded_event *event);
 
 #endif

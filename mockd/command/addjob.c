@@ -39,7 +39,6 @@ const char *addjob_option_name(size_t index)
     return index < ARRAY_LEN(options) ? options[index].name : NULL;
 }
 
-/* Parses the ADDJOB options into `add`. Returns the error for the first invalid option, or NULL. */
 static const char *parse_addjob_options(struct addjob *add, const struct bytes *argv, size_t argc)
 {
     for (size_t i = 4; i < argc; i++) {
@@ -178,9 +177,8 @@ static void retry_replication(struct client *client)
     int64_t now_ms = node_now_ms(client->node);
 
     assert(client->job->state == JOB_WAIT_REPL);
-    if (now_ms - client->repl_sent_at_ms >= REPL_RETRY_MS && replication_send(client->job, 1, 0) > 0) {
+    if (now_ms - client->repl_sent_at_ms >= REPL_RETRY_MS && replication_send(client->job, 1, 0) > 0)
         client->repl_sent_at_ms = now_ms;
-    }
 }
 
 static void add_job_blocking(struct client *client, struct job *job, size_t remote_count, int64_t timeout_ms)

@@ -40,8 +40,7 @@ static void tick_client(struct client *client)
 
 static void on_tick(struct timer *timer);
 
-/* Arms the client timer. The timer runs only while a client needs it, so virtual time can skip ahead. */
-static void arm_tick(struct node *node)
+void clients_arm_timer(struct node *node)
 {
     if (timer_is_armed(&node->client_tick))
         return;
@@ -59,7 +58,7 @@ static void on_tick(struct timer *timer)
             tick_client(client);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
         if (client->wait != NULL || config_number(&node->config, CONFIG_TIMEOUT) != 0) {
-            arm_tick(node);
+            clients_arm_timer(node);
             break;
         }
     node_serve_and_flush(node);
@@ -78,7 +77,7 @@ void client_init(struct client *client, struct node *node, void (*on_wake)(struc
              FIRST_PORT + client->number % PORT_COUNT);
     age_list_add(&node->clients, &client->by_age);
     if (config_number(&node->config, CONFIG_TIMEOUT) != 0)
-        arm_tick(node);
+        clients_arm_timer(node);
     if (++node->connected_count <= (uint64_t)config_number(&node->config, CONFIG_MAXCLIENTS)) {
         node->stats.connections++;
         return;
@@ -148,18 +147,13 @@ void client_count_output(struct client *client, size_t size)
     client->active_at_ms = node_now_ms(client->node);
 }
 
-void client_rearm_idle_timer(struct node *node)
-{
-    arm_tick(node);
-}
-
 void client_block(struct client *client, const struct wait_kind *wait, int64_t deadline_ms)
 {
     assert(client->wait == NULL && !client->is_killed);
     client->wait = wait;
     client->deadline_ms = deadline_ms;
     if (client->node != NULL)
-        arm_tick(client->node);
+        clients_arm_timer(client->node);
 }
 
 void client_unblock(struct client *client)

@@ -55,7 +55,6 @@ struct client {
     int64_t repl_sent_at_ms;                      /* time when ADDJOB last sent the job to a new node */
 };
 
-/* Initializes a client and registers it with `node`, which is NULL for a control port client. */
 void client_init(struct client *client, struct node *node, void (*on_wake)(struct client *client));
 
 /* Cancels any blocked request and releases the client's resources. Call when the connection closes. */
@@ -86,20 +85,18 @@ void client_kill(struct client *client);
 /* Cancels the blocked request and unblocks the client without sending a reply. */
 void client_cancel_wait(struct client *client);
 
-/* Returns true if the client is blocked in a GETJOB or ADDJOB on `queue`. */
 bool client_is_blocked_on(const struct client *client, struct bytes queue);
 
 /* These functions add `size` bytes to the node's traffic statistics and reset the client's idle time. */
 void client_count_input(struct client *client, size_t size);
 void client_count_output(struct client *client, size_t size);
 
-/* Arms the client timer so that a new idle timeout takes effect. Called after CONFIG SET. */
-void client_rearm_idle_timer(struct node *node);
+/* Arms the client timer. The timer runs only while a client needs it, so virtual time can skip ahead. */
+void clients_arm_timer(struct node *node);
 
 /* Sends a copy of the request to all MONITOR clients. Called just before the command runs. */
 void client_feed_monitors(const struct client *client, const struct bytes *argv, size_t argc);
 
-/* Asserts the invariants of all clients connected to `node`. */
 void clients_check_invariants(const struct node *node);
 
 /* Blocks the client until client_unblock is called. Pass 0 as `deadline_ms` for no timeout. */

@@ -59,7 +59,6 @@ static void client_getname(struct client *client, const struct bytes *argv, size
         reply_nil(&client->out);
 }
 
-/* Criteria that select the clients for CLIENT KILL. */
 struct filter {
     int64_t id; /* client ID, or 0 to match any client */
     struct bytes address;

@@ -71,7 +71,6 @@ const char *addjob_option_name(size_t index);
 /* Returns a request's queue names and sets `*count`, which is 0 if there are none or argv[0] is unknown. */
 const struct bytes *command_get_queue_names(const struct bytes *argv, size_t argc, size_t *count);
 
-/* Returns true if `queue` is one of the request's queue name arguments. */
 bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queue);
 
 /* Parses a non-negative timeout in milliseconds. Returns NULL on success, or an error reply. */

@@ -36,7 +36,7 @@ static void handle_config_set(struct client *client, const struct bytes *argv, s
                     BYTES_ARG(argv[2]));
     } else {
         memory_update_level(client->node);
-        client_rearm_idle_timer(client->node);
+        clients_arm_timer(client->node); /* so that a new idle timeout takes effect */
         heartbeat_wake(client->node);
         if (aof_apply_config(client->node))
             reply_status(&client->out, "OK");

@@ -20,7 +20,6 @@ static void on_sleep_expired(struct timer *timer)
     node_resume(container_of(timer, struct node, sleep_timer));
 }
 
-/* Implements DEBUG SLEEP by freezing the node for the given number of seconds. */
 static void debug_sleep(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct node *node = client->node;

@@ -15,7 +15,6 @@ struct getjob {
     size_t queue_count;
 };
 
-/* Parses the GETJOB options, which must end with FROM and the queues. Returns an error reply, or NULL. */
 static const char *parse_getjob_options(struct getjob *get, const struct bytes *argv, size_t argc)
 {
     const char *error = NULL;

@@ -39,7 +39,6 @@ static void info_clients(struct buffer *text, const struct node *node)
     buffer_printf(text, "blocked_clients:%zu\r\n", blocked);
 }
 
-/* Appends an INFO field with a human-readable size, such as "1.50M". */
 static void append_human_size(struct buffer *text, const char *name, int64_t bytes)
 {
     static const char *const units[] = {"B", "K", "M", "G", "T"};

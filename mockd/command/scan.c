@@ -44,7 +44,6 @@ static bool parse_cursor(struct bytes arg, uint64_t *cursor)
     return is_number;
 }
 
-/* Parses a JSCAN-specific option and its value. Returns false if the option is not recognized. */
 static bool parse_jscan_option(struct scan *scan, const struct bytes *args, const char **error)
 {
     unsigned state = 0;
@@ -102,7 +101,6 @@ static size_t parse_scan_option(struct scan *scan, const struct bytes *args, siz
     return 1;
 }
 
-/* Appends the queue's name and returns true if the queue matches the scan filters. */
 static bool append_queue_if_match(struct buffer *out, const struct scan *scan, const struct queue *queue)
 {
     int64_t len = (int64_t)queue->jobs.count;

@@ -54,7 +54,6 @@ void cmd_bgrewriteaof(struct client *client, const struct bytes *argv, size_t ar
     reply_status(&client->out, "Background append only file rewriting started");
 }
 
-/* Rejects an administrative command that mockd does not implement. */
 void cmd_unsupported(struct client *client, const struct bytes *argv, size_t argc)
 {
     reply_error(&client->out, "ERR '%.*s' is not supported by mockd", BYTES_ARG(argv[0]));

@@ -63,7 +63,6 @@ static void inject_truncation(struct session *session, struct client_fault *faul
 
 /* ---- Delays ---- */
 
-/* Frees the fault if it has ended or reached its hit limit, and no session references it. */
 static void free_if_done(struct client_fault *fault)
 {
     if ((fault->entry != NULL && fault->rule.times > 0) || !list_is_empty(&fault->sessions))
@@ -75,7 +74,6 @@ static void free_if_done(struct client_fault *fault)
     free(fault);
 }
 
-/* Frees the throttle, which releases the delayed output. */
 static void free_throttle(struct throttle *throttle)
 {
     const struct session *session = throttle->session;

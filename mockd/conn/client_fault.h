@@ -14,10 +14,8 @@ struct session;
  * is freed once it has ended and no session references it. */
 struct client_fault;
 
-/* The set of client connection faults in a cluster. */
 struct client_faults;
 
-/* Flags for the arguments that an action requires. */
 enum client_fault_needs {
     NEEDS_REPLY = 1,
     NEEDS_COUNT = 2, /* requires a byte count */
@@ -70,7 +68,6 @@ void client_faults_connect(struct client_faults *faults, struct session *session
 /* An action that runs a scenario step, such as `crash A`, before the reply is sent. */
 extern const struct client_fault_action client_fault_step;
 
-/* Returns the action with the given name (case-insensitive), or NULL. */
 const struct client_fault_action *client_fault_find_action(const char *name);
 
 /* Adds a client fault using a copy of `rule`. If several faults match a request, the newest applies. A rule
@@ -86,13 +83,11 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
 void client_fault_check_request(struct client_faults *faults, struct session *session,
                                 const struct bytes *argv, size_t argc);
 
-/* Returns the text of the step that created the fault. */
 const char *client_fault_text(const struct client_fault *fault);
 
 /* Appends `step` to `out`, replacing each occurrence of the word `here` with the name `node`. */
 void client_fault_expand_step(const char *step, const char *node, struct buffer *out);
 
-/* Returns true if the command is executed despite the fault. */
 bool client_fault_should_run_command(const struct client_fault *fault);
 
 /* Applies the session's fault to the completed reply. Detaches the fault from the session unless the fault

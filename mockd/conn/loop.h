@@ -60,7 +60,6 @@ struct loop {
     unsigned idle_rounds;     /* consecutive timer-only rounds at the current instant */
 };
 
-/* Creates a loop with no cluster attached. */
 struct loop *loop_new(void);
 
 /* Frees all node sessions and attaches the loop to a new cluster's clock and client faults, which are
@@ -117,10 +116,8 @@ void loop_close_sessions(struct loop *loop, const struct node *node, bool is_cra
 
 /* ---- Session scheduling ---- */
 
-/* Schedules the session to be served in the next pass. */
 void loop_wake(struct loop *loop, struct session *session);
 
-/* Schedules the session to be served before all other sessions. */
 void loop_wake_first(struct loop *loop, struct session *session);
 
 #endif

@@ -21,7 +21,6 @@ static void read_deferred_input(struct input *input);
 
 /* ---- Output ---- */
 
-/* Returns the session's output starting at offset `start`. */
 static struct bytes get_output_slice(const struct session *session, size_t start)
 {
     const struct buffer *out = &session->client.out;
@@ -34,7 +33,6 @@ static size_t get_unsent_size(const struct session *session)
     return session->client.out.size - session->sent;
 }
 
-/* Discards all output from offset `start` onward. */
 static void truncate_output(struct session *session, size_t start)
 {
     assert(start >= session->sent && start <= session->client.out.size);
@@ -143,7 +141,6 @@ static void session_on_wake(struct client *client)
     loop_wake(session->loop, session);
 }
 
-/* Returns true if an open session already uses this label in the event log. */
 static bool is_label_taken(const struct loop *loop, const char *label)
 {
     LIST_FOR_EACH (struct session, session, &loop->sessions, in_loop)

@@ -21,7 +21,6 @@ struct transport {
     /* Sends as much of session_output as possible and reports the amount with session_consume_output. If
      * output remains, the transport must call loop_wake when it can send more. */
     void (*send)(struct session *session);
-    /* Frees the struct that contains the session. */
     void (*free)(struct session *session);
     /* Called when the session is closed but not freed because is_in_use is set. May be NULL. */
     void (*closed)(struct session *session);
@@ -149,7 +148,6 @@ void session_serve(struct session *session);
 /* Closes the session, possibly freeing it. If `is_reset` is true, the client gets ECONNRESET, not EOF. */
 void session_close(struct session *session, bool is_reset);
 
-/* Notifies the session's observer, if any, of a state change. */
 void session_report_change(struct session *session, enum session_change change);
 
 /* Closes and frees the session, even if is_in_use is set. */

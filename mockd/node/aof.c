@@ -7,7 +7,6 @@
 #include "mockd/node/wire.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 /* The append-only file is rewritten when it exceeds twice its base size plus this margin. */
 enum { REWRITE_MARGIN_BYTES = 64 << 20 };
@@ -77,8 +76,6 @@ bool aof_apply_config(struct node *node)
     node->aof.is_on = enable;
     return true;
 }
-
-/* ---- Loading ---- */
 
 enum { COMMAND_ARGC = 2 }; /* arguments per command, including the command name */
 

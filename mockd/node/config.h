@@ -28,10 +28,8 @@ enum config_name {
     CONFIG_COUNT,
 };
 
-/* Values of the maxmemory-policy parameter. */
 enum eviction_policy { EVICT_ACKS, EVICT_NOTHING };
 
-/* A node's current configuration. */
 struct config {
     int64_t numbers[CONFIG_COUNT];     /* numeric values and keyword indexes */
     struct buffer texts[CONFIG_COUNT]; /* string values */
@@ -43,7 +41,6 @@ enum config_result {
     CONFIG_INVALID,
 };
 
-/* Sets all parameters to their defaults. */
 void config_init(struct config *config);
 void config_fini(struct config *config);
 
@@ -60,18 +57,15 @@ static inline struct bytes config_text(const struct config *config, enum config_
 /* Looks up a parameter by name, ignoring case. Returns -1 if there is no such parameter. */
 int config_find(struct bytes word);
 
-/* Implements CONFIG SET for one parameter. */
 enum config_result config_set(struct config *config, struct bytes word, struct bytes value);
 
 /* Returns true if all the "NAME VALUE" lines are valid and none changes a startup-only parameter. */
 bool config_accepts(struct bytes lines);
 
-/* Returns the parameter's name, such as "maxmemory". */
 const char *config_parameter_name(enum config_name name);
 
 bool config_is_default(const struct config *config, enum config_name name);
 
-/* Appends the parameter's value to `out`, formatted as for CONFIG GET. */
 void config_format(const struct config *config, enum config_name name, struct buffer *out);
 
 /* Parses a configuration file up to the first invalid line. Returns that line, or {NULL, 0} on success. */

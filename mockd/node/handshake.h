@@ -18,7 +18,6 @@ bool handshake_start_with_ip(struct node *node, struct bytes host, int64_t port)
 /* Like handshake_start_with_ip, but skips address validation, so the host may also be a name. */
 void handshake_start(struct node *node, struct address address);
 
-/* Returns true if fewer than HANDSHAKES_MAX handshakes are in progress. */
 bool handshake_can_start(const struct node *node);
 
 /* Starts a handshake in response to a MEET from `bus_index`, unless the handshake limit is reached. */
@@ -28,10 +27,8 @@ void handshake_accept(struct node *node, int bus_index);
  * NULL. If the node is already known or the ID is invalid, frees `peer` and returns false. */
 bool handshake_complete(struct peer *peer, struct peer *sender, const struct node_id *id);
 
-/* Returns the time at which the handshake with `peer` times out. */
 int64_t handshake_deadline_ms(const struct peer *peer);
 
-/* Aborts all handshakes that have timed out. */
 void handshake_expire(struct node *node);
 
 #endif

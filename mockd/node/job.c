@@ -9,6 +9,25 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* Handles the job's timer (§9.1) by expiring the job, resending its ACK or requeueing it. */
+static void job_on_timer(struct timer *timer)
+{
+    struct job *job = container_of(timer, struct job, timer);
+    struct node *node = job_node(job);
+    bool is_expired = job->etime_s <= node_now_s(node), is_acked = job->state == JOB_ACKED;
+    const char *cause = (job->flags & JOB_WAS_QUEUED) != 0 ? "RETRY" : "DELAY";
+
+    log_begin_cause(node->log, "", bytes_of(is_expired ? "TTL" : is_acked ? "GC" : cause), 0);
+    if (is_expired)
+        node_drop_job(job, GONE_TTL);
+    else if (is_acked)
+        ack_on_timer(job);
+    else
+        replication_on_timer(job);
+    log_end_cause(node->log);
+    node_serve_and_flush(node);
+}
+
 struct job *job_new(struct node *node, const struct job_id *id, enum job_state state, struct bytes queue,
                     struct bytes body)
 {
@@ -61,7 +80,8 @@ const char *job_state_name(enum job_state state)
     return names[state];
 }
 
-void job_log(const struct job *job, const char *state)
+/* Logs a state change for the job. `state` is a state name, or "gone" if the job was deleted. */
+static void job_log(const struct job *job, const char *state)
 {
     log_event(job_node(job)->log, EVENT_JOB, .node = job_node(job)->name, .word = state, .job = job->id.text);
 }
@@ -99,24 +119,6 @@ int64_t job_jitter_ms(const struct job *job)
     struct node *node = job_node(job);
 
     return node->no_jitter ? 0 : (int64_t)rng_below(&node->jitter_rng, 500) - 250;
-}
-
-void job_on_timer(struct timer *timer)
-{
-    struct job *job = container_of(timer, struct job, timer);
-    struct node *node = job_node(job);
-    bool is_expired = job->etime_s <= node_now_s(node), is_acked = job->state == JOB_ACKED;
-    const char *cause = (job->flags & JOB_WAS_QUEUED) != 0 ? "RETRY" : "DELAY";
-
-    log_begin_cause(node->log, "", bytes_of(is_expired ? "TTL" : is_acked ? "GC" : cause), 0);
-    if (is_expired)
-        node_drop_job(job, GONE_TTL);
-    else if (is_acked)
-        ack_on_timer(job);
-    else
-        replication_on_timer(job);
-    log_end_cause(node->log);
-    node_serve_and_flush(node);
 }
 
 /* ---- Job table ---- */

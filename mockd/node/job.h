@@ -80,11 +80,7 @@ void job_free(struct job *job);
 struct bytes job_queue_name(const struct job *job);
 struct bytes job_body(const struct job *job);
 
-/* Returns the state's name: "wait-repl", "active", "queued" or "acked". */
 const char *job_state_name(enum job_state state);
-
-/* Logs a state change for the job. `state` is a state name, or "gone" if the job was deleted. */
-void job_log(const struct job *job, const char *state);
 
 /* Sets the job's state, logs the change and clears nodes_confirmed. */
 void job_set_state(struct job *job, enum job_state to);
@@ -112,9 +108,6 @@ int64_t job_jitter_ms(const struct job *job);
 /* Rearms the job's timer. Call this after changing any field that job_wakeup_ms depends on. */
 void job_rearm(struct job *job);
 
-/* Handles the job's timer (§9.1) by expiring the job, resending its ACK or requeueing it. */
-void job_on_timer(struct timer *timer);
-
 /* Notifies the client blocked in ADDJOB, if any, that replication succeeded or failed. The callback is
  * reply_to_addjob in command/addjob.c. */
 void job_notify_waiter(struct job *job, bool succeeded);
@@ -128,10 +121,8 @@ void job_notify_waiter(struct job *job, bool succeeded);
  * only on other nodes (§11.1, §11.2). */
 bool node_can_store_jobs(const struct node *node);
 
-/* Returns the job with the given ID, or NULL if the node has no such job. */
 struct job *node_find_job(const struct node *node, const struct job_id *id);
 
-/* Registers a job with its node and arms the job's timer. `reason` is one of the ADDED_* events. */
 void node_add_job(struct job *job, enum node_event reason);
 
 /* Removes and frees a job. `reason` is one of the GONE_* events. If the job is still being replicated, the

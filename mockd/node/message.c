@@ -18,7 +18,7 @@ static const char *const names[] = {
 #undef NAME
 };
 
-const char *message_name(enum message_type type)
+static const char *message_name(enum message_type type)
 {
     return type < MSG_TYPE_COUNT ? names[type] : "IGNORED";
 }

@@ -81,9 +81,6 @@ struct message {
     size_t gossip_count;
 };
 
-/* Returns the name of a message type, such as "SETACK". */
-const char *message_name(enum message_type type);
-
 /* Looks up a message type by name, ignoring case. Returns -1 if there is no such type. */
 int message_find(struct bytes name);
 
@@ -97,7 +94,6 @@ static inline bool message_is_heartbeat(const struct message *message)
     return message->type <= MSG_MEET;
 }
 
-/* Returns a deep copy of the message. */
 struct message *message_clone(const struct message *message);
 
 /* The next four functions take ownership of the message that they send or deliver. */
@@ -108,16 +104,12 @@ void message_send(struct node *node, struct peer *to, struct message *message);
 /* Dispatches an incoming message to its handler in MESSAGES. This is the node's bus_deliver_fn. */
 void message_dispatch(void *receiver, struct bus_message *base);
 
-/* Sends a reply on the connection on which `received` arrived. */
 void message_reply(struct node *node, const struct message *received, struct message *message);
 
-/* Sends a message to all connected peers. */
 void message_broadcast(struct node *node, struct message *message);
 
-/* Sends a message about the job to every other node in job->holders. */
 void message_send_to_holders(struct job *job, enum message_type type, unsigned flags);
 
-/* Sends SETACK for an acknowledged job. */
 void message_send_setack(struct job *job, struct peer *to);
 
 /* Handler for an incoming message. `sender` is NULL for an unknown node, which can only send heartbeats. */

@@ -152,7 +152,6 @@ static inline int64_t node_timeout_ms(const struct node *node)
     return config_number(&node->config, CONFIG_CLUSTER_NODE_TIMEOUT);
 }
 
-/* Returns the interval between ticks, as determined by the `hz` setting. */
 static inline int64_t node_cron_period_us(const struct node *node)
 {
     return 1000 / config_number(&node->config, CONFIG_HZ) * 1000;

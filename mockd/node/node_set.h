@@ -14,7 +14,6 @@ struct node_set {
     uint64_t *overflow;
 };
 
-/* Empties the set and frees its memory. */
 void node_set_clear(struct node_set *set);
 
 void node_set_add(struct node_set *set, size_t index);

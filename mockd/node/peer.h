@@ -12,14 +12,12 @@ enum { HOST_SIZE = 46 }; /* maximum length of an IP address string, including th
 
 enum { CLUSTER_PORT_MAX = 55535 }; /* the cluster bus uses the client port + 10000 (§7.1) */
 
-/* The network address of a node. */
 struct address {
     int bus_index; /* the node's index on the bus, or -1 if unresolved or unreachable */
     int port;
     char host[HOST_SIZE];
 };
 
-/* A report from one node that another node appears to have failed. */
 struct fail_report {
     const struct peer *reporter;
     int64_t at_ms;
@@ -61,7 +59,6 @@ static inline bool peer_is_failing(const struct peer *peer)
  * random ID and no index. */
 struct peer *peer_add(struct node *node, const struct node_id *id, const struct address *address);
 
-/* Completes the handshake by recording the peer's real ID and assigning it an index. */
 void peer_complete_handshake(struct peer *peer, const struct node_id *id);
 
 void peer_set_id(struct peer *peer, const struct node_id *id);
@@ -69,13 +66,10 @@ void peer_set_id(struct peer *peer, const struct node_id *id);
 /* Closes the peer's channel and removes the peer from node->known. Frees the peer if it has no index. */
 void peer_remove(struct peer *peer);
 
-/* Closes all of the node's channels and detaches the node from the bus. */
 void peers_disconnect(struct node *node);
 
-/* Disconnects the node from the bus and frees all of its peers. */
 void peers_free(struct node *node);
 
-/* Returns the known peer with the given ID, or NULL. `id` must point to NODE_ID_SIZE characters. */
 struct peer *peer_find(const struct node *node, const char *id);
 
 /* Like peer_find, but ignores peers that are still in a handshake, because their IDs are placeholders. */
@@ -88,7 +82,6 @@ void peer_connect(struct peer *peer);
  * node->self, because a node may receive its own messages through a relay. */
 void peer_set_address(struct peer *peer, struct address address);
 
-/* Returns the address of the node with the given bus index. */
 struct address address_from_bus_index(const struct bus *bus, int bus_index);
 
 /* Parses an IP address and port, and sets bus_index to -1. Returns false if either value is invalid. */

@@ -46,7 +46,8 @@ static void queue_free(struct queue *queue)
     free(queue);
 }
 
-void queue_drop(struct queue *queue)
+/* Deletes a queue. The queue must have no jobs and no blocked clients. */
+static void queue_drop(struct queue *queue)
 {
     assert(queue->jobs.count == 0 && queue->waiting_count == 0);
     log_event(queue->node->log, EVENT_QUEUE, .node = queue->node->name, .word = "dropped",
@@ -54,7 +55,6 @@ void queue_drop(struct queue *queue)
     queue_free(queue);
 }
 
-/* Returns true if the queue is empty, has no blocked clients and is not paused. */
 static bool is_unused(const struct queue *queue)
 {
     return queue->jobs.count == 0 && queue->waiting_count == 0 && queue->pause == 0;
@@ -76,7 +76,8 @@ static void arm_idle_timer(struct queue *queue)
                   node_tick_at_us(node, TICK_US, node_clock_us(node, idle_deadline_ms(queue))));
 }
 
-void queue_drop_if_idle(struct queue *queue)
+/* Drops an unused queue if its idle period has elapsed, and otherwise arms its idle timer. */
+static void queue_drop_if_idle(struct queue *queue)
 {
     if (is_unused(queue) && idle_deadline_ms(queue) <= node_now_ms(queue->node))
         queue_drop(queue);
@@ -235,7 +236,6 @@ void waiter_fini(struct waiter *waiter)
     waiter->capacity = 0;
 }
 
-/* Delivers the queue's jobs to blocked clients in FIFO order. */
 static void serve_queue(struct queue *queue)
 {
     struct log *log = queue->node->log;

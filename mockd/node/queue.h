@@ -30,15 +30,12 @@ struct queue {
     char name[];
 };
 
-/* Returns the queue with the given name, or NULL if it does not exist. */
 struct queue *queue_find(struct node *node, struct bytes name);
 
-/* Returns the queue with the given name, creating it if necessary. */
 struct queue *queue_find_or_create(struct node *node, struct bytes name);
 
 struct bytes queue_name(const struct queue *queue);
 
-/* Returns the job at `index` in the queue. Index 0 is the oldest job. */
 struct job *queue_get_job(const struct queue *queue, size_t index);
 
 /* Adds a job to the queue and sets its state to JOB_QUEUED. If a client is blocked on the queue, the next
@@ -51,12 +48,6 @@ void queue_remove(struct job *job);
 /* Dequeues the oldest job and marks it as delivered. Returns NULL if the queue is empty or its output is
  * paused. The node retains ownership of the job. */
 struct job *queue_fetch(struct queue *queue);
-
-/* Deletes a queue. The queue must have no jobs and no blocked clients. */
-void queue_drop(struct queue *queue);
-
-/* Drops an unused queue if its idle period has elapsed, and otherwise arms its idle timer. */
-void queue_drop_if_idle(struct queue *queue);
 
 /* Reschedules the idle timers of all queues. Call this when the memory level or the wall clock changes. */
 void queues_rearm_idle_timers(struct node *node);
@@ -78,7 +69,6 @@ struct waiter {
     size_t capacity;
 };
 
-/* Links a waiter to one of the queues it is blocked on. */
 struct queue_wait {
     struct list_node in_list; /* entry in queue->waits */
     struct queue *queue;
@@ -88,7 +78,6 @@ struct queue_wait {
 /* Blocks the waiter on the named queues. Duplicate names are ignored. */
 void waiter_block(struct waiter *waiter, struct node *node, const struct bytes *names, size_t count);
 
-/* Returns true if the waiter is blocked on the named queue. */
 bool waiter_is_blocked_on(const struct waiter *waiter, struct bytes name);
 
 /* Unblocks the waiter without invoking its on_job callback. */
@@ -97,7 +86,6 @@ void waiter_unblock(struct waiter *waiter);
 /* Unblocks the waiter and releases its resources. Does not free the struct itself. */
 void waiter_fini(struct waiter *waiter);
 
-/* Delivers newly queued jobs to blocked clients. */
 void waiters_serve(struct node *node);
 
 /* Drops all queues, which must be empty, and calls on_job with NULL for every blocked client. */

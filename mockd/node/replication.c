@@ -16,7 +16,6 @@ static bool is_input_paused(const struct job *job)
 
 /* ---- Initial replication ---- */
 
-/* Adds up to `max_new` random peers to job->holders. Returns the number added. */
 static size_t add_random_holders(struct job *job, size_t max_new)
 {
     size_t count, added = 0;
@@ -143,7 +142,6 @@ static int64_t next_qtime_ms(const struct job *job)
     return node_now_ms(job_node(job)) + job_seconds_to_ms(job->retry_s) + job_jitter_ms(job);
 }
 
-/* Schedules the next requeue and the WILLQUEUE message that precedes it. */
 static void reset_retry_timer(struct job *job)
 {
     job->flags |= JOB_BCAST_WILLQUEUE;

@@ -122,7 +122,6 @@ void wire_add_job(struct message *message, const struct job *job)
     message->job_id = job->id;
 }
 
-/* Consumes a length-prefixed string from the input and returns its contents. */
 static struct bytes parse_string(struct wire *wire)
 {
     struct bytes string = {0};

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <getopt.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 
 enum {
     OPTIONS_MAX = 32,
@@ -124,4 +125,14 @@ void cli_print_options(const struct cli *cli, FILE *out)
     }
     fputs(text.data, out);
     buffer_fini(&text);
+}
+
+void cli_raise_file_limit(void)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit);
 }

@@ -36,7 +36,6 @@ struct cli {
  * thread-safe. */
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors);
 
-/* Returns the option with exactly this name, or NULL. */
 const struct cli_option *cli_find(const struct cli *cli, const char *name);
 
 /* Parses `value` into the option's field of `values`. Prints an error and returns false if a required value
@@ -48,5 +47,8 @@ void cli_print_options(const struct cli *cli, FILE *out);
 
 /* Stores `value` in a `const char *` field without copying it. Returns false if `value` is empty. */
 bool cli_parse_string(const char *value, void *field);
+
+/* Raises the open file limit to the hard limit, because each connection uses a file descriptor. */
+void cli_raise_file_limit(void);
 
 #endif

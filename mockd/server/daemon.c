@@ -2,6 +2,7 @@
 /* Entry point of mockd and disque-server. Parses the options, daemonizes if requested, reports readiness and
  * serves the cluster. */
 #include "mockd/conn/loop.h"
+#include "mockd/server/cli.h"
 #include "mockd/server/disque_server.h"
 #include "mockd/server/host.h"
 #include "mockd/server/host_files.h"
@@ -13,7 +14,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -92,17 +92,6 @@ static bool write_pidfile(struct daemon *daemon)
     }
     daemon->has_pidfile = error == NULL;
     return error == NULL || daemon->server != NULL || print_error("cannot write %s: %s", path, error);
-}
-
-/* Raises the open file limit to the hard limit, because each client uses a file descriptor. */
-static void raise_open_file_limit(void)
-{
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 static void on_shutdown(evutil_socket_t fd, short what, void *loop)
@@ -267,7 +256,7 @@ static int run_daemon(const struct settings *settings)
 
     if (settings->daemonize && notify_fd < 0)
         return code;
-    raise_open_file_limit();
+    cli_raise_file_limit();
     if (open_log(&daemon) && service_start(&daemon.service, settings) && install_shutdown_handlers(&daemon) &&
         write_pidfile(&daemon) && report_ready(&daemon)) {
         if (settings->daemonize)
@@ -280,8 +269,6 @@ static int run_daemon(const struct settings *settings)
     }
     return shutdown_daemon(&daemon) ? code : EXIT_FAILURE;
 }
-
-/* ---- Entry point ---- */
 
 enum { EXIT_USAGE = 2 };
 

@@ -2,7 +2,6 @@
 #include "mockd/server/disque_server.h"
 
 #include "mockd/server/host_files.h"
-#include "mockd/server/settings.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -39,7 +38,6 @@ static bool is_option(const char *arg)
     return arg[0] == '-' && arg[1] == '-';
 }
 
-/* Returns true if `arg` is a mockd option and not a Disque configuration parameter. */
 static bool is_mockd_option(const char *arg)
 {
     return is_option(arg) && config_find(bytes_of(arg + 2)) < 0 && settings_is_option(arg);
@@ -101,7 +99,6 @@ const char *disque_server_config_string(const struct disque_server *server, enum
     return text.size > 0 ? text.data : NULL;
 }
 
-/* Applies the Disque configuration to `settings`. Prints an error and returns false on failure. */
 static bool apply_config(const struct disque_server *server, struct settings *settings)
 {
     const char *hosts = disque_server_config_string(server, CONFIG_BIND);

@@ -8,7 +8,6 @@
 #include "mockd/node/config.h"
 #include "mockd/server/settings.h"
 
-/* The parsed command line and configuration file of disque-server. */
 struct disque_server {
     struct config config;
     char *path;              /* absolute path of the config file, or NULL if it cannot be rewritten */
@@ -16,7 +15,6 @@ struct disque_server {
     struct buffer arg_lines; /* command-line options, converted to config file lines */
 };
 
-/* Returns true if the basename of `program` is "disque-server". */
 bool is_invoked_as_disque_server(const char *program);
 
 /* Parses the NULL-terminated `args`, excluding the program name, and changes to the configured directory.

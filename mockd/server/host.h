@@ -11,15 +11,12 @@ typedef void host_set_clock(int64_t now_us, uint64_t seed);
 
 /* Runs a cluster's loop on real sockets and in real time, using libevent. The loop owns its host. The host is
  * created on first use, so a cluster without sockets makes no system calls. */
-struct host;
 
 /* Returns an error message if libev's compatibility functions override libevent's, and NULL otherwise. */
 const char *host_check_libevent(void);
 
-/* Returns the libevent event base that drives `loop`. */
 struct event_base *host_base(struct loop *loop);
 
-/* Serves the cluster, blocking until host_stop is called. */
 void host_serve(struct loop *loop);
 void host_stop(struct loop *loop);
 

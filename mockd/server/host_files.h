@@ -13,10 +13,8 @@
  * another server holds the lock. An empty nodes.conf is treated as missing. */
 int host_file_load(struct disk *disk, enum disk_file file, const char *path);
 
-/* Appends the contents of the file at `path` to `text`. */
 int host_file_read(const char *path, struct buffer *text);
 
-/* Reads from `fd` until EOF and appends the data to `bytes`. */
 int host_file_read_all(int fd, struct buffer *bytes);
 
 /* Writes all of `bytes` to `fd`, retrying after short writes and EINTR. */
@@ -25,7 +23,6 @@ int host_file_write(int fd, struct bytes bytes);
 /* Checks that files can be created in the parent directory of `path`. */
 int host_file_check_dir(const char *path);
 
-/* Returns true if `path` and `fd` refer to the same file. */
 bool host_file_matches_fd(const char *path, int fd);
 
 #endif

@@ -78,7 +78,6 @@ static void disconnect(struct http_response *response)
     abort_response(response);
 }
 
-/* Disconnects the browser with the most unread data if the total exceeds UNREAD_BYTES_MAX. */
 static void enforce_unread_limit(struct http_server *server)
 {
     struct http_response *slowest = NULL;

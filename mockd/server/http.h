@@ -12,7 +12,6 @@ struct http_server;
 /* An HTTP response, which may be streamed in multiple chunks. */
 struct http_response;
 
-/* A URL path and its request handler. */
 struct http_resource {
     const char *path;
     const char *request_type;  /* content type required for a POST; NULL for a GET resource */

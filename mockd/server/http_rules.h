@@ -6,7 +6,6 @@
 
 #include "mockd/server/http.h"
 
-/* A parsed HTTP request. */
 struct http_request {
     bool is_post;
     const char *path;

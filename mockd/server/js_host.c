@@ -63,11 +63,6 @@ pid_t getpid(void)
 
 /* ---- Listeners ---- */
 
-struct listener *listener_new(struct loop *loop, listener_fn *serve)
-{
-    return xmemdup(&(struct listener){.loop = loop, .serve = serve}, sizeof(struct listener));
-}
-
 /* Accepts only IP addresses, because Node.js cannot resolve host names synchronously. */
 int listener_add_host(struct listener *listener, const char *host, int port, const char **reason)
 {

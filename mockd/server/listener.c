@@ -108,11 +108,6 @@ static void on_accept(struct evconnlistener *socket, int fd, struct sockaddr *ad
 
 /* ---- Binding ---- */
 
-struct listener *listener_new(struct loop *loop, listener_fn *serve)
-{
-    return xmemdup(&(struct listener){.loop = loop, .serve = serve}, sizeof(struct listener));
-}
-
 static void add_socket(struct listener *listener, int fd)
 {
     listener->sockets[listener->socket_count++] =

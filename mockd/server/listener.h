@@ -65,13 +65,9 @@ void listener_free(struct listener *listener);
 
 /* ---- Backend interface for listener_hosts.c, implemented by listener.c and js_host.c ---- */
 
-/* Creates a listener that is not yet bound to a port. */
-struct listener *listener_new(struct loop *loop, listener_fn *serve);
-
 /* Starts listening on an additional host. Returns 0, or an errno value with a message in `*reason`. */
 int listener_add_host(struct listener *listener, const char *host, int port, const char **reason);
 
-/* Closes all of the listener's sockets and releases its port. */
 void listener_close(struct listener *listener);
 
 bool listener_is_ip_address(const char *host);

@@ -2,6 +2,8 @@
 /* Parses a list of hosts and binds a listener to each of them. */
 #include "mockd/server/listener.h"
 
+#include "mockd/base/bytes.h"
+
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
@@ -54,7 +56,7 @@ static int listen_on_all_hosts(struct listener *listener, const char *hosts, int
 struct listener *listener_bind(struct loop *loop, const char *hosts, int port, listener_fn *serve,
                                char *error, size_t error_size)
 {
-    struct listener *listener = listener_new(loop, serve);
+    struct listener *listener = xmemdup(&(struct listener){.loop = loop, .serve = serve}, sizeof(*listener));
     char host[LISTENER_HOST_SIZE] = "";
     const char *reason;
     int failure, tries = port == 0 ? BIND_ATTEMPTS_MAX : 1;

@@ -84,7 +84,6 @@ static bool open_port(struct node_ports *ports, int node, char error[NODE_PORTS_
     return false;
 }
 
-/* Adds the Unix socket, if one is configured, to the first node's listener. */
 static bool open_unix_socket(struct node_ports *ports, char error[NODE_PORTS_ERROR_SIZE])
 {
     const char *path = ports->config->unixsocket;
@@ -139,7 +138,6 @@ void node_ports_configure_cluster(struct node_ports *ports, struct cluster_optio
     }
 }
 
-/* Returns true if clients have shut down every node and no node will restart. */
 static bool is_cluster_shut_down(const struct mockd *cluster)
 {
     for (int i = 0; i < cluster->process_count; i++)

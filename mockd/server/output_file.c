@@ -29,7 +29,9 @@ static bool file_matches_kind(const char *path, const struct output_kind *kind)
            bytes_match((struct bytes){start, size}, kind->header_pattern, error);
 }
 
-int output_find_stream(const char *path)
+/* Returns STDOUT_FILENO or STDERR_FILENO if `path` refers to the same file as that stream (e.g. /dev/stdout),
+ * or -1 otherwise. Reopening such a file would overwrite the stream's output. */
+static int output_find_stream(const char *path)
 {
     return host_file_matches_fd(path, STDOUT_FILENO)   ? STDOUT_FILENO
            : host_file_matches_fd(path, STDERR_FILENO) ? STDERR_FILENO

@@ -18,10 +18,6 @@ extern const struct output_kind output_event_log;
  * empty files and special files such as pipes are allowed. Returns an error message, or NULL on success. */
 const char *output_check(const char *path, const struct output_kind *kind);
 
-/* Returns STDOUT_FILENO or STDERR_FILENO if `path` refers to the same file as that stream (e.g. /dev/stdout),
- * or -1 otherwise. Reopening such a file would overwrite the stream's output. */
-int output_find_stream(const char *path);
-
 struct output {
     FILE *file; /* NULL if not open */
 };

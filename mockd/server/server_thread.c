@@ -153,7 +153,6 @@ int mockd_server_call(struct mockd_server *server, void (*fn)(struct mockd *clus
     return submit_request(server, &(struct request){.fn = fn, .ctx = ctx});
 }
 
-/* Runs parsed steps on the server thread. */
 static int run_steps(struct mockd_server *server, struct mockd_step *steps, struct mockd_outcome *outcome)
 {
     struct request request = {.step = steps, .outcome = outcome};

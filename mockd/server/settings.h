@@ -36,7 +36,6 @@ struct settings {
 /* Prints an error to stderr with the prefix "mockd: ". Always returns false. */
 bool print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Initializes `settings` with the default values. */
 void settings_init(struct settings *settings);
 
 /* Parses and validates the NULL-terminated `args`, excluding the program name. Prints an error and returns
@@ -46,7 +45,6 @@ bool settings_parse_args(struct settings *settings, char **args);
 /* Prints the help or the version if requested. Returns true if it printed either. */
 bool settings_print_info(const struct settings *settings);
 
-/* Returns true if `arg` is the name of a mockd option. */
 bool settings_is_option(const char *arg);
 
 /* Parses the option at args[0], which must satisfy settings_is_option. Returns the number of arguments

@@ -6,10 +6,8 @@
 #include "mockd/conn/loop.h"
 #include "mockd/mockd.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
-/* A browser tab that is subscribed to the cluster's events. */
 struct viewer {
     struct list_node in_list;
     struct http_response *response;
@@ -28,8 +26,6 @@ static void send_page(void *service, struct http_response *response, struct byte
     http_response_write(response, (struct bytes){(const char *)page_html, page_size});
     http_response_end(response);
 }
-
-/* ---- Events ---- */
 
 static void viewer_free(void *ctx)
 {
@@ -68,8 +64,6 @@ void web_publish(struct service *service, const char *event)
         }
     }
 }
-
-/* ---- Steps ---- */
 
 static void web_step_free(void *ctx)
 {

@@ -56,7 +56,6 @@ void bus_log_message(const struct bus_message *message, const char *what, const 
                   .word = what, .by = cause, .message = message->number);
 }
 
-/* Releases one reference to the connection, and frees the connection if none remain. */
 static void unref_connection(struct connection *connection)
 {
     assert(connection->refcount > 0);
@@ -70,7 +69,6 @@ static void unref_connection(struct connection *connection)
     free(connection);
 }
 
-/* Returns the end of the connection that receives the message. */
 static struct bus_end *receiving_end(const struct bus_message *message)
 {
     return &message->connection->ends[message->is_reverse ? BACK : FORWARD];
@@ -268,7 +266,6 @@ static void read_pending_messages(struct input *input)
     unref_connection(end->connection);
 }
 
-/* Establishes a pending connection, or refuses it if the target node is down. */
 static void connect_nodes(struct connection *connection)
 {
     struct bus *bus = connection->bus;

@@ -49,7 +49,6 @@ static void set_slot(struct heap *heap, size_t index, struct heap_slot slot)
     slot.timer->heap_index = (uint32_t)index;
 }
 
-/* Returns the index of the child that is due first, or 0 if the slot has no children. */
 static size_t first_due_child(const struct heap *heap, size_t index)
 {
     size_t first = CHILDREN * index - (CHILDREN - 2), due = first;
@@ -77,7 +76,6 @@ static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
     set_slot(heap, index, slot);
 }
 
-/* Inserts a timer, or repositions it if it is already in the heap. */
 static void heap_put(struct heap *heap, struct timer *timer)
 {
     if (timer->heap_index == 0) {

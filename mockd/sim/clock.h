@@ -28,7 +28,6 @@ struct timer_group {
     struct heap due; /* timers that expired while the group was paused */
 };
 
-/* Identifies the heap that contains a timer. */
 enum timer_heap {
     TIMER_SOON,  /* the clock's heap for timers armed less than one second ahead */
     TIMER_LATER, /* the clock's heap for all other timers */
@@ -92,7 +91,6 @@ bool clock_is_real(const struct clock *clock);
  * that millisecond, so that most requests have round timestamps and recordings are easier to read. */
 int64_t clock_read(struct clock *clock, int64_t real_us);
 
-/* Returns the real time at which the clock will reach `at_us`. */
 int64_t clock_to_real_time_us(const struct clock *clock, int64_t at_us);
 
 /* Arms a timer, or reschedules it if it is already armed. A time in the past is treated as now. */

@@ -30,7 +30,6 @@ static inline void input_init(struct input *input, void (*read)(struct input *in
 
 void inbox_init(struct inbox *inbox);
 
-/* Removes all connections from the inbox. */
 void inbox_fini(struct inbox *inbox);
 
 /* Marks the process as stopped, so that input starts to accumulate. */

@@ -84,7 +84,6 @@ static bool matches_message(const struct rule *rule, const struct bus_message *m
                             (spec->is_both_ways && matches_link(spec, message->to, message->from)));
 }
 
-/* Returns the newest rule that has the given effect and matches the message, or NULL. */
 static struct rule *find_rule(const struct link_faults *faults, enum link_effect effect,
                               const struct bus_message *message)
 {
@@ -107,7 +106,6 @@ static uint64_t draw_link_random(struct link_faults *faults, const struct bus_me
     return rng_below(&faults->link_rngs[(size_t)message->from * count + (size_t)message->to], bound);
 }
 
-/* Counts a hit for the rule and logs its effect on the message. */
 static void record_hit(const struct rule *rule, enum link_effect effect, const struct bus_message *message)
 {
     static const char *const words[] = {[LINK_LOSS] = "lost",
@@ -122,7 +120,6 @@ static void record_hit(const struct rule *rule, enum link_effect effect, const s
     bus_log_message(message, words[effect], cause);
 }
 
-/* Applies the newest matching rule for `effect`. Returns the rule if it triggered, or NULL otherwise. */
 static struct rule *try_trigger(struct link_faults *faults, enum link_effect effect,
                                 const struct bus_message *message)
 {

@@ -9,7 +9,6 @@
  * the bus handles each message. */
 struct link_faults;
 
-/* The effect of a rule on matching messages. */
 enum link_effect {
     LINK_LOSS, /* drops messages at random, with probability `loss` */
     LINK_DELAY,
@@ -56,7 +55,6 @@ void link_fault_heal(struct link_faults *faults);
 /* Returns true if faults block every message from node `from` to node `to`. */
 bool link_is_blocked(const struct link_faults *faults, int from, int to);
 
-/* Returns true if no link fault has been active since `since_us`. */
 bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t since_us);
 
 #endif

@@ -28,7 +28,6 @@ const char *args_peek(const struct args *args)
     return args->index < args->argc ? args->argv[args->index] + args->value_offset : NULL;
 }
 
-/* Returns the next argument without consuming it, or an empty string if there are no more. */
 static struct bytes peek_bytes(const struct args *args)
 {
     return bytes_of(args_peek(args) != NULL ? args_peek(args) : "");
@@ -171,7 +170,6 @@ bool args_check_unique(struct args *args, int first)
     return true;
 }
 
-/* Splits HOST:PORT or [HOST]:PORT into its host and port. Returns false if the port is not a number. */
 static bool split_address(struct bytes text, struct bytes *host, int64_t *port)
 {
     const char *colon = text.size > 0 ? memrchr(text.data, ':', text.size) : NULL;
@@ -276,7 +274,7 @@ bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times)
     return args_advance_if(args, *times >= min) || args_fail_expected(args, "x1 or more");
 }
 
-bool range_parse(struct bytes text, struct range *range)
+static bool range_parse(struct bytes text, struct range *range)
 {
     struct bytes low = text, high = text;
 

@@ -28,7 +28,6 @@ int args_split(const char *line, struct arena *arena, const char *const **argv,
 /* Returns the next argument without consuming it, or NULL if there are no more. */
 const char *args_peek(const struct args *args);
 
-/* Returns true if the next argument equals `word`, ignoring case. */
 bool args_next_equals(const struct args *args, const char *word);
 
 /* Consumes the next argument and returns true if it equals `word`, ignoring case. Never reports an error. */
@@ -112,13 +111,11 @@ struct range {
     uint64_t min;
     uint64_t max;
 };
-bool range_parse(struct bytes text, struct range *range);
 bool args_parse_range(struct args *args, struct range *range);
 
 /* Parses a percentage such as "0.5%" into parts per million (see PROBABILITY_ONE). */
 bool args_parse_probability(struct args *args, uint32_t *probability);
 
-/* Parses "yes" or "no" as a boolean. */
 bool args_parse_bool(struct args *args, bool *yes);
 
 /* ---- Durations ---- */

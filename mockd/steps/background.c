@@ -14,7 +14,6 @@ enum {
     RETRY_US = 100000, /* delay before retrying after an error reply or a connection failure */
 };
 
-/* The configuration of a background client. */
 struct client_config {
     bool is_consumer; /* true to fetch jobs, false to add them */
     bool acks;        /* true if a consumer acknowledges the jobs it receives */

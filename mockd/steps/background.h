@@ -16,10 +16,8 @@ const char *background_find_unfinished(const struct mockd *cluster);
  * `count` is 0. Returns NULL if there is none. */
 const char *background_find_producer(const struct mockd *cluster, const char *const *queues, int count);
 
-/* Returns true if a background consumer is running on `queue`. */
 bool background_has_consumer(const struct mockd *cluster, struct bytes queue);
 
-/* Stops all background clients that have no job limit. */
 void background_stop_unlimited(struct mockd *cluster);
 
 #endif

@@ -18,7 +18,6 @@ struct chaos_kind {
     void (*format)(const struct mockd *cluster, struct rng *rng, unsigned number, struct buffer *step);
 };
 
-/* An active fault injected by `chaos`. */
 struct chaos_fault {
     char undo[32]; /* step that clears the fault */
     int64_t end_at_us;
@@ -56,7 +55,6 @@ static int random_node(const struct mockd *cluster, struct rng *rng)
     return (int)rng_below(rng, (uint64_t)mockd_node_count(cluster));
 }
 
-/* Returns a random node other than `node`. The cluster must have at least two nodes. */
 static int random_other_node(const struct mockd *cluster, struct rng *rng, int node)
 {
     uint64_t others = (uint64_t)mockd_node_count(cluster) - 1;

@@ -17,8 +17,6 @@ struct expect_step {
     const char *patterns[]; /* one pattern per command argument */
 };
 
-/* ---- Argument matching ---- */
-
 /* Returns true if `word` equals `pattern`. An unquoted `_` is a wildcard that matches any word. */
 static bool argument_matches(const char *pattern, struct bytes word)
 {
@@ -44,8 +42,6 @@ static bool request_matches(const struct expect_step *expected, const struct rec
             return false;
     return i + 1 == request->word_count || i < expected->pattern_count || expected->pattern_count == 0;
 }
-
-/* ---- Request counting ---- */
 
 static bool node_matches(const struct expect_step *expected, int node)
 {
@@ -89,8 +85,6 @@ static uint64_t count_received(struct mockd *cluster, const struct expect_step *
     }
     return count;
 }
-
-/* ---- Parsing and execution ---- */
 
 static bool is_trailing_option(const char *word)
 {

@@ -15,7 +15,6 @@ enum { BYTES_MAX = 1 << 20 };
 
 /* ---- Fault conditions ---- */
 
-/* Parses the scope of a fault, which is NODE, NODE.CONN, a client name or `any`. */
 static bool parse_scope(struct args *args, struct client_fault_rule *rule)
 {
     static const char what[] = "NODE, NODE.CONN, a client name or `any`";

@@ -13,7 +13,6 @@
 
 enum { LISTED_JOBS_MAX = 3 }; /* maximum number of jobs listed in an error message */
 
-/* The cluster-wide status of a job. */
 struct job_status {
     const char *state;    /* state name, or NULL if the job's ADDJOB failed */
     int node;             /* node that most recently queued or delivered the job */
@@ -107,7 +106,6 @@ static bool drain_includes_job(const struct drain_step *drain, const struct trac
     return drain->count == 0;
 }
 
-/* Returns true if a job was ever added to `queue`, or to any queue if `queue` is NULL. */
 static bool has_queue_been_used(const struct delivery_check *check, const char *queue)
 {
     LIST_FOR_EACH (const struct tracked_job, job, &check->jobs, in_list)
@@ -169,7 +167,6 @@ static int list_unfinished_jobs(struct mockd *cluster, struct mockd_step *step, 
     return count;
 }
 
-/* Appends the diagnosis for job `id` to outcome->got. */
 static void append_diagnosis(const struct mockd *cluster, const struct job_id *id,
                              struct mockd_outcome *outcome)
 {

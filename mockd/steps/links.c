@@ -3,7 +3,6 @@
 #include "mockd/node/message.h"
 #include "mockd/steps/step.h"
 
-/* Parses a link and stores a new rule for it in step->data. Returns the rule, or NULL on invalid input. */
 static struct link_rule *parse_link_rule(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = step_data_new(step, sizeof(*rule));

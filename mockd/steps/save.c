@@ -164,7 +164,6 @@ static void add_close(struct writer *writer, struct recorded_conn *conn)
     conn->is_open = conn->is_waiting = false;
 }
 
-/* Advances conn->oldest to the next unanswered request on the connection, or to NULL if there is none. */
 static void advance_oldest_request(struct recorded_conn *conn)
 {
     struct recorded_event *next = conn->oldest;

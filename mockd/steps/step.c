@@ -200,7 +200,6 @@ static bool can_wait(const struct mockd_step *step)
     return (step->kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0;
 }
 
-/* Adds the step to the cluster's recording. Returns the new event, or NULL if the step is not recorded. */
 static struct recorded_event *record_step(struct mockd *cluster, const struct mockd_step *step)
 {
     return cluster->recording != NULL && (step->kind->flags & UNRECORDED) == 0

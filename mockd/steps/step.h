@@ -28,7 +28,6 @@ enum step_flag {
     UNRECORDED = 128,      /* omitted from recordings, which capture only the step's effects */
 };
 
-/* An entry in the dispatch table in step.c. */
 struct step_kind {
     const char *name;
     const char *usage;
@@ -37,7 +36,6 @@ struct step_kind {
     unsigned flags;
 };
 
-/* A parsed step. */
 struct mockd_step {
     const struct step_kind *kind;
     struct arena arena; /* owns the step's strings and `data` */
@@ -86,13 +84,11 @@ struct mockd_step *step_parse_line(int nodes, const char *line, struct mockd_out
 int step_parse_script(int nodes, const char *script, struct mockd_step **steps,
                       struct mockd_outcome *outcome);
 
-/* Prints the failing script line and the error message to stderr. */
 void step_print_failure(const char *script, int rc, const struct mockd_outcome *outcome);
 
 /* Returns true if `name` is a step that acts immediately on nodes or links, such as `crash`. */
 bool step_is_cluster_action(const char *name);
 
-/* Formats a message into outcome->text and returns `rc`. */
 int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 

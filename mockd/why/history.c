@@ -35,7 +35,6 @@ void history_cite(const struct job_history *history, const struct event *event)
     buffer_fini(&address);
 }
 
-/* Returns the start of the fault that caused `event`, or NULL if it is not in the log. */
 static const struct event *find_fault_start(const struct job_history *history, const struct event *event)
 {
     return event_find_last(history->events, event, FILTER(EVENT_FAULT, "begins", .from = event->by));

@@ -50,7 +50,6 @@ void history_print_clock(const struct job_history *history, const char *node, co
 const struct event *history_find_outage(const struct job_history *history, const char *node,
                                         const struct event *before);
 
-/* Returns the next "down" event of the node on which `event` occurred, or NULL. */
 const struct event *history_find_next_down_event(const struct job_history *history,
                                                  const struct event *event);
 

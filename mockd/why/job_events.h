@@ -46,7 +46,6 @@ void job_events_collect(const struct job_events *events, const struct event_grou
 /* Returns true if `word` appears in the space-separated list `words`, ignoring case. */
 bool is_one_of(const char *word, const char *words);
 
-/* Returns true if the request includes the given option, ignoring case. */
 bool has_option(const struct event *request, const char *option);
 
 /* Search criteria for events. A NULL or 0 field matches anything. `words` and `by` are space-separated. */

@@ -234,7 +234,6 @@ static const struct event *find_ack(const struct job_history *history, const str
     return found;
 }
 
-/* Explains why a node did not execute a client's acknowledgment or WORKING request. */
 static void explain_unexecuted_request(const struct job_history *history, const struct event *request,
                                        const struct event *requeue)
 {
@@ -549,7 +548,6 @@ static void print_requeue(const struct job_history *history, const char *node)
     history_printf(history, ", so %s requeued %s", node, is_mentioned ? "it" : "the job");
 }
 
-/* Explains a redelivery caused by an expired retry timer. */
 static void explain_retry(const struct job_history *history, const struct event *prev,
                           const struct event *cur, const struct event *requeue)
 {

@@ -22,7 +22,6 @@ static const struct event *find_replica(const struct job_history *history, const
 
 /* ---- Unsuccessful GETJOB requests ---- */
 
-/* Returns true if the event is a GETJOB request for this job's queue. */
 static bool is_getjob_for_queue(const struct job_history *history, const struct event *event)
 {
     return (event->kind == EVENT_REQUEST || event->kind == EVENT_UNREAD) &&
@@ -112,7 +111,6 @@ static void print_pause(const struct job_history *history, const char *is, const
     history_printf(history, ")");
 }
 
-/* Explains a GETJOB that was sent to a node other than the one where the job is queued. */
 static void explain_remote_getjob(const struct job_history *history, const struct event *getjob,
                                   const struct event *queued)
 {
@@ -184,7 +182,6 @@ static bool is_getjob_complete(const struct job_history *history, const struct e
            event_find_first(getjob, before, delivery) != NULL;
 }
 
-/* Explains why no client received a job that is queued. */
 static void explain_queued(const struct job_history *history, const struct event *queued)
 {
     const struct event *outage = history_find_outage(history, queued->node, history->end), *getjob = NULL,
@@ -341,7 +338,6 @@ static void explain_leftover(const struct job_history *history)
 
 /* ---- Lost jobs ---- */
 
-/* Explains what kept the job from clients until its TTL expired. */
 static void explain_expiry(const struct job_history *history)
 {
     const struct event *expiry =

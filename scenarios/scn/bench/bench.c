@@ -70,7 +70,6 @@ static void print_counts(int64_t hits, int64_t count, const int64_t *after, int6
                ratio(*after - count, hits));
 }
 
-/* Prints the annotated scenario. `compared` is the measurement with --compare applied, or NULL. */
 static void print_table(const struct scenario *scenario, const struct measurement *base,
                         const struct measurement *compared)
 {

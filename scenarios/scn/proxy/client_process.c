@@ -15,7 +15,6 @@ enum { PATH_SIZE = 300 };
 
 /* ---- Child processes ---- */
 
-/* Calls `visit` for each child of `parent`. Stops and returns true as soon as `visit` returns true. */
 static bool visit_children(pid_t parent, bool (*visit)(void *context, pid_t child), void *context)
 {
     char path[PATH_SIZE];

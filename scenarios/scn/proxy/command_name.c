@@ -15,7 +15,6 @@ enum {
 
 /* ---- Scripts ---- */
 
-/* Returns the script text without its leading license comments. */
 static struct bytes skip_license(struct bytes text)
 {
     static const char *const words[] = {"copyright", "Copyright", "License", "Licence", "license", "licence"};
@@ -84,7 +83,6 @@ static const struct script *register_script(struct scripts *scripts, struct aren
     return &scripts->list[scripts->count++];
 }
 
-/* Returns true if the script compares a value with the string `word`, as in == "fetch" or ~= 'fetch'. */
 static bool has_string_comparison(struct bytes script, struct bytes word)
 {
     const char *end = script.data + script.size;

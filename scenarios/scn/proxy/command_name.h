@@ -33,10 +33,8 @@ struct bytes command_uppercase(struct arena *arena, struct bytes word);
 struct bytes command_name(struct scripts *scripts, struct arena *arena, const struct bytes *argv,
                           size_t argc);
 
-/* Returns true if `name` is a blocking pop command such as BLPOP. */
 bool command_is_pop(struct bytes name);
 
-/* Returns true if `name` refers to a script. */
 bool command_is_script(struct bytes name);
 
 /* Returns `name` without its #HASH, :WORD or :KEY suffixes. */

@@ -11,7 +11,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* A connection to the control port. */
 struct control_conn {
     struct list_node in_list;
     struct conn conn;

@@ -106,7 +106,6 @@ static void trigger_step_if_due(struct active_step *step, struct exchange *excha
     exchange->cause = step;
 }
 
-/* Applies the newest step that matches the request, if any. */
 static void find_action(struct exchanges *all, struct exchange *exchange)
 {
     for (struct active_step *step = all->steps; step != NULL && exchange->action == NULL; step = step->next) {

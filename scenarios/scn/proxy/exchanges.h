@@ -28,7 +28,6 @@ struct active_step {
     bool canceled;       /* true if `cancel` has disabled the step */
 };
 
-/* A request and its reply. */
 struct exchange {
     struct sender sender;
     int64_t at_us;
@@ -63,7 +62,6 @@ bool exchanges_reset(struct exchanges *all, struct bytes steps, struct buffer *e
 struct active_step *exchanges_add_step(struct exchanges *all, struct bytes name, struct bytes text,
                                        struct buffer *error);
 
-/* Returns the newest step with the given name, or NULL. */
 struct active_step *exchanges_find_step(const struct exchanges *all, struct bytes name);
 
 /* Returns the number of requests on which the step had an observable effect. */

@@ -2,16 +2,15 @@
 #include "scenarios/scn/proxy/proxy.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/run.h"
 
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -134,7 +133,6 @@ static void accept_clients(struct proxy *proxy)
 
 /* ---- Requests and replies ---- */
 
-/* Returns the connection's oldest incomplete exchange, or NULL. */
 static struct exchange *find_oldest_pending(const struct proxy *proxy, struct link *link)
 {
     for (; link->first_pending < proxy->exchanges.count; link->first_pending++) {
@@ -416,7 +414,6 @@ void proxy_restart(struct proxy *proxy)
 
 /* ---- Event loop ---- */
 
-/* Waits for I/O and records whether the clients and the server have been idle for IDLE_US. */
 static void wait_for_input(struct proxy *proxy, int signals, struct disq_ready *ready)
 {
     const bool has_more = proxy->has_released; /* released requests may already be buffered */
@@ -452,7 +449,6 @@ static bool has_input(int fd)
     return poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) > 0;
 }
 
-/* Closes connections that are marked for closing and have no pending output. */
 static void close_finished_links(struct proxy *proxy)
 {
     LIST_FOR_EACH_SAFE (struct link, link, &proxy->links, in_list) {
@@ -463,17 +459,6 @@ static void close_finished_links(struct proxy *proxy)
             client_process_kill(&proxy->clients.list[link->sender.process]);
         close_link(link);
     }
-}
-
-/* Raises the file descriptor limit, so that the proxy can accept as many connections as the server. */
-static void raise_descriptor_limit(void)
-{
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 void proxy_run(struct proxy *proxy, const sigset_t *stop_signals)
@@ -516,7 +501,7 @@ void proxy_run(struct proxy *proxy, const sigset_t *stop_signals)
 
 void proxy_init(struct proxy *proxy, const char *spawn)
 {
-    raise_descriptor_limit();
+    cli_raise_file_limit();
     real_server_init(&proxy->server, spawn);
     proxy->listener = bind_free_port(proxy->address);
     list_init(&proxy->links);

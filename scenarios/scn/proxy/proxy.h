@@ -25,7 +25,6 @@ enum link_state {
     LINK_KILLING, /* like LINK_CLOSING, but the client process is killed first */
 };
 
-/* Specifies how the proxy handles input from the client. */
 enum request_state {
     REQUESTS_PARSED,
     REQUESTS_HELD,    /* buffered until the previous reply determines whether a fault applies */
@@ -122,7 +121,6 @@ void proxy_update_listener(struct proxy *proxy);
  * current loop iteration, even if the fault handler then closes the link. */
 void link_reply(struct link *link, struct bytes reply);
 
-/* Resumes forwarding requests if they were held. */
 void link_release(struct proxy *proxy, struct link *link);
 
 /* Resets the connection, so that the client receives ECONNRESET. */

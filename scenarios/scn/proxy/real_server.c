@@ -95,7 +95,6 @@ static bool responds_to_ping(struct real_server *server)
            !(reply.kind == VALUE_ERROR && bytes_has_prefix(reply.text, "LOADING"));
 }
 
-/* Returns true if the query failed or returned an error other than "unknown command". */
 static bool is_query_error(const struct value *reply)
 {
     return reply->kind == VALUE_FAILURE ||

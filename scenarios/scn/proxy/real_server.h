@@ -33,7 +33,6 @@ bool real_server_reset(struct real_server *server, struct buffer *error);
 /* Starts the server with its saved data. The previous process must have been stopped by subprocess_fini. */
 bool real_server_start(struct real_server *server, struct buffer *error);
 
-/* Sends SAVE to the server. On failure, appends the reason to `error`. */
 void real_server_save(struct real_server *server, struct buffer *error);
 
 /* Demotes the server to a read-only replica and starts a new primary with the same data on a different port.
@@ -47,20 +46,17 @@ void real_server_drain(struct real_server *server);
  * next query. If `last` is not NULL, it is appended as the final argument. */
 struct value real_server_query(struct real_server *server, const char *command, const struct bytes *last);
 
-/* Kills the server and removes its data directory. */
 void real_server_fini(struct real_server *server);
 
 /* Sets or removes a memory limit that makes the server reject writes with -OOM. No keys are evicted. */
 void real_server_limit_memory(struct real_server *server, struct buffer *error);
 void real_server_restore_memory(struct real_server *server, struct buffer *error);
 
-/* Returns true if the server's data has changed since the last save. */
 bool real_server_has_unsaved_changes(struct real_server *server);
 
 /* Returns true if the client on `socket` is blocked (e.g. in BLPOP) or is missing from CLIENT LIST. */
 bool real_server_is_client_blocked(struct real_server *server, int socket);
 
-/* Returns true if the server's append-only file is enabled. */
 bool real_server_has_aof(struct real_server *server);
 
 /* Returns true if COMMAND INFO reports that `command` can modify data. */

@@ -21,7 +21,6 @@ static char resp2_type(char type)
     return at != NULL ? resp2_types[at - types] : type;
 }
 
-/* Parses and consumes the first element in `bytes`. Returns false if the element is incomplete. */
 static bool parse_element(struct bytes *bytes, struct element *element)
 {
     const char *end = bytes->size > 0 ? memmem(bytes->data + 1, bytes->size - 1, "\r\n", 2) : NULL;

@@ -3,13 +3,11 @@
 #include "scenarios/scn/runner/calls.h"
 
 #include "scenarios/scn/runner/meter.h"
-#include "scenarios/scn/runner/run.h"
 
 #include <stdlib.h>
 
 enum { ARGS_MAX = 63 };
 
-/* Accepted syntax of an argument or option value. */
 enum text_type { TEXT_ANY, TEXT_NUMBER, TEXT_US, TEXT_MS, TEXT_S, TEXT_BOOL, TEXT_PAUSE };
 
 static const struct {
@@ -287,14 +285,12 @@ static const struct call calls[] = {
 };
 /* clang-format on */
 
-/* Appends a "did you mean" hint to `error` if `word` looks like a misspelling of `name`. */
 static void suggest_name(struct buffer *error, struct bytes word, const char *name)
 {
     if (bytes_are_similar(word, bytes_of(name)))
         buffer_printf(error, "; did you mean %s?", name);
 }
 
-/* Looks up a call by name. Sets `error` and returns NULL if the name is unknown. */
 static const struct call *find_call(struct bytes name, struct buffer *error)
 {
     for (size_t i = 0; i < ARRAY_LEN(calls); i++)
@@ -307,7 +303,6 @@ static const struct call *find_call(struct bytes name, struct buffer *error)
     return NULL;
 }
 
-/* Looks up one of the call's options by name. Sets `error` and returns NULL if the name is unknown. */
 static const struct call_option *find_option(const struct call *call, struct bytes name, struct buffer *error)
 {
     for (size_t i = 0; i < call->option_count; i++)
@@ -322,7 +317,6 @@ static const struct call_option *find_option(const struct call *call, struct byt
     return NULL;
 }
 
-/* Parses one argument or option into `args`. Sets `error` and returns false if the word is invalid. */
 static bool parse_argument(const struct call *call, struct call_args *args, const struct word *word,
                            struct bytes text, struct buffer *error)
 {

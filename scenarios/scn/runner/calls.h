@@ -24,7 +24,6 @@ struct work {
  * are invalid, marks the run as failed and returns 0. */
 int call_start(struct run *run, const struct step *step, struct run_client *client);
 
-/* Performs nonblocking I/O for the client's current call. */
 void call_process(struct run_client *client);
 
 /* Returns the cluster time, in microseconds, by which call_process must be called again. */

@@ -4,9 +4,7 @@
 #include "mockd/base/node_name.h"
 #include "scenarios/scn/runner/calls.h"
 #include "scenarios/scn/runner/meter.h"
-#include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/run_client.h"
-#include "scenarios/scn/runner/steps.h"
 
 static bool parse_client_name(struct parser *parser)
 {
@@ -130,7 +128,6 @@ bool collect_run(struct run *run, const struct step *step)
     return collect_result(run, step);
 }
 
-/* Returns the name of the node with the given ID, or nil if the ID is unknown. */
 static struct value node_to_value(struct run *run, const char *id)
 {
     char name[NODE_NAME_SIZE];

@@ -32,7 +32,6 @@ struct conn {
 /* Starts connecting to `address`. The state must be CONN_NONE, and `env` must outlive the connection. */
 void conn_open(struct conn *conn, const struct disq_env *env, const char *address);
 
-/* Closes the connection and discards any buffered data. */
 void conn_close(struct conn *conn);
 
 /* Appends bytes to the output buffer, to be sent by conn_send or conn_process. */

@@ -2,9 +2,7 @@
 #include "scenarios/scn/runner/conn_steps.h"
 
 #include "mockd/base/reply.h"
-#include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/run_client.h"
-#include "scenarios/scn/runner/steps.h"
 
 #define RETRY_US 50000 /* retry interval for a command that follows a `within` step */
 
@@ -43,7 +41,6 @@ static struct conn *get_connection(struct run *run, const struct step *step)
     return conn;
 }
 
-/* Returns true if the connection was closed, reset or refused as the step expects. */
 static bool is_expected_disconnect(const struct run *run, const struct step *step, const struct conn *conn)
 {
     static const enum conn_state losses[EXPECT_KIND_COUNT] = {
@@ -59,7 +56,6 @@ static bool is_expected_disconnect(const struct run *run, const struct step *ste
     return expected != CONN_NONE && got == expected && !conn_has_reply(conn);
 }
 
-/* Checks the reply or connection error against the step's expectation. */
 static bool check_result(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];

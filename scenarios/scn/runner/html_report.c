@@ -1,10 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/html_report.h"
 
-#include "scenarios/scn/runner/report.h"
-
 #include <inttypes.h>
-#include <stdlib.h>
 
 static const struct output_kind report_kind = {
     "^<!doctype html>.*<meta name=\"generator\" content=\"mockd\">", "file exists and is not an scn report"};
@@ -23,7 +20,7 @@ const char *html_report_open(struct output *out, const char *path, const unsigne
     return error;
 }
 
-void html_report_string(FILE *out, struct bytes bytes)
+static void html_report_string(FILE *out, struct bytes bytes)
 {
     struct buffer text = {0}, json = {0};
 

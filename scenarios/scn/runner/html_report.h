@@ -14,13 +14,9 @@ const char *html_report_check(const char *path);
 /* Creates the report file and writes the static page to it. Returns NULL on success, or an error message. */
 const char *html_report_open(struct output *out, const char *path, const unsigned char *page, size_t size);
 
-/* Writes `text` as a JSON string. */
-void html_report_string(FILE *out, struct bytes text);
-
 /* Writes a comma followed by a JSON object member. Writes nothing if `value` is empty. */
 void html_report_member(FILE *out, const char *name, struct bytes value);
 
-/* Appends a scenario's result and event log to the report. */
 void html_report_add(FILE *out, const struct result *result);
 
 /* Finishes the report. `table` is the JSON results table from `scn survive`, or NULL. */

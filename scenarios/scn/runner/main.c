@@ -58,7 +58,6 @@ static void add_scenario(struct suite *suite, struct scenario *scenario)
     suite->can_run |= scenario->error.size == 0 && skip_reason(suite->options, scenario)[0] == '\0';
 }
 
-/* Loads a scenario file, or all scenarios under a directory, into the suite. */
 static void load_path(struct suite *suite, const char *path)
 {
     struct files files = {0};

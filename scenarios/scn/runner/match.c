@@ -179,7 +179,6 @@ struct position {
     struct buffer path;
 };
 
-/* Appends `text`, truncated to SHOWN_MAX bytes at a UTF-8 character boundary. */
 static void add_truncated(struct buffer *out, struct bytes text)
 {
     size_t size = text.size;
@@ -257,7 +256,6 @@ static const struct pattern *find_missing(const struct pattern *pattern, const s
     return NULL;
 }
 
-/* Describes an array mismatch caused by a missing item or by the wrong number of elements. */
 static void explain_array(const struct position *position, struct vars *vars, struct buffer *out)
 {
     const struct pattern *pattern = position->pattern;

@@ -6,7 +6,6 @@
 
 #include "mockd/base/pattern.h"
 
-/* Returns the name (without the $) of the variable bound to the job ID `id`, or NULL. */
 const char *job_find_name(const struct vars *vars, struct bytes id);
 
 /* Returns true if `value` matches `pattern`. New variables are bound only if the whole pattern matches. A job

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/mock_steps.h"
 
-#include "scenarios/scn/runner/run.h"
-#include "scenarios/scn/runner/steps.h"
-
 #include <strings.h>
 
 /* Returns true if `word` names a mockd step. The comparison is case-insensitive, as on the control port. */

@@ -63,7 +63,6 @@ int bench(char **argv);
 /* Parses the `scn run` command line, reordering argv. Prints an error and returns false if it is invalid. */
 bool options_parse(struct options *options, char **argv, FILE *errors);
 
-/* Prints the help text, including all options and scenario steps. */
 void options_help(FILE *out);
 
 /* Prints the location of the documentation that was installed or packaged with this executable. */

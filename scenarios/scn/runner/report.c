@@ -49,7 +49,6 @@ static void print_lines(const struct report *report, const char *margin, struct 
     }
 }
 
-/* Prints the scenario's result line, followed by any failure details or notes. */
 static void print_result(const struct report *report, const struct result *result)
 {
     /* The second column adds ANSI color codes. */

@@ -19,11 +19,9 @@ struct junit_cases {
     size_t counts[RESULT_COUNT];
 };
 
-/* Adds a test case to the JUnit report. */
 void junit_add_case(struct junit_cases *cases, struct bytes name, const char *file, int64_t real_us,
                     enum outcome outcome, const char *explanation);
 
-/* Prints the JUnit XML report and frees the test cases. */
 void junit_print(struct junit_cases *cases, int64_t real_us, FILE *out);
 
 /* Reporter state. The caller sets the fields above `counts` and zero-initializes the rest. */

@@ -204,7 +204,6 @@ static int wait_for_any(struct run *run, int64_t deadline_us)
     return rc;
 }
 
-/* Returns the current step, or the last step if the scenario has finished. */
 static const struct step *current_step(const struct run *run)
 {
     return run->step != NULL ? run->step : &run->scenario->steps[run->scenario->step_count - 1];

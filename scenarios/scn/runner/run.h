@@ -78,7 +78,6 @@ struct run {
 bool run_scenario(struct run *run, const struct scenario *scenario, struct target *target);
 void run_fini(struct run *run);
 
-/* Initializes a run without executing any steps. */
 void run_init(struct run *run, const struct scenario *scenario, struct target *target);
 
 /* Runs the steps with indexes in [begin, end). Returns false at the first step that fails. */
@@ -89,7 +88,6 @@ static inline int64_t min_time_us(int64_t a_us, int64_t b_us)
     return a_us < b_us ? a_us : b_us;
 }
 
-/* Returns the current cluster time. */
 int64_t run_now_us(const struct run *run);
 
 /* Returns the host's real time. Use it only for timeouts and for reporting elapsed time. */

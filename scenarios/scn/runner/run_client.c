@@ -49,7 +49,6 @@ static bool is_clock_frozen(struct run *run, int node)
     return ok && bytes_equal(times[0].items[1].text, times[1].items[1].text);
 }
 
-/* Returns a message that explains why the connection has no complete reply. */
 static const char *describe_missing_reply(struct run *run, const struct run_client *client,
                                           const struct step *step)
 {

@@ -244,7 +244,6 @@ static bool check_expect(struct parser *parser)
     return true;
 }
 
-/* Finishes the current step, if any, after all of its lines have been read. */
 static bool finish_step(struct parser *parser)
 {
     size_t known;

@@ -7,7 +7,6 @@
 #include "mockd/base/pattern.h"
 #include "mockd/mockd.h"
 
-/* The kind of expectation on the indented lines below a step. */
 enum expect_kind {
     EXPECT_NO_ERROR, /* no expectation given; any non-error reply passes */
     EXPECT_VALUE,
@@ -62,7 +61,6 @@ struct scenario {
     int mock_only_line; /* line of the first step that requires a simulated cluster, or 0 */
 };
 
-/* Returns the index of the client with this name, or -1. */
 int scenario_find_client(const struct scenario *scenario, struct bytes name);
 
 /* Adds a client and returns its index. The name must not already be in use. */

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/scenario_files.h"
 
-#include "scenarios/scn/runner/scenario.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

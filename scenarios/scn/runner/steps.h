@@ -68,7 +68,6 @@ struct line_kind {
     const char *usage; /* syntax summary, or NULL if mockd_step_usage provides it */
 };
 
-/* Returns the step kind for this subject and keyword, or NULL. */
 const struct line_kind *line_kind_find(enum line_subject subject, struct bytes word);
 
 /* Returns the usage string of the step kind at `index` (including mockd's), or NULL if out of range. */

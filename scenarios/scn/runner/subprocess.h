@@ -39,10 +39,8 @@ int subprocess_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
 /* Starts a supervised program, capturing its output unless `show_output` is set. Returns 0 or an errno. */
 int subprocess_start(struct subprocess *program, char *const *argv, bool show_output);
 
-/* Returns true once the program and all of its descendants have exited. */
 bool subprocess_has_exited(struct subprocess *program);
 
-/* Adds the CPU usage of a process and all of its descendants to `usage`. */
 void subprocess_add_cpu_usage(pid_t process, struct cpu_usage *usage);
 
 /* Kills the program and its descendants asynchronously. Poll subprocess_has_exited for completion. */

@@ -52,7 +52,6 @@ struct target *target_spawn_new(const char *command, int nodes, struct buffer *e
  * sigprocmask. Ignored signals, such as SIGHUP under nohup, remain ignored. */
 void signals_block_fatal(sigset_t *held);
 
-/* Returns true if any signal in `held` is pending. */
 bool signals_are_pending(const sigset_t *held);
 
 /* Returns the number of addresses in a comma-separated "host:port" list, or 0 if the list is malformed. */

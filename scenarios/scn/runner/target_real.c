@@ -12,7 +12,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -342,7 +341,6 @@ static int query_info(const struct disq_env *env, const char *address, const cha
 
 /* ---- Preexisting jobs and paused queues ---- */
 
-/* Appends the IDs of the node's unacknowledged jobs to `ids`. */
 static void scan_jobs(const struct disq_env *env, const char *address, struct buffer *ids,
                       struct buffer *error)
 {
@@ -448,7 +446,6 @@ int64_t target_real_prepare(const char *addresses, bool delete_jobs, struct buff
 
 /* ---- Existing cluster (--target) ---- */
 
-/* Queries each node for its ID and returns the target. On error, frees the target and returns NULL. */
 static struct target *fetch_node_ids(struct target *target, struct buffer *error)
 {
     struct arena arena = {0};

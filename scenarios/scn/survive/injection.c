@@ -38,7 +38,6 @@ void injection_points_add(struct injection_points *points, const struct injectio
     points->list[points->count++] = *point;
 }
 
-/* Sets point->count to the point's 1-based position among the equivalent points in the same step. */
 static void set_occurrence(const struct injection_points *points, struct injection_point *point)
 {
     point->count = 1;
@@ -52,7 +51,6 @@ static void set_occurrence(const struct injection_points *points, struct injecti
     }
 }
 
-/* Returns true if the list already contains a TARGET_NODE point with the same step and time as `now`. */
 static bool has_node_point(const struct injection_points *points, const struct injection_point *now)
 {
     for (size_t i = points->count; i > 0 && points->list[i - 1].at_us == now->at_us; i--)

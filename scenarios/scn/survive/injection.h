@@ -6,7 +6,6 @@
 
 #include "scenarios/scn/runner/scenario.h"
 
-/* The part of the system that a fault affects. */
 enum injection_target {
     TARGET_NODE,    /* a node, at any injection point */
     TARGET_MESSAGE, /* a message between nodes, at the time it is sent */
@@ -25,7 +24,6 @@ struct injection_kind {
 enum { INJECTION_KIND_COUNT = 9 };
 extern const struct injection_kind injection_kinds[INJECTION_KIND_COUNT];
 
-/* A fault to be injected at a specific point in a run. */
 struct injection {
     int kind;            /* index into injection_kinds */
     int step;            /* index of the scenario step before which the fault is scheduled */
@@ -51,7 +49,6 @@ struct injection_list {
     size_t points[TARGET_CLIENT + 1]; /* number of injection points for each injection_target */
 };
 
-/* An event in a run at which a fault can be injected. */
 struct injection_point {
     enum injection_target target; /* TARGET_NODE for any event, TARGET_CLIENT for the start of a step */
     int step;                     /* index of the scenario step that was running */
@@ -76,7 +73,6 @@ void injection_points_add_event(struct injection_points *points, const struct mo
 
 void injection_points_add(struct injection_points *points, const struct injection_point *point);
 
-/* A list of durations to try for timed faults. */
 struct durations {
     struct arena arena; /* owns `list_us`; free with arena_fini */
     int64_t *list_us;

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 static const struct {
     const char *name;  /* name used in --allow, file names and column headings */
@@ -30,7 +29,6 @@ const char *kind_name(int index)
     return index < INJECTION_KIND_COUNT ? injection_kinds[index].name : NULL;
 }
 
-/* Appends the name or title of a row's fault kind, or of both kinds if the row represents a pair. */
 static void add_kinds(struct buffer *out, int row, bool use_titles, const char *separator)
 {
     int kinds[2] = {row < PAIRS ? row : (row - PAIRS) / INJECTION_KIND_COUNT,
@@ -157,7 +155,6 @@ static void add_table_json(const struct search *search, struct buffer *out)
 
 /* ---- Reproducers ---- */
 
-/* State used while minimizing a failing case. */
 struct shrinker {
     struct test_scenario subject;
     struct injection injections[2];
@@ -200,7 +197,6 @@ static void round_durations(struct shrinker *shrinker)
     }
 }
 
-/* Minimizes the first case with this outcome and writes it to `file` as a replayable scenario. */
 static void write_minimized(const struct search *search, int row, enum job_outcome outcome, FILE *file)
 {
     struct shrinker shrinker = {.subject = search->subject, .outcome = outcome};

@@ -12,7 +12,6 @@
 /* The results table has one row per fault kind, followed by one row per pair of kinds, starting at PAIRS. */
 enum { PAIRS = INJECTION_KIND_COUNT, ROW_COUNT = PAIRS + INJECTION_KIND_COUNT * INJECTION_KIND_COUNT };
 
-/* Command-line options of `scn survive`. */
 struct survive_options {
     const char *file;
     uint64_t max_faults;

@@ -13,7 +13,6 @@ struct baseline {
     uint32_t recipients[]; /* per step, bit mask of the clients that received the acknowledged jobs */
 };
 
-/* State shared by all runs of a scenario. */
 struct test_scenario {
     struct scenario *scenario; /* steps from index `end` onward drain jobs; see add_drain_steps */
     size_t end;

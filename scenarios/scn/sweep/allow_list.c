@@ -11,7 +11,6 @@ struct entry {
     struct bytes command;           /* empty matches any command */
 };
 
-/* Returns the name of a result as it is spelled in --allow. */
 static const char *result_keyword(int result)
 {
     return result == TRIAL_ADDED_TWICE ? "added-twice" : trial_result_name(result);
@@ -22,7 +21,6 @@ static bool is_blank_or_comment(struct bytes line)
     return line.size == 0 || line.data[0] == '#';
 }
 
-/* If `line` starts with `word`, consumes the word and returns true. */
 static bool consume_word(struct bytes *line, const char *word)
 {
     struct bytes rest = *line;

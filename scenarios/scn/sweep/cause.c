@@ -93,8 +93,6 @@ struct bytes cause_find_error(struct bytes output, const struct baseline_output 
     return error.size > 0 ? error : find_message(output, baseline, true);
 }
 
-/* ---- Failure signatures ---- */
-
 /* Returns true if the error reports a broken connection. Resets, timeouts and closes all need the same fix
  * in the client. "NOREPL Timeout reached" is excluded because it is a server reply. */
 static bool is_broken_connection(struct bytes error)

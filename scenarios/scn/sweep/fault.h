@@ -43,7 +43,6 @@ struct fault_kind {
     bool is_open_ended;   /* the fault persists for as long as the client waits for the reply */
 };
 
-/* A fault and the point at which it is injected. */
 struct fault {
     const struct fault_kind *kind; /* NULL if there is no fault */
     struct bytes command; /* triggering command; empty if the fault targets a connection or startup */

@@ -258,7 +258,6 @@ bool plan_validate_filter(const struct plan *plan, struct buffer *error)
 
 /* ---- Creating trials ---- */
 
-/* Builds a fault that targets the request, its connection or the connection attempt, depending on `site`. */
 static struct fault build_fault(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
                                 const struct request *request)
 {
@@ -304,7 +303,6 @@ static bool is_request_covered(const struct plan *plan, const struct request *re
     return false;
 }
 
-/* Returns true if the real server does not support this fault. */
 static bool is_unsupported(const struct plan *plan, const struct fault_kind *kind)
 {
     return plan->unsupported.count > 0 && value_field(&plan->unsupported, kind->name)->text.size > 0;
@@ -327,7 +325,6 @@ static bool fault_applies(const struct plan *plan, const struct fault_kind *kind
            ((kind->scope & REDIS) == 0 || !plan->uses_disque) && !is_unsupported(plan, kind);
 }
 
-/* Returns true if any fault selected by --only can be injected at this request. */
 static bool is_targetable(const struct plan *plan, const struct request *request)
 {
     for (size_t i = 0; fault_kind(i) != NULL; i++)
@@ -456,7 +453,6 @@ static struct trial build_trial(struct plan *plan, const struct candidate *candi
     return trial;
 }
 
-/* Links each trial to the first open-ended trial for its command by setting `first_open_ended`. */
 static void link_open_ended_trials(struct plan *plan, struct tallies *seen)
 {
     for (size_t i = plan->count; i-- > 0;) { /* iterate backward so that the first trial wins */

@@ -132,7 +132,6 @@ struct plan {
     uint64_t sample;          /* if nonzero, keep only the Nth trial of each (fault, command) pair */
 };
 
-/* Returns the display name of a result, e.g. "added twice". */
 const char *trial_result_name(int result);
 
 /* Returns the explanation of an inconclusive result, or NULL for a pass or a failure. */
@@ -155,16 +154,13 @@ bool plan_is_first_occurrence(const struct plan *plan, const struct trial *trial
 /* Computes the injection point coverage of the trials. The result is empty for a simulated cluster. */
 struct coverage plan_measure_coverage(const struct plan *plan);
 
-/* Returns the trial with the given step, or NULL if there is none. */
 const struct trial *plan_find_step(const struct plan *plan, const char *step);
 
 /* Returns true if `trial` is open-ended and an earlier trial with the same fault and command hung. */
 bool plan_skips(const struct plan *plan, const struct trial *trial);
 
-/* Returns a copy of the trial without its results. */
 struct trial trial_rerun(const struct trial *trial);
 
-/* Frees the trial's result buffers. */
 void trial_reset(struct trial *trial);
 void plan_fini(struct plan *plan);
 

@@ -45,7 +45,6 @@ size_t results_count_new(const struct plan *plan)
 
 enum { COLUMNS_MAX = 6 };
 
-/* A list of distinct fault names or command names. */
 struct names {
     struct bytes *list;
     size_t count;
@@ -98,7 +97,6 @@ static void add_cell(struct buffer *out, const struct plan *plan, struct bytes r
         buffer_add_text(out, "ok");
 }
 
-/* Appends the table with aligned columns. `rows` and `columns` start with an empty name for the headers. */
 static void print_table(struct buffer *out, const struct plan *plan, const struct names *rows,
                         const struct names *columns)
 {

@@ -19,13 +19,11 @@ void results_find_groups(const struct plan *plan);
  * severity (silently lost jobs first), with resent requests breaking ties. The caller must free it. */
 const struct trial **results_list_failures(const struct plan *plan, size_t *count);
 
-/* Appends a one-line description of the trial's failure. */
 void results_add_failure_message(struct buffer *out, const struct trial *trial);
 
 /* Appends the trial's URL fragment in the HTML report, e.g. "#reply-lost-at-ADDJOB-2". */
 void results_add_anchor(struct buffer *out, const struct trial *trial);
 
-/* Appends the command line that reproduces the trial. */
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
 /* Appends a pytest or Jest test that reproduces a failure on a real server, or nothing if a fixture cannot

@@ -39,7 +39,6 @@ static int64_t choose_timeout_us(const struct sweep *sweep, const struct trial *
     return learned_us < default_us ? learned_us : default_us;
 }
 
-/* Returns true once `percent` percent of --budget has elapsed. */
 static bool is_over_budget(const struct sweep *sweep, int percent)
 {
     int64_t budget_us = sweep->options.budget_us;
@@ -82,7 +81,6 @@ static void show_progress(const struct sweep *sweep)
                 (int64_t)((double)real_us / 1e6 / (double)(plan->count - left) * (double)left) + 1);
 }
 
-/* Prints a one-line result for the trial. */
 static void print_result(struct sweep *sweep, const struct trial *trial, const char *marker)
 {
     FILE *out = sweep->options.is_junit ? stderr : stdout;
@@ -98,7 +96,6 @@ static void print_result(struct sweep *sweep, const struct trial *trial, const c
     buffer_fini(&message);
 }
 
-/* Prints a new failure, unless another failure in its group has already been printed. */
 static void print_new_failure(struct sweep *sweep, struct trial *trial)
 {
     const struct plan *plan = &sweep->plan;
@@ -282,7 +279,6 @@ static void finish_run(struct sweep *sweep, struct trial *trial)
     show_progress(sweep);
 }
 
-/* Returns true if any group of new failures has not been confirmed by a rerun. */
 static bool has_unconfirmed_failures(const struct plan *plan)
 {
     for (size_t i = 0; i < plan->count && plan->is_real; i++) {

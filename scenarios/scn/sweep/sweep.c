@@ -15,11 +15,9 @@
 #include "scenarios/scn/sweep/server.h"
 #include "scenarios/scn/sweep/slot.h"
 #include "scenarios/scn/sweep/sweep_page.h"
-#include "scenarios/scn/sweep/verdict.h"
 
 #include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* ---- Baseline runs ---- */
 
@@ -170,7 +168,6 @@ static int sweep_faults(struct sweep *sweep)
     return sweep->error.size > 0 ? EXIT_INVALID : report_sweep(sweep);
 }
 
-/* Saves the last run as a scenario at the --save path. */
 static bool save_run(struct sweep *sweep)
 {
     struct buffer line = {0};
@@ -281,7 +278,6 @@ static int run_custom_trial(struct sweep *sweep)
 
 /* ---- Command line ---- */
 
-/* Appends one --fault step to the list of steps. */
 static bool parse_fault_option(const char *value, void *field)
 {
     struct buffer *steps = field;
@@ -324,7 +320,6 @@ static const struct cli_option table[] = {
 
 static const struct cli cli = {"scn", table, CLI_COMMAND};
 
-/* Prints the help text and returns the exit status. */
 static int print_help(void)
 {
     struct buffer faults = {0};

@@ -36,7 +36,6 @@ static void write_metadata(FILE *out, const struct sweep *sweep)
     buffer_fini(&omissions);
 }
 
-/* Writes the fault kinds that apply to this type of server. */
 static void write_faults(FILE *out, const struct plan *plan)
 {
     const char *comma = "";
@@ -132,7 +131,6 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     buffer_fini(&test);
 }
 
-/* Writes the index of the first trial in each failure group, followed by all trials. */
 static void write_trials(FILE *out, const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;

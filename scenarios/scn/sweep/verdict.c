@@ -21,7 +21,6 @@ enum {
 
 /* ---- Jobs ---- */
 
-/* Counts the jobs in a queue. If `undelivered_only` is set, counts only jobs that were never delivered. */
 static int64_t count_jobs(const struct value *jobs, struct bytes queue, bool undelivered_only)
 {
     int64_t count = 0;
@@ -204,7 +203,6 @@ static bool is_same_diagnosis(const struct value *a, const struct value *b)
     return bytes_equal(one.kind, two.kind) && bytes_equal(one.text, two.text);
 }
 
-/* Appends the job's quoted body, or its ID if the body is unknown. */
 static void add_job(struct buffer *out, const struct value *jobs, struct bytes id)
 {
     struct bytes body = {0};
@@ -310,7 +308,6 @@ static bool is_unanswered_request(const struct value *transcript, size_t i)
     return true;
 }
 
-/* Appends line `i` of the transcript, truncated to `max` bytes. */
 static void add_transcript_line(struct buffer *out, const struct value *transcript, size_t i, size_t max)
 {
     struct bytes line = transcript->items[i].text;
