@@ -17,16 +17,16 @@ LABELS = SHORT | {"no_expiry": "no expiry (lower bound)"}
 STUDY_READ_S, STUDY_GETJOB_US, STUDY_ADD_US = (2.88, 3.87), (73.9, 92.1), (1.9, 30.6)
 
 INTRODUCTION = """\
-The disq client can count which nodes its jobs come from (their *origins*) over a sliding time window, so that it can move to the
-node that produces most of them. This page shows what that feature costs, and compares disq's counter with three alternatives:
+The disq client can count its jobs by *origin* node over a sliding time window and move to the node that produces the
+most. This page compares the cost of four counters:
 
-- **disq** divides the window into 32 slots and keeps one count per origin and slot.
-- **no expiry** only increments a count and never removes old jobs. It is not a usable counter, but its cost is a lower bound.
-- **append list** stores a timestamp for every job by appending it to a per-origin list.
-- **sorted list** uses the same lists, but finds the insertion point by binary search.
+- **disq** keeps a count per origin in each of 32 time slots.
+- **no expiry** only increments a count and never removes jobs. It is unusable but provides a lower bound.
+- **append list** appends each job's timestamp to a per-origin list.
+- **sorted list** inserts into the same lists using binary search.
 
-Costs are CPU instructions counted by callgrind. They include the client's calls into hiredis and libc, and exclude the simulated
-cluster. The results are identical on every run of the same commit and toolchain. [Benchmarking](benchmarking.md) explains the method."""
+Costs are instructions [counted by callgrind](benchmarking.md), including hiredis and libc but not the simulated
+cluster. They are deterministic for a given commit and toolchain."""
 
 
 def format_number(value):
@@ -67,8 +67,8 @@ def per_call(document):
         rows.append([call, "%.2f" % on[call + " calls"], format_number(without) if without else "", format_number(cost_per_call(on, call)),
                      format_number(cost_per_call(on, call) - without) if without else ""] +
                     [format_number(cost_per_call(results[counter]["read_jobs_counting"], call)) for counter in others])
-    return Section("Cost per API call", "Instructions per call in the full-speed workload, including callees. The overhead column is "
-                   "the difference between disq's counter and no counting.",
+    return Section("Cost per API call", "This table shows instructions per call at full speed, including callees. "
+                   "Overhead is the cost that disq's counter adds.",
                    ["function", "calls per job", OFF, SHORT["ours"], "overhead"] + [SHORT[counter] for counter in others], rows)
 
 
@@ -102,9 +102,9 @@ def sort_counters(document):
 def describe_windows(document):
     """Returns the description of the window size table, including the range of costs for the client's counter."""
     ours = [row["ours"]["instructions"] for row in windows(document).values()]
-    return ("Instructions to add one job to a full window and then query the origin with the most jobs, measured without the client. "
-            "disq's counter takes between %s and %s instructions. Starting a new slot has a fixed cost per origin, so the cost per job "
-            "is highest with many origins and few jobs. The list counters generally get slower as the window grows."
+    return ("This table shows the instructions needed to add a job to a full window and query the top origin, "
+            "excluding the client. Starting a slot has a fixed cost per origin, so disq's cost per job (%s to %s) "
+            "peaks with many origins and few jobs. The lists generally slow down as the window grows."
             % (format_number(min(ours)), format_number(max(ours))))
 
 
@@ -130,24 +130,25 @@ def case_study(document):
             row("one counter update: append list vs. sorted list", "%.1f us" % STUDY_ADD_US[0], "%.1f us" % STUDY_ADD_US[1],
                 (STUDY_ADD_US[1] / STUDY_ADD_US[0], add["sorted_list"] / add["append_list"]), add["sorted_list"] / add["ours"])]
     return Section("Comparison with the Python case study",
-                   "The two list counters come from the Python case study that this project is based on. That study measured time rather than "
-                   "instructions, so only the ratios are comparable. Each ratio is the cost of variant B divided by the cost of variant A. "
-                   "In the last column, disq's counter replaces the sorted list in the first row and the append list in the other two.",
+                   "The list counters come from the Python case study behind this project. It measured time, so only "
+                   "the ratios (B/A) are comparable. In the last column, disq replaces the sorted list in the first "
+                   "row and the append list elsewhere.",
                    ["A vs. B", "Python A", "Python B", "Python ratio", "C ratio", "C ratio with disq"], rows)
 
 
 def sections(document):
     document = sort_counters(document)
-    return [per_job(document, "Cost per job at full speed", "A client that stays on one node fetches and acknowledges jobs from a "
-                    "three-node cluster without pausing. All values are per job except memory, which is the final size of the "
-                    "counter. System calls are the simulated equivalents of send, recv and poll.", "read_jobs"),
-            per_job(document, "Cost per job with continuous expiry", "In this variant, each job takes 1 ms and the window is 200 ms "
-                    "long, so old jobs expire throughout the run.", "read_jobs_apart"),
+    return [per_job(document, "Cost per job at full speed", "A client fetches and acknowledges jobs nonstop on "
+                    "one of three nodes. Values are per job, except for the counter's final memory size. System calls "
+                    "are simulated send, recv and poll calls.", "read_jobs"),
+            per_job(document, "Cost per job with continuous expiry", "Here, each job takes 1 ms, so jobs continuously "
+                    "expire from the 200 ms window.", "read_jobs_apart"),
             per_call(document),
             by_window(document, "Counter cost by window size", describe_windows(document),
                       lambda row: format_number(row["instructions"])),
-            by_window(document, "Counter memory by window size", "Bytes allocated by each counter. disq's counter grows only with the "
-                      "number of origins, whereas the lists grow with the number of jobs.", lambda row: "{:,}".format(row["held_bytes"])),
+            by_window(document, "Counter memory by window size", "Sizes are in bytes. disq's counter grows only with "
+                      "the number of origins, whereas the lists grow with the number of jobs.",
+                      lambda row: "{:,}".format(row["held_bytes"])),
             case_study(document)]
 
 
@@ -161,7 +162,7 @@ def text(document):
 def markdown(document):
     parts = ["# Counter overhead", INTRODUCTION,
              "![Instructions per job for each counter, and counter cost by window size](overhead.svg)",
-             "This page is generated for each release by `make overhead OUT=docs`. It was measured with the following toolchain:",
+             "For each release, `make overhead OUT=docs` generates this page and records the toolchain:",
              "```\n%s\n```" % tables.format_toolchain(document["toolchain"])]
     for title, description, columns, rows in sections(document):
         parts.append("## %s\n\n%s\n\n%s" % (title, textwrap.fill(description, 120), tables.markdown(columns, rows)))
