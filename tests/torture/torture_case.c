@@ -95,6 +95,20 @@ static void clear_fault(const struct injection *injection, struct torture_result
     allocations_stop_failing();
 }
 
+/* Restarts the nodes that the scenario left down. A client whose first handshake failed knows only its
+ * configured node, so it cannot recover without that node. */
+static void restart_crashed_nodes(struct mockd *cluster)
+{
+    for (int i = 0; i < mockd_node_count(cluster); i++) {
+        char step[32];
+        int rc;
+
+        snprintf(step, sizeof(step), "restart %s", mockd_node_name(cluster, i));
+        rc = mockd_node_is_up(cluster, i) ? 0 : mockd_step(cluster, step);
+        assert(rc == 0);
+    }
+}
+
 /* Returns true if the client can still reach a node. Retries because the client may be backing off after an
  * error. DISQ_NOAUTH counts as success, because the scenario may not have set the password yet. */
 static bool probe_client(struct disq *client, const struct disq_env *env)
@@ -151,6 +165,7 @@ static void execute_scenario(const struct scenario *scenario, const struct injec
     run_init(&run, scenario, target);
     result->hung = !run_all_steps(&run);
     clear_fault(injection, result, target->mock);
+    restart_crashed_nodes(target->mock);
     for (size_t i = 0; i < scenario->client_count; i++)
         check_client(result, i, run.clients[i].handle, &target->env);
     run_fini(&run);
