@@ -150,7 +150,7 @@ if(EMSCRIPTEN)
     set_target_properties(mockd-js PROPERTIES OUTPUT_NAME core)
     target_link_libraries(mockd-js PRIVATE web_page mockd project_options)
     target_link_options(mockd-js PRIVATE --no-entry -sENVIRONMENT=node -sSINGLE_FILE=0 -sNODERAWFS=1 -sEXPORT_NAME=load
-        -sEXPORTED_FUNCTIONS=_malloc,_free -sEXPORTED_RUNTIME_METHODS=UTF8ToString,stringToUTF8,allocateUTF8,ERRNO_CODES)
+        -sEXPORTED_FUNCTIONS=_malloc,_free -sEXPORTED_RUNTIME_METHODS=UTF8ToString,stringToUTF8,ERRNO_CODES)
     return()
 endif()
 
