@@ -26,7 +26,7 @@ add_release_copy(lab)
 # Compile the client like the shared library, with link-time optimization (LTO). The workloads are compiled without it, so
 # the client is not inlined into them.
 set_target_properties(bench-disq PROPERTIES POSITION_INDEPENDENT_CODE ON)
-target_compile_options(bench-disq PRIVATE ${lto_flags})
+target_compile_options(bench-disq PRIVATE ${gcc_lto_flags})
 
 # Alternative counters for comparison. Each implements client/base/counter.h and overrides the library's counter at
 # link time. The lockstep tests check each counter against a reference model. For a longer test, run `lockstep-ours
@@ -59,14 +59,14 @@ label_test(bench/lockstep-sanitized bench)
 # Build two programs per counter: workloads-COUNTER measures the whole client, and counter-workloads-COUNTER measures only the
 # counter. They are separate because a second caller of the counter would stop the compiler from inlining it into the client.
 foreach(counter ${counters})
-    set_source_files_properties(${counter_${counter}} PROPERTIES COMPILE_OPTIONS "${lto_flags}")
+    set_source_files_properties(${counter_${counter}} PROPERTIES COMPILE_OPTIONS "${gcc_lto_flags}")
     add_executable(workloads-${counter} workloads.c job_workloads.c backlog_workloads.c)
     add_executable(counter-workloads-${counter} counter_workloads.c)
     foreach(program workloads-${counter} counter-workloads-${counter})
         target_sources(${program} PRIVATE harness.c tally.c ${counter_${counter}})
         target_link_libraries(${program} PRIVATE base_options bench-lab bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
         target_compile_options(${program} PRIVATE ${release_flags})
-        target_link_options(${program} PRIVATE ${lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
+        target_link_options(${program} PRIVATE ${gcc_lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
         list(APPEND all_workloads ${program})
     endforeach()
     set_target_properties(workloads-${counter} PROPERTIES ENABLE_EXPORTS ON) # export the public API, as the shared library does
@@ -79,8 +79,8 @@ get_target_property(disq_sources disq SOURCES)
 list(TRANSFORM disq_sources PREPEND ${PROJECT_SOURCE_DIR}/client/)
 add_executable(bench-peers peers.c harness.c tally.c ${disq_sources})
 target_link_libraries(bench-peers PRIVATE base_options ${hiredis})
-target_compile_options(bench-peers PRIVATE ${release_flags} ${lto_flags})
-target_link_options(bench-peers PRIVATE ${lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc
+target_compile_options(bench-peers PRIVATE ${release_flags} ${gcc_lto_flags})
+target_link_options(bench-peers PRIVATE ${gcc_lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc
                     LINKER:--wrap=write,--wrap=send,--wrap=read,--wrap=recv,--wrap=poll)
 
 # Checks that the "Your own client" recipe in docs/benchmarking.md gives reproducible instruction counts.
@@ -95,7 +95,7 @@ include(report.cmake)
 add_executable(bench-mockd-load mockd/main.c mockd/in_process.c mockd/tcp.c)
 target_link_libraries(bench-mockd-load PRIVATE base_options bench-lab bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
 target_compile_options(bench-mockd-load PRIVATE ${release_flags})
-target_link_options(bench-mockd-load PRIVATE ${lto_flags})
+target_link_options(bench-mockd-load PRIVATE ${gcc_lto_flags})
 
 add_custom_target(mockd-costs COMMAND bench-mockd-load $<TARGET_FILE:mockd-server> USES_TERMINAL VERBATIM)
 add_dependencies(mockd-costs bench-mockd-load mockd-server)
