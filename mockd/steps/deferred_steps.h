@@ -15,7 +15,7 @@ void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line
  * step. If `after_us` is 0, only cancels the pending one. Steps scheduled by `after` are not affected. */
 void step_defer_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject);
 
-/* Validates `line`, the joined remaining arguments, as a step and consumes them. Returns false if invalid. */
+/* Consumes the remaining arguments, whose text is `line`. Returns false if they are not a valid step. */
 bool step_parse_deferred(struct args *args, const char *line);
 
 #endif

@@ -216,7 +216,8 @@ static void explain_ack(const struct job_history *history, const struct event *a
     explain_other_holders(history, ack, node, end);
 }
 
-/* Returns the first executed acknowledgment in the range, or the last failed one if `executed` is false. */
+/* Finds an acknowledgment request in [begin, end). If `executed` is true, returns the first one that a node
+ * executed. Otherwise, returns the last one that was not executed. */
 static const struct event *find_ack(const struct job_history *history, const struct event *begin,
                                     const struct event *end, bool executed)
 {

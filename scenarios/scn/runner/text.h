@@ -12,8 +12,8 @@
  * escaped as \xHH. */
 void text_add_printable(struct buffer *text, struct bytes bytes);
 
-/* Prints `bytes`, escaped as by text_add_printable. Use this for all text from scenarios, paths and servers,
- * because such text may contain terminal escape sequences. */
+/* Prints `bytes` with the same escaping as text_add_printable. Use this for all text from scenarios, paths
+ * and servers, because such text may contain terminal escape sequences. */
 void text_print(struct bytes bytes, FILE *out);
 
 /* Appends `word` as a single shell argument, quoting it if necessary. */
