@@ -17,7 +17,7 @@ static int set_name(struct disq *client, const char *name)
     return disq_writer_end(&client->setname);
 }
 
-static int init(struct disq *client, const struct disq_options *user_options)
+static int init_client(struct disq *client, const struct disq_options *user_options)
 {
     const struct disq_options *options = &client->settings.options;
     char address[DISQ_ADDRESS_SIZE];
@@ -41,7 +41,7 @@ static int init(struct disq *client, const struct disq_options *user_options)
 struct disq *disq_new(const struct disq_options *options)
 {
     struct disq *client = calloc(1, sizeof(*client));
-    int rc = client != NULL ? init(client, options) : DISQ_NO_MEMORY;
+    int rc = client != NULL ? init_client(client, options) : DISQ_NO_MEMORY;
 
     if (rc == DISQ_NO_MEMORY) {
         disq_free(client);

@@ -103,7 +103,7 @@ int disq_conn_write(struct disq_conn *conn, const struct disq_env *env)
 }
 
 /* Processes the result of recv. Returns the same values as disq_conn_read. */
-static int on_received(struct disq_conn *conn, const char *bytes, ssize_t n)
+static int handle_recv_result(struct disq_conn *conn, const char *bytes, ssize_t n)
 {
     if (n <= 0)
         return n == DISQ_AGAIN ? DISQ_AGAIN : map_io_error(n);
@@ -119,7 +119,8 @@ int disq_conn_read(struct disq_conn *conn, const struct disq_env *env)
     int rc = conn->receive_result;
 
     conn->receive_result = 0;
-    return rc != 0 ? rc : on_received(conn, bytes, env->recv(env->ctx, conn->handle, bytes, sizeof(bytes)));
+    return rc != 0 ? rc
+                   : handle_recv_result(conn, bytes, env->recv(env->ctx, conn->handle, bytes, sizeof(bytes)));
 }
 
 int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t deadline_us)
@@ -130,7 +131,7 @@ int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t d
     assert(conn->receive_result == 0 && !disq_conn_has_output(conn));
     if (n < 0 && n != DISQ_AGAIN && n != DISQ_REFUSED && n != DISQ_RESET)
         return (int)n;
-    conn->receive_result = on_received(conn, bytes, n);
+    conn->receive_result = handle_recv_result(conn, bytes, n);
     return 0;
 }
 

@@ -50,7 +50,7 @@ static uint64_t random_bits(void *ctx)
 
 /* Makes recv block for up to RECEIVE_TIMEOUT_US unless MSG_DONTWAIT is passed. On failure, the socket stays
  * non-blocking and the client falls back to poll. */
-static void make_blocking(int fd)
+static void set_socket_blocking(int fd)
 {
     const struct timeval timeout = {.tv_usec = RECEIVE_TIMEOUT_US};
 
@@ -66,7 +66,7 @@ static int connect_socket(const struct sockaddr *address, socklen_t size)
     if (fd < 0)
         return errno == ENOMEM || errno == ENOBUFS ? DISQ_NO_MEMORY : DISQ_REFUSED;
     if (connect(fd, address, size) == 0 || errno == EINPROGRESS || errno == EINTR) {
-        make_blocking(fd);
+        set_socket_blocking(fd);
         return fd;
     }
     close(fd);
@@ -191,7 +191,7 @@ static int resolve_with_flags(const char *address, int flags, char (*found)[DISQ
     return count > 0 ? count : DISQ_REFUSED;
 }
 
-static int resolve(void *ctx, const char *address, char (*found)[DISQ_ADDRESS_SIZE], int size)
+static int resolve_address(void *ctx, const char *address, char (*found)[DISQ_ADDRESS_SIZE], int size)
 {
     return resolve_with_flags(address, 0, found, size);
 }
@@ -210,7 +210,7 @@ static void *run_lookup(void *ctx)
 {
     struct lookup *lookup = ctx;
 
-    lookup->rc = resolve(NULL, lookup->address, lookup->found, DISQ_HOSTS_MAX);
+    lookup->rc = resolve_address(NULL, lookup->address, lookup->found, DISQ_HOSTS_MAX);
     send(lookup->socket, lookup, sizeof(*lookup), MSG_NOSIGNAL);
     close(lookup->socket);
     free(lookup);
@@ -371,7 +371,7 @@ void disq_env_default(struct disq_env *env)
         .recv = receive_nonblocking,
         .close = close_handle,
         .wait = wait_ready,
-        .resolve = resolve,
+        .resolve = resolve_address,
         .recv_until = receive_until,
     };
 }

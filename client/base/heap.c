@@ -3,7 +3,7 @@
 
 #include <stdbool.h>
 
-static bool is_less_than(const struct disq_heap *a, const struct disq_heap *b)
+static bool has_smaller_key(const struct disq_heap *a, const struct disq_heap *b)
 {
     return a->key != b->key ? a->key < b->key : (uintptr_t)a < (uintptr_t)b;
 }
@@ -12,7 +12,7 @@ static bool is_less_than(const struct disq_heap *a, const struct disq_heap *b)
 void disq_heap_merge(struct disq_heap **link, struct disq_heap *a, struct disq_heap *b)
 {
     while (a != NULL && b != NULL) {
-        struct disq_heap *min = is_less_than(a, b) ? a : b;
+        struct disq_heap *min = has_smaller_key(a, b) ? a : b;
 
         b = min == a ? b : a;
         a = min->right;

@@ -60,7 +60,7 @@ bool disq_number_normalize(const struct disq_number *number, void *options, char
 }
 
 /* Returns the number of milliseconds in a duration unit, or 0 if the unit is not recognized. */
-static int64_t unit_ms(const char *unit)
+static int64_t duration_unit_to_ms(const char *unit)
 {
     static const struct {
         const char *name;
@@ -83,7 +83,7 @@ static int parse_number(const struct option *option, const char *value, int64_t 
         return DISQ_INVALID;
     errno = 0;
     parsed = strtoll(value, &end, 10);
-    unit = option->kind == DURATION ? unit_ms(end) : *end == '\0';
+    unit = option->kind == DURATION ? duration_unit_to_ms(end) : *end == '\0';
     if (errno != 0 || unit == 0 || !disq_in_range(parsed, INT64_MIN / unit, INT64_MAX / unit) ||
         !disq_in_range(parsed * unit, option->field.min, option->field.max))
         return DISQ_INVALID;

@@ -98,7 +98,7 @@ struct partial_reply {
 };
 
 /* Returns false for RESP3 types and deeply nested arrays, which hiredis accepts since version 1.0. */
-static inline bool is_supported(const redisReadTask *task)
+static inline bool is_supported_reply(const redisReadTask *task)
 {
 #if HIREDIS_MAJOR >= 1
     enum { DEPTH_MAX = 8 };
@@ -130,7 +130,7 @@ static inline struct partial_reply *add_reply(const redisReadTask *task, enum di
     struct disq_reader *reader = task->privdata;
     struct partial_reply *added, *parent;
 
-    if (!is_supported(task))
+    if (!is_supported_reply(task))
         return reject_reply(task);
     added = disq_arena_alloc(&reader->arena, sizeof(*added) + extra);
     if (added == NULL)
@@ -213,7 +213,7 @@ static void *create_bool(const redisReadTask *task, int value)
 #endif
 
 /* Returns the callback table. Casting away const is safe because hiredis never modifies the table. */
-static redisReplyObjectFunctions *reader_callbacks(void)
+static redisReplyObjectFunctions *get_reader_callbacks(void)
 {
     static const redisReplyObjectFunctions table = {
         .createString = create_string,
@@ -237,7 +237,7 @@ int disq_reader_feed(struct disq_reader *reader, const char *bytes, size_t size)
 {
     assert(size > 0);
     if (reader->reader == NULL) {
-        reader->reader = redisReaderCreateWithFunctions(reader_callbacks());
+        reader->reader = redisReaderCreateWithFunctions(get_reader_callbacks());
         if (reader->reader == NULL)
             return DISQ_NO_MEMORY;
         reader->reader->privdata = reader;
@@ -267,7 +267,7 @@ static int finish_reply(struct disq_reader *reader)
 
 /* Returns true if the partial reply or its current line is too long. Line length is limited because hiredis
  * rescans an incomplete line whenever more data arrives. */
-static bool is_too_long(const struct disq_reader *reader)
+static bool is_reply_too_long(const struct disq_reader *reader)
 {
     const redisReader *parser = reader->reader;
 
@@ -287,7 +287,7 @@ int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply
     if (redisReaderGetReply(reader->reader, &complete) != REDIS_OK)
         return reader->reader->err == REDIS_ERR_OOM && !reader->has_rejected ? DISQ_NO_MEMORY : DISQ_PROTOCOL;
     if (complete == NULL)
-        return is_too_long(reader) ? DISQ_PROTOCOL : DISQ_AGAIN;
+        return is_reply_too_long(reader) ? DISQ_PROTOCOL : DISQ_AGAIN;
     *reply = reader->root;
     reader->root = NULL;
     return finish_reply(reader);

@@ -14,7 +14,7 @@ enum {
     RETAINED_BUFFER_MAX = 65536,            /* disq_writer_trim frees larger buffers */
 };
 
-static bool reserve(struct disq_writer *writer, size_t size)
+static bool reserve_capacity(struct disq_writer *writer, size_t size)
 {
     char *buffer;
 
@@ -46,7 +46,7 @@ void disq_writer_begin(struct disq_writer *writer)
 {
     writer->arg_count = 0;
     writer->end = 0;
-    writer->has_failed = !reserve(writer, HEADER_SIZE_MAX);
+    writer->has_failed = !reserve_capacity(writer, HEADER_SIZE_MAX);
     if (!writer->has_failed)
         writer->begin = writer->end = HEADER_SIZE_MAX;
 }
@@ -57,7 +57,7 @@ void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
 
     assert(writer->has_failed || writer->begin > 0); /* disq_writer_begin must be called first */
     assert(bytes != NULL || size == 0);
-    if (size > SIZE_MAX / 8 || !reserve(writer, size + ARG_OVERHEAD_MAX)) {
+    if (size > SIZE_MAX / 8 || !reserve_capacity(writer, size + ARG_OVERHEAD_MAX)) {
         writer->has_failed = true;
         return;
     }

@@ -39,16 +39,16 @@ int disq_call_start(struct disq *client, const struct disq_command *command, con
 }
 
 /* A NULL name is given a nonzero size so that disq_call_start rejects it. */
-struct disq_bytes disq_queue_arg(const char *queue, size_t size)
+struct disq_bytes disq_queue_name_to_bytes(const char *queue, size_t size)
 {
     if (queue == NULL)
         return (struct disq_bytes){.data = NULL, .size = 1};
     return (struct disq_bytes){.data = queue, .size = size > 0 ? size : strlen(queue)};
 }
 
-struct disq_bytes disq_text_arg(const char *text)
+struct disq_bytes disq_text_to_bytes(const char *text)
 {
-    return disq_queue_arg(text, 0);
+    return disq_queue_name_to_bytes(text, 0);
 }
 
 /* ---- Reply handlers ---- */

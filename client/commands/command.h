@@ -18,8 +18,8 @@ int disq_call_start(struct disq *client, const struct disq_command *command, con
                     size_t count);
 
 /* Builds an argument for disq_call_start. If `size` is 0, `queue` is a NUL-terminated string. */
-struct disq_bytes disq_queue_arg(const char *queue, size_t size);
-struct disq_bytes disq_text_arg(const char *text);
+struct disq_bytes disq_queue_name_to_bytes(const char *queue, size_t size);
+struct disq_bytes disq_text_to_bytes(const char *text);
 
 /* Reply handlers that accept +OK, an integer, a bulk string and any reply, respectively. */
 int disq_on_ok_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply);

@@ -28,7 +28,8 @@ static int start_id_command(struct disq *client, const struct disq_command *comm
 /* ---- Commands ---- */
 
 /* Handles a reply that counts affected jobs. Rejects a count greater than the number of IDs sent. */
-static int on_count(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+static int on_job_count_reply(struct disq_request *request, struct disq_conn *conn,
+                              const struct disq_reply *reply)
 {
     int64_t sent = (int64_t)request->writer.arg_count - 1; /* exclude the command name */
 
@@ -41,7 +42,7 @@ static int on_count(struct disq_request *request, struct disq_conn *conn, const 
 #define START_IDS(name, verb, flags)                                                                         \
     int disq_##name##_start(struct disq *client, const char *const *ids, size_t count)                       \
     {                                                                                                        \
-        static const struct disq_command command = {verb, flags, DISQ_RESULT_NUMBER, on_count};              \
+        static const struct disq_command command = {verb, flags, DISQ_RESULT_NUMBER, on_job_count_reply};              \
                                                                                                              \
         return start_id_command(client, &command, ids, count);                                                 \
     }
@@ -64,14 +65,14 @@ int disq_working_start(struct disq *client, const char *id)
     return start_id_command(client, &working, &id, 1);
 }
 
-static int on_show(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+static int on_show_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     return disq_show_parse(reply, &(struct disq_show){0}) != DISQ_PROTOCOL
                ? disq_on_raw_reply(request, conn, reply)
                : DISQ_PROTOCOL;
 }
 
-static const struct disq_command show = {"SHOW", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_show};
+static const struct disq_command show = {"SHOW", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_show_reply};
 
 int disq_show_start(struct disq *client, const char *id)
 {

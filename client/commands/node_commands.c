@@ -12,7 +12,7 @@ static int on_ping(struct disq_request *request, struct disq_conn *conn, const s
 }
 
 /* Converts a TIME reply of the form [seconds, microseconds] to a single value in microseconds. */
-static int on_time(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
+static int on_time_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
     int64_t seconds, micros;
 
@@ -34,7 +34,7 @@ static int on_hello(struct disq_request *request, struct disq_conn *conn, const 
 }
 
 static const struct disq_command ping = {"PING", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, on_ping};
-static const struct disq_command node_time = {"TIME", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_time};
+static const struct disq_command node_time = {"TIME", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_time_reply};
 static const struct disq_command info = {"INFO", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, disq_on_string_reply};
 static const struct disq_command hello = {"HELLO", DISQ_IDEMPOTENT, DISQ_RESULT_HELLO, on_hello};
 static const struct disq_command raw_command = {"", DISQ_RETURNS_ERRORS, DISQ_RESULT_REPLY,
@@ -52,7 +52,8 @@ int disq_time_start(struct disq *client)
 
 int disq_info_start(struct disq *client, const char *section)
 {
-    return disq_call_start(client, &info, (struct disq_bytes[]){disq_text_arg(section)}, section != NULL);
+    return disq_call_start(client, &info, (struct disq_bytes[]){disq_text_to_bytes(section)},
+                           section != NULL);
 }
 
 int disq_hello_start(struct disq *client)
@@ -88,5 +89,5 @@ int disq_auth_start(struct disq *client, const char *password)
         if (conn->expected == NULL && conn->node != client->home)
             disq_conns_drop(client, conn, DISQ_CANCELLED);
     }
-    return disq_call_start(client, &auth, (struct disq_bytes[]){disq_text_arg(password)}, 1);
+    return disq_call_start(client, &auth, (struct disq_bytes[]){disq_text_to_bytes(password)}, 1);
 }

@@ -173,17 +173,20 @@ int disq_qpeek_start(struct disq *client, const char *queue, size_t queue_size, 
 
     snprintf(digits, sizeof(digits), "%" PRId64, count);
     return disq_call_start(
-        client, &qpeek, (struct disq_bytes[]){disq_queue_arg(queue, queue_size), disq_text_arg(digits)}, 2);
+        client, &qpeek,
+        (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size), disq_text_to_bytes(digits)}, 2);
 }
 
 int disq_qlen_start(struct disq *client, const char *queue, size_t queue_size)
 {
-    return disq_call_start(client, &qlen, (struct disq_bytes[]){disq_queue_arg(queue, queue_size)}, 1);
+    return disq_call_start(client, &qlen, (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size)},
+                           1);
 }
 
 int disq_qstat_start(struct disq *client, const char *queue, size_t queue_size)
 {
-    return disq_call_start(client, &qstat, (struct disq_bytes[]){disq_queue_arg(queue, queue_size)}, 1);
+    return disq_call_start(client, &qstat, (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size)},
+                           1);
 }
 
 /* ---- PAUSE ---- */
@@ -216,8 +219,8 @@ int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, 
     if (!disq_check_number(disq_get_error_buffer(client), "state", state, 0, DISQ_PAUSE_ASK))
         return DISQ_INVALID;
     return disq_call_start(client, is_idempotent ? &pause_idempotent : &pause_local,
-                           (struct disq_bytes[]){disq_queue_arg(queue, queue_size),
-                                                 disq_text_arg(pause_state_names[state]),
-                                                 disq_text_arg("bcast")},
+                           (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size),
+                                                 disq_text_to_bytes(pause_state_names[state]),
+                                                 disq_text_to_bytes("bcast")},
                            broadcast ? 3 : 2);
 }

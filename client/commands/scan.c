@@ -65,7 +65,7 @@ int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_
     return disq_call_submit(call, 0);
 }
 
-static void add_states(struct disq_writer *writer, unsigned states)
+static void add_state_filters(struct disq_writer *writer, unsigned states)
 {
     static const char *const names[] = {"wait-repl", "active", "queued",
                                         "acked"}; /* indexed by bit position */
@@ -98,7 +98,7 @@ int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_
         disq_writer_add_word(writer, "QUEUE");
         disq_writer_add_queue(writer, options->queue, options->queue_size);
     }
-    add_states(writer, options->states);
+    add_state_filters(writer, options->states);
     if (options->full_jobs) {
         disq_writer_add_word(writer, "REPLY");
         disq_writer_add_word(writer, "all");
@@ -142,7 +142,7 @@ struct disq_scan *disq_qscan(struct disq *client, const struct disq_qscan_option
 struct disq_scan *disq_jscan(struct disq *client, const struct disq_jscan_options *options)
 {
     struct disq_jscan_options jobs = options != NULL ? *options : (struct disq_jscan_options){0};
-    struct disq_bytes queue = disq_queue_arg(jobs.queue != NULL ? jobs.queue : "", jobs.queue_size);
+    struct disq_bytes queue = disq_queue_name_to_bytes(jobs.queue != NULL ? jobs.queue : "", jobs.queue_size);
     struct disq_scan *scan = scan_new(client, queue.size);
 
     if (scan == NULL)

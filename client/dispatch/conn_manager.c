@@ -109,7 +109,7 @@ static void start_backoff(struct disq *client, struct disq_node *node)
         client->origins.target = NULL;
 }
 
-static void on_unreachable(struct disq *client, const char *address, int rc)
+static void report_unreachable_node(struct disq *client, const char *address, int rc)
 {
     set_connect_error(client, disq_strerror(rc));
     disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, address, rc);
@@ -135,7 +135,7 @@ static int resolve_node(struct disq *client, struct disq_node *node, const char 
     }
     rc = rc < 0 ? rc : DISQ_REFUSED;
     if (rc != DISQ_AGAIN)
-        on_unreachable(client, address, rc);
+        report_unreachable_node(client, address, rc);
     return rc;
 }
 
@@ -159,7 +159,7 @@ static int connect_next_host(struct disq *client, struct disq_node *node)
                            client->now_us + remaining_us / tries);
             if (rc == 0)
                 return 0;
-            on_unreachable(client, address, rc);
+            report_unreachable_node(client, address, rc);
         }
         address = other;
         node->is_trying_alternate = true;

@@ -90,7 +90,7 @@ static bool is_leaving_error(int code, const struct disq_reply *reply)
 
 /* Handles a rejection from a node that is leaving the cluster, resending the request elsewhere if that is
  * safe. ADDJOB is safe to resend after -NOREPL, but after -LEAVING the job may already exist. */
-static void on_leaving(struct disq_request *request, struct disq_conn *conn, int code)
+static void on_leaving_reply(struct disq_request *request, struct disq_conn *conn, int code)
 {
     const struct disq_call *call = request->call;
     bool can_resend =
@@ -133,7 +133,7 @@ static void on_error_reply(struct disq_request *request, struct disq_conn *conn,
     if (code == DISQ_NOAUTH)
         conn->needs_auth = disq_has_password(call->client);
     if (is_leaving_error(code, reply) && request->node == NULL)
-        on_leaving(request, conn, code);
+        on_leaving_reply(request, conn, code);
     else
         disq_request_complete(request, code);
     if (code == DISQ_NOREPL && conn->node == call->client->home)

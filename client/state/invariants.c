@@ -8,7 +8,7 @@
 #ifndef NDEBUG
 
 /* Returns true if `node` is NULL or is still in the client's node pool. */
-static bool is_known(const struct disq *client, const struct disq_node *node)
+static bool is_node_in_pool(const struct disq *client, const struct disq_node *node)
 {
     const struct disq_node *known = client->nodes;
 
@@ -29,11 +29,12 @@ static void check_nodes(const struct disq *client)
         assert(node->host_count == 0 || node->hosts_tried <= node->host_count);
         assert(node->id[0] == '\0' || disq_pool_find(client, node->id, DISQ_ID_SIZE) == node);
     }
-    assert(is_known(client, client->home) && is_known(client, client->reading_node));
-    assert(is_known(client, client->discovery.node) && is_known(client, client->discovery.from));
-    assert(is_known(client, client->suspicion.node) && is_known(client, origins->target));
+    assert(is_node_in_pool(client, client->home) && is_node_in_pool(client, client->reading_node));
+    assert(is_node_in_pool(client, client->discovery.node) &&
+           is_node_in_pool(client, client->discovery.from));
+    assert(is_node_in_pool(client, client->suspicion.node) && is_node_in_pool(client, origins->target));
     for (size_t i = 0; i < DISQ_DELIVERIES; i++)
-        assert(origins->deliveries[i].node == NULL || is_known(client, origins->deliveries[i].node));
+        assert(origins->deliveries[i].node == NULL || is_node_in_pool(client, origins->deliveries[i].node));
 }
 
 /* Checks every connection and returns the total number of requests that are awaiting a reply. */
@@ -42,7 +43,7 @@ static size_t check_conns(const struct disq *client)
     size_t conns = 0, requests = 0;
 
     for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next, conns++) {
-        assert(is_known(client, conn->node) && conn->node->conn == conn);
+        assert(is_node_in_pool(client, conn->node) && conn->node->conn == conn);
         assert(conn->is_ready || conn->expected != NULL);
         assert(conn->expected == NULL || conn->expected_last->next == NULL);
         for (const struct disq_expected *expected = conn->expected; expected != NULL;
@@ -75,7 +76,7 @@ static size_t check_calls(const struct disq *client)
         count++;
         for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
             assert(request->call == call && (request->twin == NULL || request->twin->twin == request));
-            assert(is_known(client, request->node) && is_known(client, request->fallback));
+            assert(is_node_in_pool(client, request->node) && is_node_in_pool(client, request->fallback));
             assert(!request->is_secondary || request->twin != NULL);
             assert((request->unsent.link != NULL) ==
                    (!call->is_done && request->state == DISQ_REQUEST_WAITING));

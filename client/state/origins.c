@@ -17,7 +17,7 @@ size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t siz
 
 /* ---- Delivery tracking ---- */
 
-static size_t delivery_index(uint64_t key)
+static size_t hash_to_delivery_slot(uint64_t key)
 {
     return (size_t)(key >> 32) % DISQ_DELIVERIES;
 }
@@ -25,7 +25,7 @@ static size_t delivery_index(uint64_t key)
 struct disq_node *disq_get_delivery_node(const struct disq *client, const char *id)
 {
     uint64_t key = disq_job_id_hash(id);
-    const struct disq_delivery *delivery = &client->origins.deliveries[delivery_index(key)];
+    const struct disq_delivery *delivery = &client->origins.deliveries[hash_to_delivery_slot(key)];
 
     return delivery->node != NULL && delivery->key == key ? delivery->node : NULL;
 }
@@ -37,7 +37,8 @@ void disq_origins_record(struct disq *client, struct disq_node *by, const struct
     for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
         uint64_t key = disq_job_id_hash(job->id);
 
-        client->origins.deliveries[delivery_index(key)] = (struct disq_delivery){.key = key, .node = by};
+        client->origins.deliveries[hash_to_delivery_slot(key)] =
+            (struct disq_delivery){.key = key, .node = by};
         if (counter != NULL) /* ignore allocation failures, which can only delay a node switch */
             disq_counter_add(counter, job->id + DISQ_ID_PREFIX_AT, client->now_us);
     }
@@ -53,14 +54,14 @@ struct disq_node *disq_get_read_node(const struct disq *client)
 }
 
 /* Returns true if the node is believed to be healthy and is either connected or past its retry backoff. */
-static bool is_usable(const struct disq *client, const struct disq_node *node)
+static bool is_node_usable(const struct disq *client, const struct disq_node *node)
 {
     return node != NULL && node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY &&
            (node->conn != NULL || node->retry_at_us <= client->now_us);
 }
 
 /* Returns true if the job count `best` meets the minimum and exceeds `current` by the required margin. */
-static bool should_switch(const struct disq_options *options, int64_t best, int64_t current)
+static bool should_switch_node(const struct disq_options *options, int64_t best, int64_t current)
 {
     return best >= options->move_min_jobs && best > current &&
            best * 100 >= current * (100 + options->move_margin_percent);
@@ -77,11 +78,11 @@ __attribute__((noinline)) void disq_origins_choose(struct disq *client)
     if (current == NULL || client->now_us < client->origins.may_move_at_us ||
         !disq_counter_max(counter, client->now_us, &best) ||
         memcmp(best.prefix, current->id, DISQ_PREFIX_SIZE) == 0 ||
-        !should_switch(&client->settings.options, best.jobs,
-                       disq_counter_count(counter, current->id, client->now_us)))
+        !should_switch_node(&client->settings.options, best.jobs,
+                            disq_counter_count(counter, current->id, client->now_us)))
         return;
     node = disq_pool_find(client, best.prefix, DISQ_PREFIX_SIZE);
-    if (is_usable(client, node))
+    if (is_node_usable(client, node))
         client->origins.target = node;
 }
 

@@ -148,7 +148,7 @@ struct disq_node *disq_pool_identify_node(struct disq *client, struct disq_node 
 }
 
 /* Returns true if the node is configured, listed by HELLO, connected or otherwise still referenced. */
-static bool is_used(const struct disq *client, const struct disq_node *node)
+static bool is_node_in_use(const struct disq *client, const struct disq_node *node)
 {
     if (node->configured_address[0] != '\0' || node->is_listed || node->conn != NULL || node->lookup >= 0 ||
         node == client->home || node == client->reading_node || node == client->discovery.node ||
@@ -167,7 +167,7 @@ static void prune_nodes(struct disq *client)
     while (*link != NULL) {
         struct disq_node *node = *link;
 
-        if (is_used(client, node)) {
+        if (is_node_in_use(client, node)) {
             link = &node->next;
         } else {
             *link = node->next;

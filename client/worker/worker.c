@@ -54,13 +54,13 @@ static bool copy_queue_names(struct disq_worker *worker)
         return false;
     worker->queues = queues;
     if (options->queue != NULL)
-        queues[worker->queue_count++] = disq_queue_arg(options->queue, options->queue_size);
+        queues[worker->queue_count++] = disq_queue_name_to_bytes(options->queue, options->queue_size);
     for (size_t i = 0; i < options->queue_count; i++)
         queues[worker->queue_count++] = options->queues[i];
     worker->dead_queue = &queues[worker->queue_count];
     *worker->dead_queue = (struct disq_bytes){0};
     if (options->dead_queue != NULL)
-        *worker->dead_queue = disq_queue_arg(options->dead_queue, options->dead_queue_size);
+        *worker->dead_queue = disq_queue_name_to_bytes(options->dead_queue, options->dead_queue_size);
     for (struct disq_bytes *name = queues; name <= worker->dead_queue; name++) {
         char *copy = disq_arena_alloc(&worker->memory, name->size + 1);
 

@@ -57,20 +57,20 @@ bool disq_worker_should_dead_letter(const struct disq_worker *worker, const stru
            1 + job->nacks + job->additional_deliveries > worker->options.deliveries_max;
 }
 
-static char *finished_cache_entry(const struct disq_worker *worker, const char *id)
+static char *get_finished_id_slot(const struct disq_worker *worker, const char *id)
 {
     return worker->finished[(disq_job_id_hash(id) >> 32) % DISQ_FINISHED_IDS];
 }
 
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held)
 {
-    memcpy(finished_cache_entry(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
+    memcpy(get_finished_id_slot(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
     disq_worker_set_job_state(worker, held, HELD_TO_ACK);
 }
 
 bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct disq_job *job)
 {
-    return memcmp(finished_cache_entry(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
+    return memcmp(get_finished_id_slot(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
 }
 
 /* ---- Finishing calls ---- */
@@ -319,7 +319,7 @@ static int64_t count_in_flight(const struct disq_worker *worker)
 }
 
 /* Returns the number of jobs to request in the next GETJOB. */
-static int64_t fetch_batch_size(const struct disq_worker *worker)
+static int64_t get_getjob_batch_size(const struct disq_worker *worker)
 {
     int64_t free_slots = (int64_t)(worker->held_size - worker->held_count);
 
@@ -330,12 +330,12 @@ static int64_t fetch_batch_size(const struct disq_worker *worker)
 bool disq_worker_can_fetch(const struct disq_worker *worker)
 {
     return worker->fetch == 0 && !worker->is_stopping && worker->fetch_at_us <= worker->client->now_us &&
-           fetch_batch_size(worker) > 0;
+           get_getjob_batch_size(worker) > 0;
 }
 
 /* Returns the GETJOB timeout. A blocked GETJOB delays any ACKJOB or WORKING on the same connection, so it
  * must return by the next heartbeat. Outcomes reported in the meantime then arrive before a redelivery. */
-static int64_t fetch_timeout_ms(const struct disq_worker *worker)
+static int64_t get_getjob_timeout_ms(const struct disq_worker *worker)
 {
     int64_t now_us = worker->client->now_us, until_us = now_us + worker->options.poll_ms * 1000;
 
@@ -367,8 +367,8 @@ static void start_fetch(struct disq_worker *worker)
     struct disq_getjob_options getjob = {
         .queues = worker->queues,
         .queue_count = worker->queue_count,
-        .count = fetch_batch_size(worker),
-        .timeout_ms = fetch_timeout_ms(worker),
+        .count = get_getjob_batch_size(worker),
+        .timeout_ms = get_getjob_timeout_ms(worker),
         .withcounters = options->deliveries_max > 0,
     };
 

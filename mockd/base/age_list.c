@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-static struct age_node *get_age_node(const struct age_list *list, struct list_node *in_list)
+static struct age_node *list_node_to_entry(const struct age_list *list, struct list_node *in_list)
 {
     return in_list == &list->entries ? NULL : container_of(in_list, struct age_node, in_list);
 }
@@ -32,12 +32,12 @@ void age_list_remove(struct age_list *list, struct age_node *entry)
 
 struct age_node *age_list_first(const struct age_list *list)
 {
-    return get_age_node(list, list->entries.next);
+    return list_node_to_entry(list, list->entries.next);
 }
 
 struct age_node *age_list_next(const struct age_list *list, const struct age_node *entry)
 {
-    return get_age_node(list, entry->in_list.next);
+    return list_node_to_entry(list, entry->in_list.next);
 }
 
 struct age_node *age_list_seek(const struct age_list *list, uint64_t number)
@@ -45,8 +45,8 @@ struct age_node *age_list_seek(const struct age_list *list, uint64_t number)
     struct age_node *entry = list->mark;
 
     /* Use the cached position if it is the entry we want. Otherwise, search from the head. */
-    if (entry == NULL || entry->number < number || get_age_node(list, entry->in_list.prev) == NULL ||
-        get_age_node(list, entry->in_list.prev)->number >= number)
+    if (entry == NULL || entry->number < number || list_node_to_entry(list, entry->in_list.prev) == NULL ||
+        list_node_to_entry(list, entry->in_list.prev)->number >= number)
         entry = age_list_first(list);
     while (entry != NULL && entry->number < number)
         entry = age_list_next(list, entry);

@@ -15,20 +15,20 @@ struct bytes bytes_trim(struct bytes bytes)
     return bytes;
 }
 
-struct bytes bytes_cut(struct bytes *bytes, char separator)
+struct bytes bytes_next_token(struct bytes *bytes, char separator)
 {
     const char *at = bytes->size > 0 ? memchr(bytes->data, separator, bytes->size) : NULL;
     struct bytes part = {bytes->data, at != NULL ? (size_t)(at - bytes->data) : bytes->size};
     size_t used = part.size + (at != NULL);
 
-    *bytes = bytes_after(*bytes, used);
+    *bytes = bytes_skip_prefix(*bytes, used);
     return part;
 }
 
 bool bytes_list_contains(struct bytes list, char separator, const char *word)
 {
     while (list.size > 0)
-        if (bytes_equal_text_nocase(bytes_cut(&list, separator), word))
+        if (bytes_equal_text_nocase(bytes_next_token(&list, separator), word))
             return true;
     return false;
 }
@@ -41,8 +41,8 @@ bool bytes_are_similar(struct bytes a, struct bytes b)
         return bytes_are_similar(b, a);
     while (matched < a.size && a.data[matched] == b.data[matched])
         matched++;
-    a = bytes_after(a, matched);
-    b = bytes_after(b, matched);
+    a = bytes_skip_prefix(a, matched);
+    b = bytes_skip_prefix(b, matched);
     if (a.size == 0 || is_digit(a.data[0]) || is_digit(b.data[0]))
         return false;
     if (a.size == b.size)
@@ -56,7 +56,7 @@ bool bytes_split(struct bytes *bytes, char separator, struct bytes *part)
 {
     size_t size = bytes->size;
 
-    *part = bytes_cut(bytes, separator);
+    *part = bytes_next_token(bytes, separator);
     return part->size < size;
 }
 
@@ -215,7 +215,7 @@ static size_t current_column(const struct buffer *buffer)
     return column;
 }
 
-void buffer_add_wrapped(struct buffer *buffer, const char *text, size_t indent, size_t width)
+void buffer_add_wrapped_text(struct buffer *buffer, const char *text, size_t indent, size_t width)
 {
     while (*text != '\0') {
         bool is_break = *text == '\n';
@@ -250,7 +250,7 @@ static bool is_word_terminator(char c)
     return is_space(c) && c != '\v' && c != '\f';
 }
 
-int hex_value(char c)
+int hex_digit_value(char c)
 {
     if (c >= '0' && c <= '9')
         return c - '0';
@@ -263,8 +263,8 @@ size_t bytes_decode_escape(struct bytes bytes, char *c)
     static const char names[] = "nrtab\\\"", decoded[] = "\n\r\t\a\b\\\"";
     const char *text = bytes.data, *name;
 
-    if (bytes.size >= 3 && text[0] == 'x' && hex_value(text[1]) >= 0 && hex_value(text[2]) >= 0) {
-        *c = (char)(hex_value(text[1]) << 4 | hex_value(text[2]));
+    if (bytes.size >= 3 && text[0] == 'x' && hex_digit_value(text[1]) >= 0 && hex_digit_value(text[2]) >= 0) {
+        *c = (char)(hex_digit_value(text[1]) << 4 | hex_digit_value(text[2]));
         return 3;
     }
     name = bytes.size > 0 ? memchr(names, text[0], strlen(names)) : NULL;

@@ -21,7 +21,7 @@ static inline bool is_digit(char c)
 }
 
 /* Returns the value of a hexadecimal digit, or -1 if `c` is not a hexadecimal digit. */
-int hex_value(char c);
+int hex_digit_value(char c);
 
 /* A non-owning view of a byte string, which may contain NULs and need not be NUL-terminated. */
 struct bytes {
@@ -51,7 +51,7 @@ static inline bool bytes_has_prefix(struct bytes bytes, const char *prefix)
     return bytes.size >= size && memcmp(bytes.data, prefix, size) == 0;
 }
 
-static inline struct bytes bytes_after(struct bytes bytes, size_t size)
+static inline struct bytes bytes_skip_prefix(struct bytes bytes, size_t size)
 {
     return (struct bytes){bytes.data + size, bytes.size - size};
 }
@@ -60,9 +60,9 @@ struct bytes bytes_trim(struct bytes bytes);
 
 /* Returns the part of *bytes before the first separator and advances *bytes past that separator. If there is
  * no separator, consumes and returns the whole string. */
-struct bytes bytes_cut(struct bytes *bytes, char separator);
+struct bytes bytes_next_token(struct bytes *bytes, char separator);
 
-/* Like bytes_cut, but stores the result in *part. Returns false if there was no separator. */
+/* Like bytes_next_token, but stores the result in *part. Returns false if there was no separator. */
 bool bytes_split(struct bytes *bytes, char separator, struct bytes *part);
 
 /* Returns true if `list`, delimited by `separator`, contains `word`. The comparison ignores case. */
@@ -151,7 +151,7 @@ void buffer_add_json(struct buffer *buffer, struct bytes text);
 
 enum { TEXT_WIDTH = 80 }; /* line width for wrapped text, in columns */
 
-void buffer_add_wrapped(struct buffer *buffer, const char *text, size_t indent, size_t width);
+void buffer_add_wrapped_text(struct buffer *buffer, const char *text, size_t indent, size_t width);
 
 void buffer_consume(struct buffer *buffer, size_t size);
 

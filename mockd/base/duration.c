@@ -23,7 +23,7 @@ bool duration_parse(struct bytes text, int64_t *duration_us)
     if (digits == 0 || !bytes_to_integer((struct bytes){text.data, digits}, &number))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        if (!bytes_equal_text(bytes_after(text, digits), units[i].name))
+        if (!bytes_equal_text(bytes_skip_prefix(text, digits), units[i].name))
             continue;
         *duration_us = number <= DURATION_MAX_US / units[i].us ? number * units[i].us : 0;
         return number <= DURATION_MAX_US / units[i].us;

@@ -14,7 +14,7 @@ static bool is_password_setting(struct bytes word)
     return false;
 }
 
-static bool has_auth(const struct bytes *words, size_t count)
+static bool has_auth_keyword(const struct bytes *words, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (bytes_equal_text_nocase(words[i], "auth") || bytes_equal_text_nocase(words[i], "auth2"))
@@ -29,7 +29,7 @@ bool is_password(const struct bytes *argv, size_t index)
     if (bytes_equal_text_nocase(command, "auth"))
         return index > 0;
     if (bytes_equal_text_nocase(command, "hello") || bytes_equal_text_nocase(command, "migrate"))
-        return has_auth(argv, index);
+        return has_auth_keyword(argv, index);
     if (index < 3)
         return false;
     if (bytes_equal_text_nocase(command, "config") && bytes_equal_text_nocase(argv[1], "set"))

@@ -137,7 +137,7 @@ static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
 
 /* Declares a variable that will capture its value from the reply. Dotted names such as $A.id are predefined,
  * so they must already be bound. */
-static bool bind_name(struct pattern *pattern, struct cursor *cursor, const char *at)
+static bool bind_capture_variable(struct pattern *pattern, struct cursor *cursor, const char *at)
 {
     if (memchr(pattern->text.data, '.', pattern->text.size) != NULL)
         return cursor_check_name(cursor, at, pattern->text);
@@ -153,7 +153,7 @@ static bool parse_variable(struct pattern *pattern, struct cursor *cursor)
     pattern->kind = PATTERN_NAME;
     pattern->text = scan_variable_name(cursor->at, cursor->end);
     cursor->at += pattern->text.size;
-    return pattern->text.size > 0 && is_at_value_end(cursor) && bind_name(pattern, cursor, at);
+    return pattern->text.size > 0 && is_at_value_end(cursor) && bind_capture_variable(pattern, cursor, at);
 }
 
 static bool parse_status(struct pattern *pattern, struct cursor *cursor, int depth)
@@ -170,7 +170,7 @@ static bool parse_status(struct pattern *pattern, struct cursor *cursor, int dep
     }
     pattern->kind = PATTERN_STATUS_NAME;
     pattern->text = name;
-    return bind_name(pattern, cursor, at);
+    return bind_capture_variable(pattern, cursor, at);
 }
 
 static bool parse_failure(struct pattern *pattern, struct cursor *cursor, int depth)
@@ -218,7 +218,7 @@ static bool parse_item(struct pattern *pattern, struct cursor *cursor, int depth
 {
     bool is_first = pattern->count == 0;
     struct pattern *key = add_item(pattern, cursor);
-    size_t mark = cursor->names != NULL ? vars_mark(cursor->names) : 0;
+    size_t mark = cursor->names != NULL ? vars_checkpoint(cursor->names) : 0;
     const char *at = cursor->at, *end;
 
     if (!parse_value(key, cursor, depth))
@@ -229,7 +229,7 @@ static bool parse_item(struct pattern *pattern, struct cursor *cursor, int depth
         pattern->kind = PATTERN_MAP;
     if (pattern->kind != PATTERN_MAP)
         return true;
-    if (key->kind == PATTERN_NAME && vars_mark(cursor->names) > mark) { /* keys cannot bind variables */
+    if (key->kind == PATTERN_NAME && vars_checkpoint(cursor->names) > mark) { /* keys cannot bind variables */
         vars_rollback(cursor->names, mark);
         return cursor_check_name(cursor, at, key->text);
     }

@@ -130,14 +130,14 @@ void reply_insert_array_header(struct buffer *out, size_t at, size_t count)
 
 void reply_wrap_in_array(struct buffer *out, size_t at)
 {
-    struct bytes rest = bytes_after(buffer_bytes(out), at);
+    struct bytes rest = bytes_skip_prefix(buffer_bytes(out), at);
     size_t count = 0;
 
     for (; rest.size > 0; count++) {
         ssize_t size = reply_size(rest);
 
         assert(size > 0);
-        rest = bytes_after(rest, (size_t)size);
+        rest = bytes_skip_prefix(rest, (size_t)size);
     }
     reply_insert_array_header(out, at, count);
 }
@@ -154,7 +154,7 @@ void reply_lines(struct buffer *out, struct bytes text)
     size_t at = out->size, count = 0;
 
     for (; text.size > 0; count++)
-        reply_bulk(out, bytes_cut(&text, '\n'));
+        reply_bulk(out, bytes_next_token(&text, '\n'));
     reply_insert_array_header(out, at, count);
 }
 
@@ -163,9 +163,9 @@ void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count
     size_t at = out->size, line_count = 0;
 
     for (struct bytes rest = text; rest.size > 0; line_count++)
-        bytes_cut(&rest, '\n');
+        bytes_next_token(&rest, '\n');
     for (size_t i = 0; i < line_count; i++) {
-        struct bytes line = bytes_cut(&text, '\n');
+        struct bytes line = bytes_next_token(&text, '\n');
 
         if (i < count || line_count - i <= count)
             reply_bulk(out, line);
@@ -175,18 +175,18 @@ void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count
     reply_wrap_in_array(out, at);
 }
 
-void reply_named_bytes(struct buffer *out, const char *name, struct bytes value)
+void reply_add_bytes_field(struct buffer *out, const char *name, struct bytes value)
 {
     reply_text(out, name);
     reply_bulk(out, value);
 }
 
-void reply_named_text(struct buffer *out, const char *name, const char *value)
+void reply_add_text_field(struct buffer *out, const char *name, const char *value)
 {
-    reply_named_bytes(out, name, bytes_of(value));
+    reply_add_bytes_field(out, name, bytes_of(value));
 }
 
-void reply_named_integer(struct buffer *out, const char *name, int64_t value)
+void reply_add_integer_field(struct buffer *out, const char *name, int64_t value)
 {
     reply_text(out, name);
     reply_integer(out, value);
@@ -209,7 +209,7 @@ int token_parse(struct bytes *bytes, struct token *token)
         return 0;
     token->type = bytes->data[0];
     token->text = (struct bytes){bytes->data + 1, (size_t)(end - bytes->data) - 1};
-    rest = bytes_after(*bytes, token->text.size + 1 + CRLF_SIZE);
+    rest = bytes_skip_prefix(*bytes, token->text.size + 1 + CRLF_SIZE);
     if (strchr(":$*", token->type) != NULL &&
         (token->text.size == 0 || !bytes_to_integer(token->text, &token->number)))
         return -1;
@@ -217,7 +217,7 @@ int token_parse(struct bytes *bytes, struct token *token)
         token->text = (struct bytes){rest.data, (size_t)token->number};
         if (rest.size < token->text.size + CRLF_SIZE)
             return 0;
-        rest = bytes_after(rest, token->text.size + CRLF_SIZE);
+        rest = bytes_skip_prefix(rest, token->text.size + CRLF_SIZE);
     }
     *bytes = rest;
     return 1;

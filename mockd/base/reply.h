@@ -40,9 +40,9 @@ void reply_lines(struct buffer *out, struct bytes text);
 void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count, const char *gap);
 
 /* These functions append a name and a value as two consecutive array elements. */
-void reply_named_bytes(struct buffer *out, const char *name, struct bytes value);
-void reply_named_text(struct buffer *out, const char *name, const char *value);
-void reply_named_integer(struct buffer *out, const char *name, int64_t value);
+void reply_add_bytes_field(struct buffer *out, const char *name, struct bytes value);
+void reply_add_text_field(struct buffer *out, const char *name, const char *value);
+void reply_add_integer_field(struct buffer *out, const char *name, int64_t value);
 
 /* Error replies shared by multiple commands (§1.4). */
 #define ERROR_SYNTAX         "ERR syntax error"

@@ -46,7 +46,7 @@ struct bytes resp_get_invalid_input(const struct resp *resp)
     assert(resp->error != NULL);
     if (strcmp(resp->error, UNBALANCED_QUOTES) == 0)
         return bytes_of("\"\r\n");
-    return bytes_after(buffer_bytes(&resp->in), resp->start);
+    return bytes_skip_prefix(buffer_bytes(&resp->in), resp->start);
 }
 
 static enum resp_result protocol_error(struct resp *resp, const char *error)
@@ -98,7 +98,7 @@ static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int6
         sum = sum * 10 + rest->data[i] - '0';
     if (i > 1 && i + 1 < rest->size && rest->data[i] == '\r' && sum <= max) {
         *count = sum;
-        *rest = bytes_after(*rest, i + 2);
+        *rest = bytes_skip_prefix(*rest, i + 2);
         return RESP_REQUEST;
     }
     end = memchr(rest->data, '\r', rest->size < HEADER_MAX ? rest->size : HEADER_MAX);
@@ -107,7 +107,7 @@ static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int6
         return RESP_MORE;
     if (digits.size == 0 || !bytes_to_integer(digits, count) || *count > max)
         return protocol_error(resp, error);
-    *rest = bytes_after(*rest, digits.size + 3);
+    *rest = bytes_skip_prefix(*rest, digits.size + 3);
     return RESP_REQUEST;
 }
 
@@ -115,7 +115,7 @@ static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int6
 static enum resp_result parse_multibulk(struct resp *resp)
 {
     const char *request = resp->in.data + resp->start;
-    struct bytes rest = bytes_after(buffer_bytes(&resp->in), resp->start + resp->at);
+    struct bytes rest = bytes_skip_prefix(buffer_bytes(&resp->in), resp->start + resp->at);
     enum resp_result result = RESP_REQUEST;
     int64_t size;
 
@@ -140,7 +140,7 @@ static enum resp_result parse_multibulk(struct resp *resp)
         if (rest.size < (size_t)size + 2)
             return RESP_MORE;
         add_arg(resp, (struct bytes){rest.data, (size_t)size});
-        rest = bytes_after(rest, (size_t)size + 2);
+        rest = bytes_skip_prefix(rest, (size_t)size + 2);
         resp->args_left--;
     }
     if (result == RESP_REQUEST) {

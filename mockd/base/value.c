@@ -59,7 +59,7 @@ ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value
     return rc == 1 ? (ssize_t)(bytes.size - rest.size) : rc;
 }
 
-const struct value *value_field(const struct value *map, const char *key)
+const struct value *value_get_field(const struct value *map, const char *key)
 {
     static const struct value nil = {.kind = VALUE_NIL};
 
@@ -97,7 +97,7 @@ static void print_line(char type, struct bytes line, struct style style, struct 
             buffer_add_char(out, '_');
             return;
         }
-        line = bytes_cut(&line, ' ');
+        line = bytes_next_token(&line, ' ');
     }
     buffer_add_char(out, type);
     for (size_t i = 0; i < line.size; i++) {
@@ -118,7 +118,7 @@ static bool is_wildcard_key(const struct value *key, const char *const *wildcard
     return false;
 }
 
-static void print_styled(const struct value *value, struct style style, struct buffer *out)
+static void print_value_with_style(const struct value *value, struct style style, struct buffer *out)
 {
     static const char types[] = {[VALUE_STATUS] = '+', [VALUE_ERROR] = '-', [VALUE_FAILURE] = '!'};
 
@@ -146,7 +146,7 @@ static void print_styled(const struct value *value, struct style style, struct b
             if (i > 0 && is_wildcard_key(&value->items[i - 1], style.wildcard_keys))
                 buffer_add_char(out, '_');
             else
-                print_styled(&value->items[i], style, out);
+                print_value_with_style(&value->items[i], style, out);
         }
         buffer_add_char(out, ']');
         break;
@@ -155,7 +155,7 @@ static void print_styled(const struct value *value, struct style style, struct b
 
 void value_print(const struct value *value, struct buffer *out)
 {
-    print_styled(value, (struct style){0}, out);
+    print_value_with_style(value, (struct style){0}, out);
 }
 
 void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct buffer *out)
@@ -164,7 +164,8 @@ void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct bu
     struct value value;
 
     if (value_parse(bytes, &arena, &value) > 0)
-        print_styled(&value, (struct style){.as_pattern = true, .wildcard_keys = wildcard_keys}, out);
+        print_value_with_style(&value, (struct style){.as_pattern = true, .wildcard_keys = wildcard_keys},
+                               out);
     else
         string_print(bytes, out);
     arena_fini(&arena);

@@ -40,7 +40,7 @@ struct value value_array(struct arena *arena, size_t count);
 ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value);
 
 /* Looks up `key` in an array of alternating keys and values. Returns a nil value if the key is not found. */
-const struct value *value_field(const struct value *map, const char *key);
+const struct value *value_get_field(const struct value *map, const char *key);
 
 void value_print(const struct value *value, struct buffer *out);
 

@@ -39,7 +39,7 @@ void vars_bind(struct vars *vars, struct bytes name, struct bytes value)
     buffer_add_bytes(&entry->value, value);
 }
 
-size_t vars_mark(const struct vars *vars)
+size_t vars_checkpoint(const struct vars *vars)
 {
     return vars->count;
 }

@@ -24,8 +24,9 @@ bool vars_get(const struct vars *vars, struct bytes name, struct bytes *value);
 /* Binds `name` to `value`, copying both. The name must not already be bound. */
 void vars_bind(struct vars *vars, struct bytes name, struct bytes value);
 
-/* vars_mark returns a checkpoint, and vars_rollback removes all bindings added since that checkpoint. */
-size_t vars_mark(const struct vars *vars);
+/* vars_checkpoint returns a checkpoint, and vars_rollback removes all bindings added since that checkpoint.
+ */
+size_t vars_checkpoint(const struct vars *vars);
 void vars_rollback(struct vars *vars, size_t mark);
 
 #endif

@@ -294,14 +294,14 @@ bool word_is_literal(const struct word *word)
     return true;
 }
 
-struct bytes word_literal(const struct word *word)
+struct bytes word_get_literal_prefix(const struct word *word)
 {
     return word->count == 0 || word->parts[0].is_name ? bytes_of("") : word->parts[0].text;
 }
 
 bool word_equals(const struct word *word, const char *text)
 {
-    return !word->is_quoted && word->count == 1 && bytes_equal_text(word_literal(word), text);
+    return !word->is_quoted && word->count == 1 && bytes_equal_text(word_get_literal_prefix(word), text);
 }
 
 struct word *words_add(struct words *words, struct cursor *cursor)
@@ -390,7 +390,7 @@ static bool is_one_of(char c, const char *characters)
     return c != '\0' && strchr(characters, c) != NULL;
 }
 
-static enum lex_state next_state(enum lex_state state, char c, int *depth)
+static enum lex_state next_lexer_state(enum lex_state state, char c, int *depth)
 {
     bool ends_line = *depth > 0 && is_one_of(c, ",]}");
 
@@ -455,7 +455,7 @@ static bool parse_pattern_word(struct words *words, struct cursor *cursor)
             return false;
         }
         if (size == 1)
-            state = next_state(state, *at, &depth);
+            state = next_lexer_state(state, *at, &depth);
     }
     cursor_skip_spaces(cursor);
     return true;
@@ -463,7 +463,8 @@ static bool parse_pattern_word(struct words *words, struct cursor *cursor)
 
 static bool word_equals_nocase(const struct word *word, const char *text)
 {
-    return !word->is_quoted && word->count == 1 && bytes_equal_text_nocase(word_literal(word), text);
+    return !word->is_quoted && word->count == 1 &&
+           bytes_equal_text_nocase(word_get_literal_prefix(word), text);
 }
 
 /* Returns true if the next word is a pattern, as in `fault A : reply VALUE` or `expect A ADDJOB "queue"`. */

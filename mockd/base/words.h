@@ -104,7 +104,7 @@ struct bytes word_text(const struct word *word, const struct vars *vars, struct 
 bool word_is_literal(const struct word *word);
 
 /* Returns the word's literal prefix, which ends at the first variable or escape sequence. */
-struct bytes word_literal(const struct word *word);
+struct bytes word_get_literal_prefix(const struct word *word);
 
 /* Returns true if the word is unquoted and equal to `text`. */
 bool word_equals(const struct word *word, const char *text);

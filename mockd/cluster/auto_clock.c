@@ -71,7 +71,7 @@ static const struct client *find_worker(const struct node *node, const struct jo
 }
 
 /* Returns the earliest time at which any holder will requeue the job, or CLOCK_NEVER. */
-static int64_t first_retry_at_us(const struct mockd *cluster, const struct job_id *id)
+static int64_t earliest_retry_time_us(const struct mockd *cluster, const struct job_id *id)
 {
     int64_t first_us = CLOCK_NEVER;
 
@@ -92,7 +92,7 @@ static void find_earliest_retry(struct auto_clock *auto_clock)
     FOR_EACH_NODE_UP (node, cluster) {
         AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
             const struct client *worker = find_worker(node, job);
-            int64_t at_us = worker != NULL ? first_retry_at_us(cluster, &job->id) : CLOCK_NEVER;
+            int64_t at_us = worker != NULL ? earliest_retry_time_us(cluster, &job->id) : CLOCK_NEVER;
 
             if (at_us >= auto_clock->retry_at_us)
                 continue;

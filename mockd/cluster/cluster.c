@@ -58,7 +58,7 @@ const char *mockd_options_check(const struct mockd_options *params)
         return "a cluster must have 1 to 1000 nodes";
     if (options.base_port < 1 || options.base_port > UINT16_MAX - options.nodes + 1)
         return "all node ports must be between 1 and 65535";
-    if (options.config != NULL && !config_accepts(bytes_of(options.config)))
+    if (options.config != NULL && !config_lines_are_valid(bytes_of(options.config)))
         return "each configuration line must be a NAME VALUE pair that CONFIG SET accepts";
     return NULL;
 }
@@ -159,14 +159,14 @@ static void init_loop(struct mockd *cluster, const struct cluster_options *param
 /* Creates the cluster's clock. It starts on a whole second so that a replay behaves identically, because
  * Disque truncates some timestamps to seconds. If jobs will be loaded from disk, it starts at the exact time
  * instead, so that they are not requeued early. */
-static struct clock *new_clock(const struct real_time *time, const struct disk *disks, int count)
+static struct clock *create_cluster_clock(const struct real_time *time, const struct disk *disks, int count)
 {
     int64_t now_us = time->speed > 0 ? time->unix_time_us : MOCKD_EPOCH_US;
     int64_t start_us = now_us - now_us % 1000000;
     struct clock *clock;
 
     for (int i = 0; disks != NULL && i < count; i++)
-        if (disk_bytes(&disks[i], DISK_JOBS).size > 0)
+        if (disk_get_contents(&disks[i], DISK_JOBS).size > 0)
             start_us = now_us;
     clock = clock_new(start_us);
     if (time->speed > 0)
@@ -199,7 +199,7 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
     if (cluster->announced == NULL)
         cluster->announced = xcalloc(CLUSTER_NODES_MAX, sizeof(*cluster->announced));
     snprintf(cluster->host, sizeof(cluster->host), "%s", params->host != NULL ? params->host : HOST);
-    cluster->clock = new_clock(&params->time, params->disks, options->nodes);
+    cluster->clock = create_cluster_clock(&params->time, params->disks, options->nodes);
     cluster->log = (struct log){.clock = cluster->clock,
                                 .on_event = options->on_event,
                                 .ctx = options->event_ctx,
@@ -383,19 +383,19 @@ void mockd_record_refused(struct mockd *cluster, const char *name, const void *d
     if (node >= 0 && log_is_enabled(&cluster->log))
         session_log_unread(&cluster->log, bus_name(cluster->bus, node), name, "refused with", request);
     if (node >= 0 && cluster->recording != NULL)
-        recording_add_refused(cluster->recording, node, cluster_conn_name(name), request);
+        recording_add_refused_request(cluster->recording, node, cluster_conn_name(name), request);
 }
 
 /* ---- Inspection ---- */
 
-static struct node *node_at(const struct mockd *cluster, int index)
+static struct node *get_node_by_index(const struct mockd *cluster, int index)
 {
     return cluster_has_node(cluster, index) ? cluster->processes[index].node : NULL;
 }
 
 int mockd_inspect_node(const struct mockd *cluster, int index, struct mockd_node *info)
 {
-    const struct node *node = node_at(cluster, index);
+    const struct node *node = get_node_by_index(cluster, index);
 
     *info = (struct mockd_node){0};
     if (node != NULL)
@@ -416,7 +416,7 @@ static void fill_job_info(const struct job *job, struct mockd_job *info)
 
 static struct job *find_job(const struct mockd *cluster, int index, const char *id)
 {
-    struct node *node = node_at(cluster, index);
+    struct node *node = get_node_by_index(cluster, index);
     struct job_id parsed;
 
     return node != NULL && job_id_parse(bytes_of(id), &parsed) ? node_find_job(node, &parsed) : NULL;
@@ -434,7 +434,7 @@ int mockd_inspect_job(const struct mockd *cluster, int index, const char *id, st
 
 bool mockd_next_job(const struct mockd *cluster, int index, struct mockd_job *info)
 {
-    struct node *node = node_at(cluster, index);
+    struct node *node = get_node_by_index(cluster, index);
     struct age_node *next;
 
     if (node == NULL)

@@ -32,7 +32,7 @@ struct delivery_check *delivery_check_new(int64_t link_delay_us, delivery_no_fau
     return check;
 }
 
-static void free_tracked(struct tracked_job *tracked)
+static void free_tracked_job(struct tracked_job *tracked)
 {
     buffer_fini(&tracked->queue);
     buffer_fini(&tracked->body);
@@ -46,9 +46,9 @@ void delivery_check_free(struct delivery_check *check)
     map_fini(&check->by_id);
     map_fini(&check->dropped_by_queue);
     LIST_FOR_EACH_SAFE (struct tracked_job, tracked, &check->jobs, in_list)
-        free_tracked(tracked);
+        free_tracked_job(tracked);
     LIST_FOR_EACH_SAFE (struct tracked_job, tracked, &check->dropped, in_list)
-        free_tracked(tracked);
+        free_tracked_job(tracked);
     free(check);
 }
 
@@ -68,7 +68,7 @@ static struct tracked_job *track_job(struct delivery_check *check, const struct 
 
 /* Returns true if the job can no longer be delivered. After a fault, a replica may survive in a file or an
  * in-flight message, so the job is not considered finished until it expires. */
-static bool is_finished(const struct delivery_check *check, const struct tracked_job *tracked)
+static bool is_job_finished(const struct delivery_check *check, const struct tracked_job *tracked)
 {
     bool is_done = tracked->done && check->had_no_fault(check->ctx, tracked->added_at_us);
 
@@ -84,7 +84,7 @@ static void prune_finished_jobs(struct delivery_check *check)
     LIST_FOR_EACH_SAFE (struct tracked_job, tracked, &check->jobs, in_list) {
         bool was_finished = tracked->is_finished;
 
-        tracked->is_finished = is_finished(check, tracked);
+        tracked->is_finished = is_job_finished(check, tracked);
         alive += !tracked->is_finished;
         if (!was_finished || !tracked->is_finished)
             continue;
@@ -92,7 +92,7 @@ static void prune_finished_jobs(struct delivery_check *check)
         list_remove(&tracked->in_list);
         check->count--;
         if (map_get(&check->dropped_by_queue, queue_name_key(tracked)) != NULL) {
-            free_tracked(tracked);
+            free_tracked_job(tracked);
             continue;
         }
         map_add(&check->dropped_by_queue, tracked);

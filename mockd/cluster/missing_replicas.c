@@ -29,7 +29,7 @@ static const char *find_failure_reason(const struct mockd *cluster, const struct
                : NULL;
 }
 
-bool missing_replicas_explain(const struct mockd *cluster, const struct job *job, struct buffer *out)
+bool explain_missing_replicas(const struct mockd *cluster, const struct job *job, struct buffer *out)
 {
     const struct node *node = job_node(job);
     size_t confirmed = node_set_size(&job->nodes_confirmed), begin = out->size;
@@ -54,7 +54,7 @@ bool missing_replicas_explain(const struct mockd *cluster, const struct job *job
     return true;
 }
 
-void missing_replicas_log(struct mockd *cluster, const struct node *node, const struct job_id *id)
+void log_missing_replicas(struct mockd *cluster, const struct node *node, const struct job_id *id)
 {
     const struct job *job = node_find_job(node, id);
     struct buffer diagnosis = {0};
@@ -63,7 +63,7 @@ void missing_replicas_log(struct mockd *cluster, const struct node *node, const 
         return;
     buffer_add_text(&diagnosis, REPLICATION_FAILED_PREFIX);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
-        if (client->job == job && missing_replicas_explain(cluster, job, &diagnosis))
+        if (client->job == job && explain_missing_replicas(cluster, job, &diagnosis))
             log_event(&cluster->log, EVENT_CLIENT, .node = node->name, .from = client->label,
                       .word = diagnosis.data);
     buffer_fini(&diagnosis);

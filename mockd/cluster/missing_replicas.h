@@ -9,13 +9,13 @@ struct job;
 /* Explains why an ADDJOB cannot reach its replication factor. This requires a cluster-wide view, because a
  * node cannot tell whether a peer is down, frozen or partitioned. */
 
-#define REPLICATION_FAILED_PREFIX "failed: " /* prefix of the events logged by missing_replicas_log */
+#define REPLICATION_FAILED_PREFIX "failed: " /* prefix of the events logged by log_missing_replicas */
 
 /* Appends a diagnosis that lists the nodes unable to replicate a JOB_WAIT_REPL job, with the reason for each.
  * Returns false if there are no such nodes. */
-bool missing_replicas_explain(const struct mockd *cluster, const struct job *job, struct buffer *out);
+bool explain_missing_replicas(const struct mockd *cluster, const struct job *job, struct buffer *out);
 
 /* Logs the diagnosis for each client blocked on the job. Call this when the node abandons replication. */
-void missing_replicas_log(struct mockd *cluster, const struct node *node, const struct job_id *id);
+void log_missing_replicas(struct mockd *cluster, const struct node *node, const struct job_id *id);
 
 #endif

@@ -33,7 +33,7 @@ static void on_node_event(void *ctx, enum node_event event, const struct job_id 
     struct mockd *cluster = process->cluster;
 
     if (event == REPLICATION_ABORTED)
-        missing_replicas_log(cluster, process->node, id);
+        log_missing_replicas(cluster, process->node, id);
     if (cluster->delivery_check != NULL)
         delivery_check_on_event(cluster->delivery_check, clock_now_us(cluster->clock), process->index, event,
                                 id);
@@ -121,7 +121,7 @@ void process_set_frozen(struct process *process, bool is_frozen)
         node_resume(node);
 }
 
-void process_set_refusing(struct process *process, bool is_refusing)
+void process_set_refuses_clients(struct process *process, bool is_refusing)
 {
     assert(process->node != NULL);
     if (is_refusing != process->node->is_refusing)
@@ -184,8 +184,8 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
      * nodes.conf is missing, the size of the append-only file serves as the run number, because it is
      * unlikely to have been used before. */
     process->runs = disk_file_exists(process->disk, DISK_NODES_CONF)
-                        ? nodes_conf_get_run_number(disk_bytes(process->disk, DISK_NODES_CONF)) + 1
-                        : disk_bytes(process->disk, DISK_JOBS).size;
+                        ? nodes_conf_get_run_number(disk_get_contents(process->disk, DISK_NODES_CONF)) + 1
+                        : disk_get_contents(process->disk, DISK_JOBS).size;
     process->command_counts = xcalloc(command_count, sizeof(*process->command_counts));
     if (config != NULL && !disk_file_exists(process->disk, DISK_CONFIG))
         disk_replace(process->disk, DISK_CONFIG, bytes_of(config));
@@ -204,7 +204,7 @@ struct mockd_conn *process_connect(struct process *process, const char *name)
 {
     if (process->node == NULL || process->node->is_refusing)
         return NULL;
-    return memory_connect(process->cluster->loop, process->node, name);
+    return memory_conn_open(process->cluster->loop, process->node, name);
 }
 
 const struct node_id *process_id(struct process *process)

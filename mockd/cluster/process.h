@@ -42,7 +42,7 @@ void process_stop(struct process *process, bool is_crash);
 /* Freezes or thaws a running node, simulating SIGSTOP or SIGCONT. */
 void process_set_frozen(struct process *process, bool is_frozen);
 
-void process_set_refusing(struct process *process, bool is_refusing);
+void process_set_refuses_clients(struct process *process, bool is_refusing);
 
 /* Sets the offset of a running node's wall clock from the cluster clock. */
 void process_set_clock_skew(struct process *process, int64_t skew_us);

@@ -12,7 +12,7 @@ enum { RECORDING_SIZE_MAX = 1 << 24 };
 
 /* ---- Events ---- */
 
-static void free_if_unused(struct recorded_conn *conn)
+static void free_conn_if_unused(struct recorded_conn *conn)
 {
     if (conn->event_count > 0 || conn->ended_at == UINT64_MAX)
         return;
@@ -33,11 +33,11 @@ void recording_drop(struct recording *recording, struct recorded_event *event)
     if (conn == NULL)
         return;
     conn->event_count--;
-    free_if_unused(conn);
+    free_conn_if_unused(conn);
 }
 
 /* Evicts the oldest events to enforce the size limit, except running steps and placeholders still in use. */
-static void drop_oldest(struct recording *recording)
+static void evict_oldest_events(struct recording *recording)
 {
     LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
         if (recording->size <= RECORDING_SIZE_MAX)
@@ -82,7 +82,7 @@ static struct recorded_event *add_event(struct recording *recording, struct reco
 {
     struct recorded_event *event = xmalloc(sizeof(*event) + data.size + 1);
 
-    drop_oldest(recording);
+    evict_oldest_events(recording);
     *event = (struct recorded_event){
         .kind = kind, .at_us = clock_now_us(recording->clock), .conn = conn, .size = data.size};
     if (data.size > 0)
@@ -177,10 +177,10 @@ static void remove_placeholder(struct recording *recording, struct recorded_conn
     if (placeholder != NULL)
         recording_drop(recording, placeholder);
     else
-        free_if_unused(conn);
+        free_conn_if_unused(conn);
 }
 
-static bool is_delayed(const struct session *session)
+static bool is_session_delayed(const struct session *session)
 {
     return session->throttle != NULL || client_is_frozen(&session->client);
 }
@@ -205,12 +205,12 @@ static void on_output(void *ctx, struct session *session, struct bytes output)
     struct recorded_conn *conn = find_or_create_conn(ctx, session);
 
     buffer_add(&conn->pending_output, output.data, output.size);
-    if (!is_delayed(session))
+    if (!is_session_delayed(session))
         record_replies(ctx, conn);
 }
 
-static void record_end(struct recording *recording, struct recorded_conn *conn, enum recorded_kind kind,
-                       const char *reason)
+static void record_connection_end(struct recording *recording, struct recorded_conn *conn,
+                                  enum recorded_kind kind, const char *reason)
 {
     if (conn->ended_at != UINT64_MAX)
         return;
@@ -237,7 +237,7 @@ static void record_fault(const struct recording *recording, const struct recorde
     }
 }
 
-static void on_change(void *ctx, struct session *session, enum session_change change)
+static void on_session_change(void *ctx, struct session *session, enum session_change change)
 {
     struct recording *recording = ctx;
     struct recorded_conn *conn = session->observed;
@@ -252,19 +252,20 @@ static void on_change(void *ctx, struct session *session, enum session_change ch
     if (change == SESSION_FAULTED) {
         record_fault(recording, conn, client_fault_text(session->client_fault));
     } else if (change == SESSION_CLOSED) {
-        record_end(recording, conn, is_by_client ? RECORDED_CLOSE : RECORDED_END,
-                   session->end == SESSION_RESET ? "reset" : "closed");
+        record_connection_end(recording, conn, is_by_client ? RECORDED_CLOSE : RECORDED_END,
+                              session->end == SESSION_RESET ? "reset" : "closed");
         buffer_fini(&conn->pending_output);
         session->observed = NULL;
         remove_placeholder(recording, conn);
     } else if (change == SESSION_READ) {
         remove_placeholder(recording, conn);
-    } else if (!is_delayed(session)) {
+    } else if (!is_session_delayed(session)) {
         record_replies(recording, conn);
     }
 }
 
-void recording_add_refused(struct recording *recording, int node, const char *name, struct bytes request)
+void recording_add_refused_request(struct recording *recording, int node, const char *name,
+                                   struct bytes request)
 {
     struct recorded_conn *conn = xcalloc(1, sizeof(*conn));
 
@@ -294,7 +295,7 @@ static void append_non_default_config(const struct config *config, struct buffer
     for (enum config_name name = 0; name < CONFIG_COUNT; name++, line.size = 0) {
         buffer_printf(&line, "%s ", config_parameter_name(name));
         config_format(config, name, &line);
-        if (!config_is_default(config, name) && config_accepts(buffer_bytes(&line)))
+        if (!config_is_default(config, name) && config_lines_are_valid(buffer_bytes(&line)))
             buffer_printf(lines, "%s\n", line.data);
     }
     buffer_fini(&line);
@@ -305,13 +306,14 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
     struct recording *recording = xcalloc(1, sizeof(*recording));
     size_t count = (size_t)cluster->process_count;
 
-    recording->observer = (struct observer){on_request, on_bad_input, on_output, on_change, recording};
+    recording->observer =
+        (struct observer){on_request, on_bad_input, on_output, on_session_change, recording};
     recording->clock = cluster->clock;
     recording->start_us = clock_now_us(cluster->clock);
     list_init(&recording->events);
     list_init(&recording->conns);
     /* The configuration may instead come from files or disque-server's arguments, so fall back on node 0. */
-    if (config != NULL && config_accepts(bytes_of(config)))
+    if (config != NULL && config_lines_are_valid(bytes_of(config)))
         buffer_add_text(&recording->config, config);
     else if (cluster->processes[0].node != NULL)
         append_non_default_config(&cluster->processes[0].node->config, &recording->config);

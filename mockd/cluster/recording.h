@@ -84,7 +84,8 @@ struct recording *recording_new(struct mockd *cluster, const char *config);
 void recording_free(struct recording *recording);
 
 /* Records a request that the client `name` could not send because the node refused the connection. */
-void recording_add_refused(struct recording *recording, int node, const char *name, struct bytes request);
+void recording_add_refused_request(struct recording *recording, int node, const char *name,
+                                   struct bytes request);
 
 /* Records the start of a step. The returned event remains valid until the caller clears is_running. */
 struct recorded_event *recording_add_step(struct recording *recording, const char *text);

@@ -16,7 +16,7 @@ enum { FIRST_PORT = 40000, PORT_COUNT = 20000 };
  * leaving. An unblocked client is disconnected once it exceeds the idle timeout (§1.2). */
 static void tick_client(struct client *client)
 {
-    int64_t timeout_s = config_number(&client->node->config, CONFIG_TIMEOUT);
+    int64_t timeout_s = config_get_number(&client->node->config, CONFIG_TIMEOUT);
     int64_t now_ms = node_now_ms(client->node);
     bool timed_out = client->deadline_ms != 0 && client->deadline_ms < now_ms;
 
@@ -46,7 +46,7 @@ void clients_arm_timer(struct node *node)
         return;
     node->client_tick = (struct timer){.fire = on_tick, .group = &node->group};
     clock_arm(node->clock, &node->client_tick,
-              node_tick_at_us(node, node_cron_period_us(node), clock_now_us(node->clock)));
+              node_next_tick_time_us(node, node_cron_period_us(node), clock_now_us(node->clock)));
 }
 
 static void on_tick(struct timer *timer)
@@ -57,7 +57,7 @@ static void on_tick(struct timer *timer)
         if (!client->is_killed)
             tick_client(client);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
-        if (client->wait != NULL || config_number(&node->config, CONFIG_TIMEOUT) != 0) {
+        if (client->wait != NULL || config_get_number(&node->config, CONFIG_TIMEOUT) != 0) {
             clients_arm_timer(node);
             break;
         }
@@ -76,9 +76,9 @@ void client_init(struct client *client, struct node *node, void (*on_wake)(struc
     snprintf(client->address, sizeof(client->address), "127.0.0.1:%" PRIu64,
              FIRST_PORT + client->number % PORT_COUNT);
     age_list_add(&node->clients, &client->by_age);
-    if (config_number(&node->config, CONFIG_TIMEOUT) != 0)
+    if (config_get_number(&node->config, CONFIG_TIMEOUT) != 0)
         clients_arm_timer(node);
-    if (++node->connected_count <= (uint64_t)config_number(&node->config, CONFIG_MAXCLIENTS)) {
+    if (++node->connected_count <= (uint64_t)config_get_number(&node->config, CONFIG_MAXCLIENTS)) {
         node->stats.connections++;
         return;
     }

@@ -67,7 +67,7 @@ struct filter {
 };
 
 /* Kills the matching clients and returns the count. The calling client is closed only after its reply. */
-static int64_t kill_matching(struct client *client, const struct filter *filter)
+static int64_t kill_matching_clients(struct client *client, const struct filter *filter)
 {
     int64_t count = 0;
 
@@ -125,14 +125,14 @@ static void client_kill_by_filter(struct client *client, const struct bytes *arg
     if (i == 2 || i < argc)
         reply_error(&client->out, ERROR_SYNTAX);
     else
-        reply_integer(&client->out, kill_matching(client, &filter));
+        reply_integer(&client->out, kill_matching_clients(client, &filter));
 }
 
 static void client_kill_by_address(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct filter filter = {.address = argv[2], .has_address = true, .kills_self = true};
 
-    if (kill_matching(client, &filter) > 0)
+    if (kill_matching_clients(client, &filter) > 0)
         reply_status(&client->out, "OK");
     else
         reply_error(&client->out, "ERR No such client");

@@ -82,7 +82,7 @@ bool command_is_http(struct bytes name)
     return bytes_equal_text_nocase(name, "post") || bytes_equal_text_nocase(name, "host:");
 }
 
-static void validate_and_call(struct client *client, const struct bytes *argv, size_t argc)
+static void validate_and_run_command(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct command *command = command_find_and_count(client, argv[0]);
     size_t arity = command != NULL ? (size_t)abs(command->arity) : 0;
@@ -96,7 +96,7 @@ static void validate_and_call(struct client *client, const struct bytes *argv, s
     else if (argc < arity || (command->arity > 0 && argc > arity))
         reply_error(&client->out, "ERR wrong number of arguments for '%s' command", command->name);
     else if (!client->is_authenticated && command->run != cmd_auth &&
-             config_text(&node->config, CONFIG_REQUIREPASS).size > 0)
+             config_get_text(&node->config, CONFIG_REQUIREPASS).size > 0)
         reply_error(&client->out, "NOAUTH Authentication required.");
     else if (!memory_evict_if_full(node) && (command->flags & CMD_DENYOOM) != 0)
         reply_error(&client->out, "OOM command not allowed when used memory > 'maxmemory'.");
@@ -114,7 +114,7 @@ void command_run(struct client *client, const struct bytes *argv, size_t argc)
         reply_status(&client->out, "OK");
         client->is_closing = true;
     } else {
-        validate_and_call(client, argv, argc);
+        validate_and_run_command(client, argv, argc);
     }
     node_serve_and_flush(node);
 }

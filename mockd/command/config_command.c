@@ -18,7 +18,7 @@ static void config_get(struct client *client, const struct bytes *argv, size_t a
             continue;
         value.size = 0;
         config_format(config, name, &value);
-        reply_named_bytes(&client->out, config_parameter_name(name), buffer_bytes(&value));
+        reply_add_bytes_field(&client->out, config_parameter_name(name), buffer_bytes(&value));
     }
     reply_wrap_in_array(&client->out, start);
     buffer_fini(&pattern);

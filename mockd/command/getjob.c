@@ -39,7 +39,7 @@ static const char *parse_getjob_options(struct getjob *get, const struct bytes *
     return error != NULL ? error : ERROR_SYNTAX;
 }
 
-static void deliver(struct client *client, struct job *job, bool with_counters)
+static void deliver_job(struct client *client, struct job *job, bool with_counters)
 {
     assert((job->flags & JOB_DELIVERED) != 0 && job->state == JOB_ACTIVE);
     job_emit_event(job, DELIVERED_TO_CLIENT);
@@ -63,7 +63,7 @@ static int64_t fetch_jobs(struct client *client, const struct getjob *get)
                 federation_request_jobs(queue, job == NULL ? NEED_WAITING : NEED_REACHED_ZERO);
             if (job == NULL)
                 continue;
-            deliver(client, job, get->with_counters);
+            deliver_job(client, job, get->with_counters);
             fetched++;
         }
     } while (fetched > before && fetched < get->count);
@@ -77,7 +77,7 @@ static void reply_with_job(struct waiter *waiter, struct job *job)
 
     if (job != NULL) {
         reply_array(&client->out, 1);
-        deliver(client, job, client->with_counters);
+        deliver_job(client, job, client->with_counters);
     } else {
         reply_nil_array(&client->out);
     }

@@ -27,7 +27,7 @@ void reply_job(struct buffer *out, const struct job *job, bool with_counters);
 void reply_job_details(struct buffer *out, const struct job *job);
 
 /* Appends `name` and a sorted array of the node IDs in `set`, including nodes removed by CLUSTER FORGET. */
-void reply_named_nodes(struct buffer *out, const char *name, const struct node *node,
-                       const struct node_set *set);
+void reply_add_node_ids_field(struct buffer *out, const char *name, const struct node *node,
+                              const struct node_set *set);
 
 #endif

@@ -21,7 +21,7 @@ static void info_server(struct buffer *text, const struct node *node)
     buffer_printf(text, "tcp_port:%d\r\n", node->self->address.port);
     buffer_printf(text, "uptime_in_seconds:%" PRId64 "\r\n", uptime_s);
     buffer_printf(text, "uptime_in_days:%" PRId64 "\r\n", uptime_s / 86400);
-    buffer_printf(text, "hz:%" PRId64 "\r\n", config_number(&node->config, CONFIG_HZ));
+    buffer_printf(text, "hz:%" PRId64 "\r\n", config_get_number(&node->config, CONFIG_HZ));
     path = !disk_file_exists(node->disk, DISK_CONFIG) ? "" : path != NULL ? path : "disque.conf";
     buffer_printf(text, "executable:disque-server\r\nconfig_file:%s\r\n", path);
 }

@@ -15,17 +15,17 @@ void reply_job(struct buffer *out, const struct job *job, bool with_counters)
     reply_bulk(out, job_body(job));
     if (!with_counters)
         return;
-    reply_named_integer(out, "nacks", job->nacks);
-    reply_named_integer(out, "additional-deliveries", job->redeliveries);
+    reply_add_integer_field(out, "nacks", job->nacks);
+    reply_add_integer_field(out, "additional-deliveries", job->redeliveries);
 }
 
 /* Appends a name and an integer value, clamping negative values to 0. */
-static void reply_named_clamped(struct buffer *out, const char *name, int64_t value)
+static void reply_add_nonnegative_field(struct buffer *out, const char *name, int64_t value)
 {
-    reply_named_integer(out, name, value > 0 ? value : 0);
+    reply_add_integer_field(out, name, value > 0 ? value : 0);
 }
 
-static void reply_named_or_nil(struct buffer *out, const char *name, bool has_value, struct bytes value)
+static void reply_add_nullable_field(struct buffer *out, const char *name, bool has_value, struct bytes value)
 {
     reply_text(out, name);
     if (has_value)
@@ -39,8 +39,8 @@ static int compare_peers(const void *a, const void *b)
     return strcmp((*(struct peer *const *)a)->id.text, (*(struct peer *const *)b)->id.text);
 }
 
-void reply_named_nodes(struct buffer *out, const char *name, const struct node *node,
-                       const struct node_set *set)
+void reply_add_node_ids_field(struct buffer *out, const char *name, const struct node *node,
+                              const struct node_set *set)
 {
     size_t size = node_set_size(set);
     struct peer **peers = xmalloc(size * sizeof(*peers));
@@ -62,26 +62,26 @@ void reply_job_details(struct buffer *out, const struct job *job)
     int64_t now_ms = node_now_ms(node);
     size_t start = out->size;
 
-    reply_named_bytes(out, "id", job_id_bytes(&job->id));
-    reply_named_or_nil(out, "queue", !job->is_dummy, job_queue_name(job));
-    reply_named_text(out, "state", job_state_name(job->state));
-    reply_named_clamped(out, "repl", job->repl);
-    reply_named_clamped(out, "ttl", job->etime_s - node_now_s(node));
-    reply_named_clamped(out, "ctime", job->ctime_ns);
-    reply_named_clamped(out, "delay", job->delay_s);
-    reply_named_clamped(out, "retry", job->retry_s);
-    reply_named_clamped(out, "nacks", job->nacks);
-    reply_named_clamped(out, "additional-deliveries", job->redeliveries);
-    reply_named_nodes(out, "nodes-delivered", node, &job->holders);
-    reply_named_nodes(out, "nodes-confirmed", node, &job->nodes_confirmed);
+    reply_add_bytes_field(out, "id", job_id_bytes(&job->id));
+    reply_add_nullable_field(out, "queue", !job->is_dummy, job_queue_name(job));
+    reply_add_text_field(out, "state", job_state_name(job->state));
+    reply_add_nonnegative_field(out, "repl", job->repl);
+    reply_add_nonnegative_field(out, "ttl", job->etime_s - node_now_s(node));
+    reply_add_nonnegative_field(out, "ctime", job->ctime_ns);
+    reply_add_nonnegative_field(out, "delay", job->delay_s);
+    reply_add_nonnegative_field(out, "retry", job->retry_s);
+    reply_add_nonnegative_field(out, "nacks", job->nacks);
+    reply_add_nonnegative_field(out, "additional-deliveries", job->redeliveries);
+    reply_add_node_ids_field(out, "nodes-delivered", node, &job->holders);
+    reply_add_node_ids_field(out, "nodes-confirmed", node, &job->nodes_confirmed);
     if (job_can_be_queued(job)) {
-        reply_named_clamped(out, "next-requeue-within", job->qtime_ms - now_ms);
+        reply_add_nonnegative_field(out, "next-requeue-within", job->qtime_ms - now_ms);
     } else {
         reply_text(out, "next-requeue-within");
         reply_nil(out);
     }
-    reply_named_clamped(out, "next-awake-within", job_wakeup_ms(job) - now_ms);
-    reply_named_or_nil(out, "body", !job->is_dummy, job_body(job));
+    reply_add_nonnegative_field(out, "next-awake-within", job_wakeup_ms(job) - now_ms);
+    reply_add_nullable_field(out, "body", !job->is_dummy, job_body(job));
     reply_wrap_in_array(out, start);
 }
 

@@ -44,17 +44,17 @@ void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
     }
     for (size_t i = 0; i < queue->imports.source_count; i++)
         node_set_add(&sources, queue->imports.sources[i].index);
-    reply_named_bytes(out, "name", queue_name(queue));
-    reply_named_integer(out, "len", (int64_t)queue->jobs.count);
-    reply_named_integer(out, "age", now_s - queue->ctime_ms / 1000);
-    reply_named_integer(out, "idle", now_s - queue->atime_ms / 1000);
-    reply_named_integer(out, "blocked", (int64_t)queue->waiting_count);
-    reply_named_nodes(out, "import-from", queue->node, &sources);
+    reply_add_bytes_field(out, "name", queue_name(queue));
+    reply_add_integer_field(out, "len", (int64_t)queue->jobs.count);
+    reply_add_integer_field(out, "age", now_s - queue->ctime_ms / 1000);
+    reply_add_integer_field(out, "idle", now_s - queue->atime_ms / 1000);
+    reply_add_integer_field(out, "blocked", (int64_t)queue->waiting_count);
+    reply_add_node_ids_field(out, "import-from", queue->node, &sources);
     node_set_clear(&sources);
-    reply_named_integer(out, "import-rate", federation_import_rate(queue));
-    reply_named_integer(out, "jobs-in", (int64_t)queue->jobs_in);
-    reply_named_integer(out, "jobs-out", (int64_t)queue->jobs_out);
-    reply_named_text(out, "pause", queue_pause_name(queue->pause));
+    reply_add_integer_field(out, "import-rate", federation_import_rate(queue));
+    reply_add_integer_field(out, "jobs-in", (int64_t)queue->jobs_in);
+    reply_add_integer_field(out, "jobs-out", (int64_t)queue->jobs_out);
+    reply_add_text_field(out, "pause", queue_pause_name(queue->pause));
     reply_wrap_in_array(out, start);
 }
 

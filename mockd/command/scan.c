@@ -125,7 +125,7 @@ static bool append_job_if_match(struct buffer *out, const struct scan *scan, con
 }
 
 /* Runs one scan step, which ends after COUNT matches or 10 * COUNT entries (no limit if COUNT < 0). */
-static void scan_and_reply(struct client *client, const struct scan *scan, struct age_list *list)
+static void run_scan_iteration(struct client *client, const struct scan *scan, struct age_list *list)
 {
     struct age_node *entry = age_list_seek(list, scan->cursor);
     struct buffer found = {0};
@@ -161,5 +161,6 @@ void cmd_scan(struct client *client, const struct bytes *argv, size_t argc)
     if (error != NULL)
         reply_error(&client->out, "%s", error);
     else
-        scan_and_reply(client, &scan, is_jscan ? &client->node->jobs_by_age : &client->node->queues_by_age);
+        run_scan_iteration(client, &scan,
+                           is_jscan ? &client->node->jobs_by_age : &client->node->queues_by_age);
 }

@@ -16,7 +16,7 @@ void cmd_ping(struct client *client, const struct bytes *argv, size_t argc)
 /* Implements AUTH. An incorrect password revokes any earlier authentication. */
 void cmd_auth(struct client *client, const struct bytes *argv, size_t argc)
 {
-    struct bytes password = config_text(&client->node->config, CONFIG_REQUIREPASS);
+    struct bytes password = config_get_text(&client->node->config, CONFIG_REQUIREPASS);
 
     if (password.size == 0) {
         reply_error(&client->out, "ERR Client sent AUTH, but no password is set");

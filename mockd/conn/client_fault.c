@@ -63,7 +63,7 @@ static void inject_truncation(struct session *session, struct client_fault *faul
 
 /* ---- Delays ---- */
 
-static void free_if_done(struct client_fault *fault)
+static void free_fault_if_done(struct client_fault *fault)
 {
     if ((fault->entry != NULL && fault->rule.times > 0) || !list_is_empty(&fault->sessions))
         return;
@@ -97,7 +97,7 @@ void client_fault_detach(struct session *session)
         return;
     session->client_fault = NULL;
     list_remove(&session->in_fault);
-    free_if_done(fault);
+    free_fault_if_done(fault);
 }
 
 static void arm_throttle(struct throttle *throttle)
@@ -230,7 +230,7 @@ static void end_fault(void *owner)
         list_remove(&session->in_fault);
         loop_wake(session->loop, session);
     }
-    free_if_done(fault);
+    free_fault_if_done(fault);
 }
 
 /* Returns true if `name` identifies the client. Accepts the session name, NAME.NUMBER (just NUMBER for an
@@ -260,8 +260,8 @@ static bool matches_request(const struct client_fault_rule *rule, const struct s
 }
 
 /* Returns true if the request triggers the fault. The first `after` matches are counted but skipped. */
-static bool should_trigger(struct client_fault *fault, const struct session *session,
-                           const struct bytes *argv, size_t argc)
+static bool should_trigger_fault(struct client_fault *fault, const struct session *session,
+                                 const struct bytes *argv, size_t argc)
 {
     struct client_fault_rule *rule = &fault->rule;
 
@@ -323,7 +323,7 @@ static void inject_into_blocked_requests(struct loop *loop, struct client_fault 
         const struct client_fault *older = session->client_fault;
 
         if (session->client.node == NULL || !client_is_blocked(&session->client) ||
-            (older != NULL && older->entry != NULL) || !should_trigger(fault, session, NULL, 0))
+            (older != NULL && older->entry != NULL) || !should_trigger_fault(fault, session, NULL, 0))
             continue;
         client_fault_detach(session); /* detach any older fault, which has already ended */
         inject_fault(loop->client_faults, fault, session);
@@ -343,7 +343,7 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
     fault->text = arena_copy(&fault->arena, bytes_of(text)).data;
     if (rule->queue != NULL)
         fault->rule.queue = arena_copy(&fault->arena, bytes_of(rule->queue)).data;
-    fault->rng = rng_stream(faults->seed, "client fault", faults->count++);
+    fault->rng = rng_derive_stream(faults->seed, "client fault", faults->count++);
     fault->entry = activity_add(faults->activity, name, text, rule->must_hit ? ACTIVITY_NEVER_HIT : NULL,
                                 fault, end_fault);
     list_init(&fault->sessions);
@@ -357,7 +357,7 @@ void client_fault_check_request(struct client_faults *faults, struct session *se
 {
     faults->requests += session->observer != NULL;
     LIST_FOR_EACH (struct client_fault, fault, &faults->list, in_list) {
-        if (!should_trigger(fault, session, argv, argc))
+        if (!should_trigger_fault(fault, session, argv, argc))
             continue;
         inject_fault(faults, fault, session);
         return;

@@ -14,7 +14,7 @@ enum {
     SERVED_MAX = 64,        /* maximum sessions served between socket polls */
     TASKS_SOON_US = 1000,
     FOLLOW_US = 1000,
-    PAUSE_US = 100000, /* lag that indicates a suspended process (see skip_pause) */
+    PAUSE_US = 100000, /* lag that indicates a suspended process (see skip_suspended_time) */
 };
 
 #define LIVELOCK_BACKOFF_US INT64_C(1000000)
@@ -68,7 +68,7 @@ void loop_wake(struct loop *loop, struct session *session)
         list_append(&loop->woken, &session->in_woken);
 }
 
-void loop_wake_first(struct loop *loop, struct session *session)
+void loop_wake_with_priority(struct loop *loop, struct session *session)
 {
     loop_wake(loop, session);
     list_remove(&session->in_woken);
@@ -83,9 +83,9 @@ static size_t fire_timers(struct loop *loop)
     struct timer *next;
 
     loop->idle_rounds = fired > 0 ? loop->idle_rounds + 1 : 0;
-    if (loop->idle_rounds < ROUNDS_MAX || clock_next_us(loop->clock) > clock_now_us(loop->clock))
+    if (loop->idle_rounds < ROUNDS_MAX || clock_next_deadline_us(loop->clock) > clock_now_us(loop->clock))
         return fired;
-    next = clock_next(loop->clock);
+    next = clock_peek_timer(loop->clock);
     if (loop->on_livelock != NULL)
         loop->on_livelock();
     clock_arm(loop->clock, next, clock_now_us(loop->clock) + LIVELOCK_BACKOFF_US);
@@ -138,12 +138,12 @@ int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), vo
             loop->on_instant(loop->instant_ctx);
         if (done != NULL && done(ctx))
             return 0;
-        next_us = clock_next_us(loop->clock);
+        next_us = clock_next_deadline_us(loop->clock);
         if (next_us > deadline_us)
             break;
-        clock_move(loop->clock, next_us);
+        clock_jump_to(loop->clock, next_us);
     }
-    clock_move(loop->clock, deadline_us);
+    clock_jump_to(loop->clock, deadline_us);
     return done != NULL ? MOCKD_TIMEOUT : 0;
 }
 
@@ -151,12 +151,12 @@ static void move_clock(struct loop *loop, int64_t now_us)
 {
     if (now_us > clock_now_us(loop->clock))
         loop->idle_rounds = 0;
-    clock_move(loop->clock, now_us);
+    clock_jump_to(loop->clock, now_us);
 }
 
 void loop_sync_clock(struct loop *loop, int64_t real_us)
 {
-    int64_t now_us, next_us = clock_next_us(loop->clock);
+    int64_t now_us, next_us = clock_next_deadline_us(loop->clock);
 
     loop->real_us = real_us;
     if (!clock_is_real(loop->clock))
@@ -188,14 +188,14 @@ static int64_t read_clock(struct loop *loop)
 
 /* Advances the clock to `now_us`, stopping at each due timer so that the resulting replies carry the timer's
  * timestamp, as in a replay. New client input is deferred until the clock has caught up. */
-static void catch_up(struct loop *loop, int64_t now_us)
+static void catch_up_clock(struct loop *loop, int64_t now_us)
 {
     struct list_node arrived;
 
     list_move_all(&arrived, &loop->woken);
     loop->is_catching_up = true;
-    while (clock_next_us(loop->clock) <= now_us) {
-        move_clock(loop, clock_next_us(loop->clock));
+    while (clock_next_deadline_us(loop->clock) <= now_us) {
+        move_clock(loop, clock_next_deadline_us(loop->clock));
         do
             fire_timers(loop);
         while (serve_woken_sessions(loop, true) > 0);
@@ -211,13 +211,13 @@ static void catch_up(struct loop *loop, int64_t now_us)
  *
  * A recording cannot replay a jump, so without remote nodes only pauses over one second are skipped. That is
  * the minimum RETRY, so a longer pause could redeliver a job whose ACKJOB arrived in time. */
-static bool skip_pause(struct loop *loop, int64_t real_us)
+static bool skip_suspended_time(struct loop *loop, int64_t real_us)
 {
     bool has_remote_nodes = loop->bus != NULL && loop->bus->remote_count > 0;
     int64_t limit_us = has_remote_nodes ? PAUSE_US : LONG_PAUSE_US;
     bool was_paused = !loop->has_skipped && clock_is_real(loop->clock) &&
                       real_us - loop->real_us > limit_us &&
-                      clock_next_us(loop->clock) < clock_read(loop->clock, real_us - limit_us);
+                      clock_next_deadline_us(loop->clock) < clock_read(loop->clock, real_us - limit_us);
 
     loop->has_skipped = was_paused; /* never skip twice in a row, since reading can also be slow */
     loop->real_us = real_us;
@@ -284,7 +284,7 @@ static int64_t advance_time(struct loop *loop)
 
     loop->tasks_at_real_us = CLOCK_NEVER;
     until_us = run_tasks(loop);
-    next_us = clock_next_us(loop->clock);
+    next_us = clock_next_deadline_us(loop->clock);
     if (!list_is_empty(&loop->woken) || next_us <= clock_now_us(loop->clock))
         return loop->real_us;
     next_us = next_us < until_us ? next_us : until_us;
@@ -292,18 +292,18 @@ static int64_t advance_time(struct loop *loop)
         return next_us != CLOCK_NEVER ? clock_to_real_time_us(loop->clock, next_us) : CLOCK_NEVER;
     if (until_us == CLOCK_NEVER)
         return loop->tasks_at_real_us;
-    catch_up(loop, next_us);
+    catch_up_clock(loop, next_us);
     return loop->real_us;
 }
 
-int64_t loop_serve_at(struct loop *loop, int64_t real_us)
+int64_t loop_run_once(struct loop *loop, int64_t real_us)
 {
     bool has_more;
     int64_t next_at_us = real_us;
 
-    if (skip_pause(loop, real_us))
+    if (skip_suspended_time(loop, real_us))
         return real_us;
-    catch_up(loop, read_clock(loop));
+    catch_up_clock(loop, read_clock(loop));
     has_more = loop_run_pass(loop);
     if (!has_more && loop->on_instant != NULL)
         loop->on_instant(loop->instant_ctx);

@@ -56,7 +56,7 @@ struct loop {
     int64_t tasks_at_real_us; /* real time at which to rerun tasks (see loop_run_tasks_soon) */
     int64_t followed_real_us; /* real time that the virtual clock has caught up to, or 0 */
     bool is_catching_up;      /* true while the clock steps through overdue timers */
-    bool has_skipped;         /* true if the last loop_serve_at call only skipped a pause */
+    bool has_skipped;         /* true if the last loop_run_once call only skipped a pause */
     unsigned idle_rounds;     /* consecutive timer-only rounds at the current instant */
 };
 
@@ -80,7 +80,7 @@ int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), vo
  * origin). Feed all available input first. A virtual clock does not advance unless a task requests it.
  * Returns the real time at which to call again: `real_us` if work remains, or CLOCK_NEVER if nothing is
  * scheduled. Call again sooner if client input arrives. */
-int64_t loop_serve_at(struct loop *loop, int64_t real_us);
+int64_t loop_run_once(struct loop *loop, int64_t real_us);
 
 /* Serves sessions and fires timers without advancing the clock or running tasks. Returns true if another pass
  * must follow immediately, either because work remains or because clients need a chance to react before a
@@ -88,13 +88,13 @@ int64_t loop_serve_at(struct loop *loop, int64_t real_us);
 bool loop_run_pass(struct loop *loop);
 
 /* Advances a real-time clock to `real_us`, but stops just before the next timer, because a replay fires
- * timers before anything else at the same instant. Call this before any work done outside loop_serve_at. */
+ * timers before anything else at the same instant. Call this before any work done outside loop_run_once. */
 void loop_sync_clock(struct loop *loop, int64_t real_us);
 
 enum { TASK_WAITING = 0 };
 #define TASK_DONE CLOCK_NEVER
 
-/* A long-running operation that loop_serve_at drives to completion, such as a step that waits for clients. */
+/* A long-running operation that loop_run_once drives to completion, such as a step that waits for clients. */
 struct task {
     /* Called when the loop is idle, and also between passes if the clock follows real time. Returns one of:
      * - the cluster time at which the task can continue, to which a virtual clock then advances;
@@ -118,6 +118,6 @@ void loop_close_sessions(struct loop *loop, const struct node *node, bool is_cra
 
 void loop_wake(struct loop *loop, struct session *session);
 
-void loop_wake_first(struct loop *loop, struct session *session);
+void loop_wake_with_priority(struct loop *loop, struct session *session);
 
 #endif

@@ -18,7 +18,7 @@ struct mockd_conn {
     void *ctx;
 };
 
-static void notify(struct session *session)
+static void notify_if_readable(struct session *session)
 {
     struct mockd_conn *conn = container_of(session, struct mockd_conn, session);
 
@@ -26,7 +26,7 @@ static void notify(struct session *session)
         conn->on_readable(conn->ctx);
 }
 
-static void memory_send(struct session *session)
+static void memory_conn_send(struct session *session)
 {
     struct mockd_conn *conn = container_of(session, struct mockd_conn, session);
     struct buffer *received = &conn->received, *out = &session->client.out, empty = *received;
@@ -41,10 +41,10 @@ static void memory_send(struct session *session)
         buffer_add_bytes(received, output);
         session_consume_output(session, output.size);
     }
-    notify(session);
+    notify_if_readable(session);
 }
 
-static void memory_free(struct session *session)
+static void memory_conn_free(struct session *session)
 {
     struct mockd_conn *conn = container_of(session, struct mockd_conn, session);
 
@@ -52,9 +52,9 @@ static void memory_free(struct session *session)
     free(conn);
 }
 
-struct mockd_conn *memory_connect(struct loop *loop, struct node *node, const char *name)
+struct mockd_conn *memory_conn_open(struct loop *loop, struct node *node, const char *name)
 {
-    static const struct transport memory = {memory_send, memory_free, notify};
+    static const struct transport memory = {memory_conn_send, memory_conn_free, notify_if_readable};
     struct mockd_conn *conn = xcalloc(1, sizeof(*conn));
 
     session_init(&conn->session, loop, node, &memory, name);
@@ -62,9 +62,9 @@ struct mockd_conn *memory_connect(struct loop *loop, struct node *node, const ch
     return conn;
 }
 
-struct mockd_conn *memory_connect_handler(struct loop *loop, const struct request_handler *handler)
+struct mockd_conn *memory_conn_open_with_handler(struct loop *loop, const struct request_handler *handler)
 {
-    struct mockd_conn *conn = memory_connect(loop, NULL, "");
+    struct mockd_conn *conn = memory_conn_open(loop, NULL, "");
 
     conn->session.handler = handler;
     return conn;
@@ -108,7 +108,7 @@ bool mockd_is_readable(const struct mockd_conn *conn)
     return conn->consumed < conn->received.size || get_recv_status(&conn->session) != MOCKD_AGAIN;
 }
 
-void memory_watch(struct mockd_conn *conn, void (*on_readable)(void *ctx), void *ctx)
+void memory_conn_set_read_callback(struct mockd_conn *conn, void (*on_readable)(void *ctx), void *ctx)
 {
     conn->on_readable = on_readable;
     conn->ctx = ctx;

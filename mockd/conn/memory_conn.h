@@ -9,13 +9,13 @@ struct request_handler;
 
 /* Opens an in-memory session that uses no sockets or system calls. Use the connection with mockd_send,
  * mockd_recv and the related functions in mockd.h, and close it with mockd_close. */
-struct mockd_conn *memory_connect(struct loop *loop, struct node *node, const char *name);
+struct mockd_conn *memory_conn_open(struct loop *loop, struct node *node, const char *name);
 
 /* Like memory_connect, but requests are served by `handler` instead of a node. `handler` is borrowed. */
-struct mockd_conn *memory_connect_handler(struct loop *loop, const struct request_handler *handler);
+struct mockd_conn *memory_conn_open_with_handler(struct loop *loop, const struct request_handler *handler);
 
 /* Registers a callback that runs when the connection is readable, and hides the connection from the loop's
  * observer. Intended for the cluster's built-in clients. The callback must not use the connection. */
-void memory_watch(struct mockd_conn *conn, void (*on_readable)(void *ctx), void *ctx);
+void memory_conn_set_read_callback(struct mockd_conn *conn, void (*on_readable)(void *ctx), void *ctx);
 
 #endif

@@ -272,7 +272,7 @@ void session_end_input(struct session *session)
     loop_wake(session->loop, session);
 }
 
-void session_report_lost(struct session *session)
+void session_report_disconnect(struct session *session)
 {
     if (session->end != SESSION_RESET)
         session->end = SESSION_LOST;
@@ -410,7 +410,7 @@ static bool run_buffered_requests(struct session *session)
     return true;
 }
 
-static bool should_close(const struct session *session)
+static bool should_close_session(const struct session *session)
 {
     const struct client *client = &session->client;
     bool has_input_ended = session->has_input_ended && session->unread.size == 0;
@@ -437,8 +437,8 @@ void session_serve(struct session *session)
     if (get_unsent_size(session) == 0)
         session_report_change(session, SESSION_SENT);
     if (has_more && !session_is_output_full(session))
-        (session->loop->single_request_mode ? loop_wake_first : loop_wake)(session->loop, session);
-    else if (should_close(session))
+        (session->loop->single_request_mode ? loop_wake_with_priority : loop_wake)(session->loop, session);
+    else if (should_close_session(session))
         session_close(session, false);
 }
 

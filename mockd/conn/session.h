@@ -115,7 +115,7 @@ void session_feed(struct session *session, const void *bytes, size_t size);
 void session_end_input(struct session *session);
 
 /* Reports a broken connection, which closes the session and discards its output. */
-void session_report_lost(struct session *session);
+void session_report_disconnect(struct session *session);
 
 /* Discards the session's output and closes it so that the client receives ECONNRESET. */
 void session_reset(struct session *session);

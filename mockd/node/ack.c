@@ -19,7 +19,7 @@ static void schedule_gc(struct job *job)
         node_now_ms(job_node(job)) + (period_ms < GC_MAX_MS ? period_ms : GC_MAX_MS) + job_jitter_ms(job);
 }
 
-static void mark_acked(struct job *job)
+static void mark_job_acked(struct job *job)
 {
     if (job->state == JOB_ACKED)
         return;
@@ -32,7 +32,7 @@ static void mark_acked(struct job *job)
 /* Drops the job and returns false if all holders have confirmed the ACK. Otherwise sends SETACK to the
  * unconfirmed holders (all nodes for a dummy ACK). Like Disque, this compares only the set sizes, so a
  * confirmation also counts if it comes from an importing node that is missing from `holders` (S-05). */
-static bool try_collect(struct job *job)
+static bool continue_job_gc(struct job *job)
 {
     struct node *node = job_node(job);
     size_t holders = node_set_size(&job->holders);
@@ -53,15 +53,15 @@ static bool try_collect(struct job *job)
 
 void ack_on_timer(struct job *job)
 {
-    if (!try_collect(job))
+    if (!continue_job_gc(job))
         return;
     schedule_gc(job);
     job_rearm(job);
 }
 
-static void collect_and_rearm(struct job *job)
+static void attempt_job_gc(struct job *job)
 {
-    if (try_collect(job))
+    if (continue_job_gc(job))
         job_rearm(job);
 }
 
@@ -78,7 +78,7 @@ static void create_dummy_ack(struct node *node, const struct job_id *id)
     job->etime_s = (uint32_t)(node_now_s(node) + (int64_t)job_id_ttl_minutes(id) * 60);
     schedule_gc(job);
     node_add_job(job, ADDED_DUMMY_ACK);
-    collect_and_rearm(job);
+    attempt_job_gc(job);
 }
 
 bool ack_job(struct node *node, const struct job_id *id)
@@ -91,14 +91,14 @@ bool ack_job(struct node *node, const struct job_id *id)
         return false;
     }
     if (job->state == JOB_ACKED) {
-        collect_and_rearm(job);
+        attempt_job_gc(job);
         return false;
     }
     /* An early ACK unblocks the pending ADDJOB. In real Disque, this case later crashes the server (S-30). */
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return true;
-    mark_acked(job);
-    collect_and_rearm(job);
+    mark_job_acked(job);
+    attempt_job_gc(job);
     return true;
 }
 
@@ -136,7 +136,7 @@ void ack_on_setack(struct node *node, struct peer *sender, const struct message 
     }
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return;
-    mark_acked(job);
+    mark_job_acked(job);
     if (node_set_size(&job->holders) <= sender_holders) {
         job_rearm(job);
         send_gotack(node, sender, &message->job_id, true);
@@ -145,11 +145,11 @@ void ack_on_setack(struct node *node, struct peer *sender, const struct message 
     /* This node knows of more holders than the sender does, so it takes over garbage collection. */
     if (sender_holders == 0) /* GOTACK makes the sender drop its dummy ACK */
         send_gotack(node, sender, &message->job_id, true);
-    collect_and_rearm(job);
+    attempt_job_gc(job);
 }
 
 /* Returns true if this node has started garbage collection, whose first step is to confirm its own ACK. */
-static bool is_collecting(const struct job *job)
+static bool has_job_gc_started(const struct job *job)
 {
     return !node_set_is_empty(&job->nodes_confirmed);
 }
@@ -169,7 +169,7 @@ void ack_on_gotack(struct node *node, struct peer *sender, const struct message 
     }
     if (is_known || node_set_has(&job->holders, sender->index)) {
         node_set_add(&job->holders, sender->index);
-        if (is_collecting(job))
+        if (has_job_gc_started(job))
             node_set_add(&job->nodes_confirmed, sender->index);
     } else if (has_no_holders) {
         node_set_add(&job->nodes_confirmed, sender->index);
@@ -178,7 +178,7 @@ void ack_on_gotack(struct node *node, struct peer *sender, const struct message 
             return;
         }
     }
-    if (!has_no_holders && is_collecting(job) &&
+    if (!has_no_holders && has_job_gc_started(job) &&
         node_set_size(&job->nodes_confirmed) >= node_set_size(&job->holders)) {
         message_send_to_holders(job, MSG_DELJOB, 0);
         node_drop_job(job, GONE_ACKED);

@@ -41,13 +41,13 @@ static int rewrite_file(struct node *node)
 void aof_add(const struct job *job)
 {
     if (job_node(job)->aof.is_on)
-        write_loadjob(disk_buffer(job_node(job)->disk, DISK_JOBS), job);
+        write_loadjob(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS), job);
 }
 
 void aof_remove(const struct job *job)
 {
     if (job_node(job)->aof.is_on)
-        reply_bulk_array(disk_buffer(job_node(job)->disk, DISK_JOBS),
+        reply_bulk_array(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS),
                          (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
 }
 
@@ -58,7 +58,7 @@ void aof_flush(struct node *node)
 
     if (!node->aof.is_on)
         return;
-    size = disk_bytes(node->disk, DISK_JOBS).size;
+    size = disk_get_contents(node->disk, DISK_JOBS).size;
     rc = size > 2 * node->aof.base_size + REWRITE_MARGIN_BYTES ? rewrite_file(node)
                                                                : disk_flush(node->disk, DISK_JOBS);
     if (rc != 0)
@@ -67,7 +67,7 @@ void aof_flush(struct node *node)
 
 bool aof_apply_config(struct node *node)
 {
-    bool enable = config_number(&node->config, CONFIG_APPENDONLY) != 0;
+    bool enable = config_get_number(&node->config, CONFIG_APPENDONLY) != 0;
 
     if (enable && !node->aof.is_on && (!disk_lock(node->disk, DISK_JOBS) || rewrite_file(node) != 0)) {
         node->config.numbers[CONFIG_APPENDONLY] = 0;
@@ -118,12 +118,12 @@ static int replay_next_command(struct node *node, struct bytes *file)
 
 const char *aof_start(struct node *node)
 {
-    struct bytes rest = disk_bytes(node->disk, DISK_JOBS);
+    struct bytes rest = disk_get_contents(node->disk, DISK_JOBS);
     size_t size = rest.size, valid_size = 0;
     struct rng jitter = node->jitter_rng;
     int rc = 1;
 
-    if (config_number(&node->config, CONFIG_APPENDONLY) == 0)
+    if (config_get_number(&node->config, CONFIG_APPENDONLY) == 0)
         return NULL;
     if (!disk_lock(node->disk, DISK_JOBS))
         return "another server uses its append-only file";
@@ -142,6 +142,6 @@ const char *aof_start(struct node *node)
             job_rearm(job);
         }
     node->aof = (struct aof){true, valid_size};
-    disk_buffer(node->disk, DISK_JOBS);
+    disk_get_append_buffer(node->disk, DISK_JOBS);
     return disk_flush(node->disk, DISK_JOBS) == 0 ? NULL : write_error;
 }

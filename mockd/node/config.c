@@ -68,7 +68,7 @@ static bool parse_size(struct bytes text, int64_t *bytes)
     if (digits == 0 || !bytes_to_integer((struct bytes){text.data, digits}, bytes))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(units); i++)
-        if (bytes_equal_text_nocase(bytes_after(text, digits), units[i].name))
+        if (bytes_equal_text_nocase(bytes_skip_prefix(text, digits), units[i].name))
             return !__builtin_mul_overflow(*bytes, units[i].bytes, bytes);
     return false;
 }
@@ -135,7 +135,7 @@ enum config_result config_set(struct config *config, struct bytes word, struct b
     return set_value(config, (enum config_name)name, value) ? CONFIG_OK : CONFIG_INVALID;
 }
 
-bool config_accepts(struct bytes lines)
+bool config_lines_are_valid(struct bytes lines)
 {
     struct config config;
     bool is_valid;
@@ -158,7 +158,7 @@ bool config_is_default(const struct config *config, enum config_name name)
     const struct parameter *parameter = &parameters[name];
 
     return config->numbers[name] == parameter->number &&
-           (parameter->text == NULL || bytes_equal_text(config_text(config, name), parameter->text));
+           (parameter->text == NULL || bytes_equal_text(config_get_text(config, name), parameter->text));
 }
 
 void config_format(const struct config *config, enum config_name name, struct buffer *out)
@@ -166,7 +166,7 @@ void config_format(const struct config *config, enum config_name name, struct bu
     const struct parameter *parameter = &parameters[name];
 
     if (parameter->text != NULL)
-        buffer_add_bytes(out, config_text(config, name));
+        buffer_add_bytes(out, config_get_text(config, name));
     else if (parameter->values[0] != NULL)
         buffer_add_text(out, parameter->values[config->numbers[name]]);
     else
@@ -176,7 +176,7 @@ void config_format(const struct config *config, enum config_name name, struct bu
 /* ---- Configuration file ---- */
 
 /* Returns true for Disque parameters that mockd accepts but ignores. */
-static bool is_ignored(struct bytes word)
+static bool is_ignored_parameter(struct bytes word)
 {
     static const char *const words[] = {"activerehashing",
                                         "aof-load-truncated",
@@ -223,7 +223,7 @@ static int parse_line(struct bytes text, struct buffer *value, bool *is_valid)
         name = result == LINE_WORD ? config_find(word) : -1;
         /* Reject "yes" instead of ignoring it, because the jobs it should restore would be lost. */
         must_be_off = result == LINE_WORD && bytes_equal_text_nocase(word, "aof-enqueue-jobs-once");
-        *is_valid = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored(word));
+        *is_valid = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored_parameter(word));
         for (result = line_next_word(&line, &word), *is_valid &= result == LINE_WORD; result == LINE_WORD;
              result = line_next_word(&line, &word))
             buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
@@ -241,7 +241,7 @@ struct bytes config_parse(struct config *config, struct bytes text)
     bool is_valid = true;
 
     while (is_valid && text.size > 0) {
-        line = bytes_cut(&text, '\n');
+        line = bytes_next_token(&text, '\n');
         value.size = 0;
         if (line.size > 0) {
             int name = parse_line(line, &value, &is_valid);
@@ -256,14 +256,14 @@ struct bytes config_parse(struct config *config, struct bytes text)
 
 int config_save(const struct config *config, struct disk *disk)
 {
-    struct bytes old = disk_bytes(disk, DISK_CONFIG);
+    struct bytes old = disk_get_contents(disk, DISK_CONFIG);
     struct buffer text = {0}, value = {0};
     bool is_valid;
     int rc;
 
     assert(disk_file_exists(disk, DISK_CONFIG));
     while (old.size > 0) {
-        struct bytes line = bytes_cut(&old, '\n');
+        struct bytes line = bytes_next_token(&old, '\n');
 
         if (line.size == 0 || parse_line(line, &value, &is_valid) < 0)
             buffer_printf(&text, "%.*s\n", BYTES_ARG(line));

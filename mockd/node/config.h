@@ -44,12 +44,12 @@ enum config_result {
 void config_init(struct config *config);
 void config_fini(struct config *config);
 
-static inline int64_t config_number(const struct config *config, enum config_name name)
+static inline int64_t config_get_number(const struct config *config, enum config_name name)
 {
     return config->numbers[name];
 }
 
-static inline struct bytes config_text(const struct config *config, enum config_name name)
+static inline struct bytes config_get_text(const struct config *config, enum config_name name)
 {
     return buffer_bytes(&config->texts[name]);
 }
@@ -60,7 +60,7 @@ int config_find(struct bytes word);
 enum config_result config_set(struct config *config, struct bytes word, struct bytes value);
 
 /* Returns true if all the "NAME VALUE" lines are valid and none changes a startup-only parameter. */
-bool config_accepts(struct bytes lines);
+bool config_lines_are_valid(struct bytes lines);
 
 const char *config_parameter_name(enum config_name name);
 

@@ -22,7 +22,7 @@ bool disk_file_exists(const struct disk *disk, enum disk_file file)
     return disk->files[file].exists;
 }
 
-struct buffer *disk_buffer(struct disk *disk, enum disk_file file)
+struct buffer *disk_get_append_buffer(struct disk *disk, enum disk_file file)
 {
     disk->files[file].exists = true;
     return &disk->files[file].bytes;
@@ -47,14 +47,14 @@ void disk_delete(struct disk *disk, enum disk_file file)
 int disk_flush(struct disk *disk, enum disk_file file)
 {
     struct disk_backend *backend = disk->files[file].backend;
-    struct bytes bytes = disk_bytes(disk, file);
+    struct bytes bytes = disk_get_contents(disk, file);
 
     assert(backend == NULL || backend->fd < 0 || backend->size <= bytes.size);
     if (backend == NULL || (backend->fd >= 0 && backend->size == bytes.size))
         return 0;
     if (backend->fd < 0)
         return backend->replace(backend, bytes);
-    return backend->append(backend, bytes_after(bytes, backend->size));
+    return backend->append(backend, bytes_skip_prefix(bytes, backend->size));
 }
 
 bool disk_lock(struct disk *disk, enum disk_file file)

@@ -44,13 +44,13 @@ const char *disk_path(const struct disk *disk, enum disk_file file);
 bool disk_file_exists(const struct disk *disk, enum disk_file file);
 
 /* Returns the file's contents, which remain valid until the file is modified. */
-static inline struct bytes disk_bytes(const struct disk *disk, enum disk_file file)
+static inline struct bytes disk_get_contents(const struct disk *disk, enum disk_file file)
 {
     return buffer_bytes(&disk->files[file].bytes);
 }
 
 /* Returns the file's buffer for appending, creating the file if necessary. Call disk_flush afterward. */
-struct buffer *disk_buffer(struct disk *disk, enum disk_file file);
+struct buffer *disk_get_append_buffer(struct disk *disk, enum disk_file file);
 
 /* Writes appended data to the host file. If the write fails, the next call retries it. */
 int disk_flush(struct disk *disk, enum disk_file file);

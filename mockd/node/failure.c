@@ -7,7 +7,7 @@
 
 enum { REPORT_TIMEOUTS = 2 }; /* lifetime of a failure report, in node timeouts */
 
-static void set_health(struct peer *peer, bool is_suspected, bool is_failed)
+static void set_peer_health(struct peer *peer, bool is_suspected, bool is_failed)
 {
     assert(peer != peer->node->self && !peer->is_in_handshake);
     peer->is_suspected = is_suspected;
@@ -19,13 +19,13 @@ static void set_health(struct peer *peer, bool is_suspected, bool is_failed)
 void failure_mark_suspected(struct peer *peer)
 {
     if (!peer_is_failing(peer))
-        set_health(peer, true, false);
+        set_peer_health(peer, true, false);
 }
 
 void failure_clear(struct peer *peer)
 {
     if (peer_is_failing(peer))
-        set_health(peer, false, false);
+        set_peer_health(peer, false, false);
 }
 
 static struct fail_report *find_report(const struct peer *peer, const struct peer *by)
@@ -38,7 +38,7 @@ static struct fail_report *find_report(const struct peer *peer, const struct pee
 
 /* Records a failure report and discards reports that have expired or came from forgotten nodes. Marks the
  * peer as failed if this node suspects it and a majority of the cluster agrees. */
-void failure_report(struct peer *peer, const struct peer *by)
+void failure_add_report(struct peer *peer, const struct peer *by)
 {
     int64_t now_ms = node_now_ms(peer->node);
     int64_t oldest_ms = now_ms - REPORT_TIMEOUTS * node_timeout_ms(peer->node);
@@ -58,13 +58,13 @@ void failure_report(struct peer *peer, const struct peer *by)
     peer->report_count = kept;
     if (!peer->is_suspected || kept + 1 < membership_size(peer->node) / 2 + 1)
         return;
-    set_health(peer, false, true);
+    set_peer_health(peer, false, true);
     message = message_new(MSG_FAIL);
     message->node_id = peer->id;
     message_broadcast(peer->node, message);
 }
 
-void failure_withdraw(struct peer *peer, const struct peer *by)
+void failure_remove_report(struct peer *peer, const struct peer *by)
 {
     struct fail_report *report = find_report(peer, by);
 
@@ -78,5 +78,5 @@ void failure_on_fail(struct node *node, struct peer *sender, const struct messag
     struct peer *peer = peer_find_established(node, message->node_id.text);
 
     if (peer != NULL && peer != node->self && !peer->is_failed)
-        set_health(peer, false, true);
+        set_peer_health(peer, false, true);
 }

@@ -16,8 +16,8 @@ void failure_mark_suspected(struct peer *peer);
 void failure_clear(struct peer *peer);
 
 /* These functions record or withdraw a report, gossiped by node `by`, that `peer` is failing. */
-void failure_report(struct peer *peer, const struct peer *by);
-void failure_withdraw(struct peer *peer, const struct peer *by);
+void failure_add_report(struct peer *peer, const struct peer *by);
+void failure_remove_report(struct peer *peer, const struct peer *by);
 
 message_fn failure_on_fail;
 

@@ -35,7 +35,7 @@ uint32_t federation_import_rate(const struct queue *queue)
     return (uint32_t)((((int64_t)imports->previous + imports->current) * 1000 + elapsed_ms - 1) / elapsed_ms);
 }
 
-static void count_import(struct queue *queue)
+static void record_job_import(struct queue *queue)
 {
     struct imports *imports = &queue->imports;
     int64_t now_ms = node_now_ms(queue->node);
@@ -76,7 +76,7 @@ static bool has_backoff_elapsed(int64_t now_ms, int64_t last_at_ms, int64_t min_
     return now_ms - last_at_ms > (interval_ms < max_ms ? interval_ms : max_ms);
 }
 
-static void request_from_sources(struct queue *queue, int64_t now_ms, uint32_t rate)
+static void request_jobs_from_sources(struct queue *queue, int64_t now_ms, uint32_t rate)
 {
     struct imports *imports = &queue->imports;
     struct node *node = queue->node;
@@ -113,7 +113,7 @@ void federation_request_jobs(struct queue *queue, enum federation_reason reason)
     if (imports->source_count > 0 &&
         (reason == NEED_REACHED_ZERO || has_backoff_elapsed(now_ms, imports->request_at_ms, REQUEST_MIN_MS,
                                                             imports->requests, REQUEST_MAX_MS)))
-        request_from_sources(queue, now_ms, rate);
+        request_jobs_from_sources(queue, now_ms, rate);
 }
 
 /* Handles NEEDJOBS by exporting the requested number of jobs, capped at half the queue (minimum one). */
@@ -158,7 +158,7 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
         return;
     assert(job->state == JOB_QUEUED);
     record_source(job->in_queue, sender->index);
-    count_import(job->in_queue);
+    record_job_import(job->in_queue);
 }
 
 void federation_on_yourjobs(struct node *node, struct peer *sender, const struct message *message)

@@ -23,7 +23,7 @@ void handshake_start(struct node *node, struct address address)
     for (size_t i = 0; i < node->known_count; i++)
         if (node->known[i]->is_in_handshake && address_equal(&node->known[i]->address, &address))
             return;
-    address.bus_index = bus_find_or_add(node->bus, address.host, address.port);
+    address.bus_index = bus_find_or_add_node(node->bus, address.host, address.port);
     peer_add(node, NULL, &address)->needs_meet = true;
     heartbeat_wake(node);
 }

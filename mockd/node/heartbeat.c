@@ -85,9 +85,9 @@ static void process_gossip(struct peer *sender, const struct gossip *gossip)
         return;
     }
     if ((gossip->flags & (GOSSIP_SUSPECTED | GOSSIP_FAILED)) != 0)
-        failure_report(peer, sender);
+        failure_add_report(peer, sender);
     else
-        failure_withdraw(peer, sender);
+        failure_remove_report(peer, sender);
     /* If the gossip lists a different address for a failing peer, the peer may have moved. */
     if (peer_is_failing(peer) && !address_equal(&peer->address, &gossip->address))
         start_gossip_handshake(node, &gossip->address);
@@ -143,7 +143,7 @@ static void ping_random_node(struct node *node)
 }
 
 /* Returns the time at which to close and reopen the peer's channel if its PING is still unanswered. */
-static int64_t reconnect_at_ms(const struct peer *peer)
+static int64_t reconnect_deadline_ms(const struct peer *peer)
 {
     int64_t ping_deadline_ms = peer->ping_sent_at_ms + node_timeout_ms(peer->node) / 2;
     int64_t min_age_at_ms = peer->connected_at_ms + node_timeout_ms(peer->node);
@@ -151,12 +151,12 @@ static int64_t reconnect_at_ms(const struct peer *peer)
     return (ping_deadline_ms > min_age_at_ms ? ping_deadline_ms : min_age_at_ms) + 1;
 }
 
-static int64_t suspect_at_ms(const struct peer *peer)
+static int64_t suspicion_deadline_ms(const struct peer *peer)
 {
     return peer->ping_sent_at_ms + node_timeout_ms(peer->node) + 1;
 }
 
-static int64_t ping_at_ms(const struct peer *peer)
+static int64_t next_ping_time_ms(const struct peer *peer)
 {
     return peer->pong_received_at_ms + node_timeout_ms(peer->node) / 2 + 1;
 }
@@ -168,16 +168,16 @@ static void check_peer(struct peer *peer)
 
     if (peer->is_in_handshake || peer->has_no_address)
         return;
-    if (bus_is_open(&peer->channel) && peer->ping_sent_at_ms == 0 && ping_at_ms(peer) <= now_ms)
+    if (bus_is_open(&peer->channel) && peer->ping_sent_at_ms == 0 && next_ping_time_ms(peer) <= now_ms)
         send_ping(peer, MSG_PING);
     if (peer->ping_sent_at_ms == 0)
         return;
-    if (bus_is_open(&peer->channel) && reconnect_at_ms(peer) <= now_ms) {
+    if (bus_is_open(&peer->channel) && reconnect_deadline_ms(peer) <= now_ms) {
         log_event(peer->node->log, EVENT_LINK, .node = peer->node->name,
                   .from = bus_name(peer->node->bus, peer->address.bus_index), .word = "lost");
         bus_close(&peer->channel);
     }
-    if (suspect_at_ms(peer) <= now_ms)
+    if (suspicion_deadline_ms(peer) <= now_ms)
         failure_mark_suspected(peer);
 }
 
@@ -193,16 +193,16 @@ static int64_t next_deadline_ms(const struct peer *peer)
     if (!bus_is_open(&peer->channel))
         return INT64_MAX / 1000;
     if (peer->ping_sent_at_ms == 0)
-        return ping_at_ms(peer);
-    suspect_ms = peer_is_failing(peer) ? INT64_MAX / 1000 : suspect_at_ms(peer);
-    return suspect_ms < reconnect_at_ms(peer) ? suspect_ms : reconnect_at_ms(peer);
+        return next_ping_time_ms(peer);
+    suspect_ms = peer_is_failing(peer) ? INT64_MAX / 1000 : suspicion_deadline_ms(peer);
+    return suspect_ms < reconnect_deadline_ms(peer) ? suspect_ms : reconnect_deadline_ms(peer);
 }
 
 void heartbeat_on_timer(struct timer *timer)
 {
     struct node *node = container_of(timer, struct node, heartbeat);
     int64_t tick = (clock_now_us(node->clock) - node->start_at_us) / TICK_US;
-    int64_t next_us = node_tick_at_us(node, PING_TICKS * TICK_US, 0);
+    int64_t next_us = node_next_tick_time_us(node, PING_TICKS * TICK_US, 0);
 
     handshake_expire(node);
     open_channels(node);
@@ -218,7 +218,7 @@ void heartbeat_on_timer(struct timer *timer)
 
         next_us = due_us < next_us ? due_us : next_us;
     }
-    clock_arm(node->clock, &node->heartbeat, node_tick_at_us(node, TICK_US, next_us));
+    clock_arm(node->clock, &node->heartbeat, node_next_tick_time_us(node, TICK_US, next_us));
 }
 
 void heartbeat_start(struct node *node)

@@ -20,7 +20,7 @@ void heartbeat_start(struct node *node);
 /* Ensures that the next tick is not skipped. Call this after a state change that the tick must handle. */
 static inline void heartbeat_wake(struct node *node)
 {
-    int64_t next_us = node_tick_at_us(node, TICK_US, 0);
+    int64_t next_us = node_next_tick_time_us(node, TICK_US, 0);
 
     if (!timer_is_armed(&node->heartbeat) || next_us < node->heartbeat.at_us)
         clock_arm(node->clock, &node->heartbeat, next_us);

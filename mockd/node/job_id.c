@@ -25,7 +25,7 @@ struct node_id node_id_new_salted(struct rng *rng, uint64_t salt)
 
     if (salt == 0)
         return id;
-    salted = rng_stream(salt, id.text, 0);
+    salted = rng_derive_stream(salt, id.text, 0);
     unique = node_id_new(&salted);
     memcpy(unique.text, id.text, UNSALTED_CHARS);
     return unique;
@@ -78,7 +78,7 @@ unsigned job_id_ttl_minutes(const struct job_id *id)
     unsigned minutes = 0;
 
     for (int i = TTL_OFFSET; i < JOB_ID_SIZE; i++) {
-        int digit = hex_value(id->text[i]);
+        int digit = hex_digit_value(id->text[i]);
 
         minutes = minutes << 4 | (digit > 0 ? (unsigned)digit : 0);
     }

@@ -12,7 +12,7 @@ enum { MISSES_MAX = 11 }; /* eviction stops after this many consecutive non-evic
 
 void memory_update_level(struct node *node)
 {
-    int64_t max_bytes = config_number(&node->config, CONFIG_MAXMEMORY);
+    int64_t max_bytes = config_get_number(&node->config, CONFIG_MAXMEMORY);
     double used_percent = max_bytes > 0 ? (double)node->memory_bytes * 100 / (double)max_bytes : 100;
     enum memory_level level = used_percent > FULL_PERCENT  ? MEMORY_FULL
                               : used_percent > LOW_PERCENT ? MEMORY_LOW
@@ -38,9 +38,9 @@ bool memory_evict_if_full(struct node *node)
 {
     struct age_node *next;
 
-    if (node->memory_level != MEMORY_FULL || config_number(&node->config, CONFIG_MAXMEMORY) == 0)
+    if (node->memory_level != MEMORY_FULL || config_get_number(&node->config, CONFIG_MAXMEMORY) == 0)
         return true;
-    if (config_number(&node->config, CONFIG_MAXMEMORY_POLICY) != EVICT_ACKS)
+    if (config_get_number(&node->config, CONFIG_MAXMEMORY_POLICY) != EVICT_ACKS)
         return false;
     next = age_list_first(&node->jobs_by_age);
     for (int misses = 0; next != NULL && node->memory_level == MEMORY_FULL && misses < MISSES_MAX; misses++) {

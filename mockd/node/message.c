@@ -103,7 +103,7 @@ static void log_message(struct log *log, enum event_kind kind, const char *from,
 }
 
 /* Logs an outgoing message and assigns it a sequence number, which links it to its arrival in the log. */
-static void log_outgoing(struct log *log, const char *from, const char *to, struct message *message)
+static void log_outgoing_message(struct log *log, const char *from, const char *to, struct message *message)
 {
     if (!log_is_enabled(log) || message->type <= MSG_PONG)
         return;
@@ -111,13 +111,13 @@ static void log_outgoing(struct log *log, const char *from, const char *to, stru
     log_message(log, EVENT_SENT, from, to, message);
 }
 
-static void prepare_outgoing(struct node *node, int to, struct message *message)
+static void prepare_outgoing_message(struct node *node, int to, struct message *message)
 {
     message->sender = node->self->id;
     message->sender_is_leaving = node->self->is_leaving;
     message->sender_port = (uint16_t)node->self->address.port;
     node->messages_sent++;
-    log_outgoing(node->log, node->name, bus_name(node->bus, to), message);
+    log_outgoing_message(node->log, node->name, bus_name(node->bus, to), message);
 }
 
 void message_receive_remote(struct message *message, struct connection *connection, const char *local_host)
@@ -129,7 +129,7 @@ void message_receive_remote(struct message *message, struct connection *connecti
 
     if (message_is_heartbeat(message))
         snprintf(message->local_host, sizeof(message->local_host), "%s", local_host);
-    log_outgoing(bus->log, bus_name(bus, from), bus_name(bus, to), message);
+    log_outgoing_message(bus->log, bus_name(bus, from), bus_name(bus, to), message);
     bus_send(connection, &message->base, is_reply);
 }
 
@@ -147,11 +147,11 @@ void message_send(struct node *node, struct peer *to, struct message *message)
     struct bus_message *base = &message->base;
 
     if (bus_is_open(&to->channel) && (!to->is_in_handshake || message_is_heartbeat(message))) {
-        prepare_outgoing(node, to->address.bus_index, message);
+        prepare_outgoing_message(node, to->address.bus_index, message);
         bus_send(to->channel.connection, base, false);
         return;
     }
-    log_outgoing(node->log, node->name, bus_name(node->bus, to->address.bus_index), message);
+    log_outgoing_message(node->log, node->name, bus_name(node->bus, to->address.bus_index), message);
     base->bus = node->bus;
     base->from = node->self->address.bus_index;
     base->to = to->address.bus_index;
@@ -187,7 +187,7 @@ void message_dispatch(void *receiver, struct bus_message *base)
 
 void message_reply(struct node *node, const struct message *received, struct message *message)
 {
-    prepare_outgoing(node, received->base.from, message);
+    prepare_outgoing_message(node, received->base.from, message);
     bus_reply(&received->base, &message->base);
 }
 

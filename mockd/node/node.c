@@ -24,7 +24,7 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
     struct node *node = xmemdup(settings, sizeof(*settings));
     uint64_t number = (uint64_t)bus_index | run << 32;
     struct address address = {.bus_index = bus_index, .port = node->bus->nodes[bus_index].port};
-    struct rng run_ids = rng_stream(seed, "run id", number);
+    struct rng run_ids = rng_derive_stream(seed, "run id", number);
     struct node_id id;
 
     assert(settings->clock != NULL && settings->bus != NULL && settings->log != NULL &&
@@ -32,14 +32,14 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
     node->name = bus_name(node->bus, bus_index);
     node->run = run;
     node->start_at_us = clock_now_us(node->clock);
-    node->node_id_rng = rng_stream(seed, "node id", number);
+    node->node_id_rng = rng_derive_stream(seed, "node id", number);
     id = node_id_new_salted(&node->node_id_rng, node->salt);
     node->run_id = node_id_new(&run_ids);
-    node->job_id_rng = rng_stream(seed, "job ids", number);
-    node->jitter_rng = rng_stream(seed, "jitter", number);
-    node->peer_rng = rng_stream(seed, "picks", number);
-    node->gossip_rng = rng_stream(seed, "gossip", number);
-    node->handshake_rng = rng_stream(seed, "handshakes", number);
+    node->job_id_rng = rng_derive_stream(seed, "job ids", number);
+    node->jitter_rng = rng_derive_stream(seed, "jitter", number);
+    node->peer_rng = rng_derive_stream(seed, "picks", number);
+    node->gossip_rng = rng_derive_stream(seed, "gossip", number);
+    node->handshake_rng = rng_derive_stream(seed, "handshakes", number);
     config_init(&node->config);
     map_init(&node->jobs, job_key, offsetof(struct job, by_id));
     map_init(&node->queues, queue_key, offsetof(struct queue, by_name));
@@ -62,12 +62,12 @@ const char *node_load(struct node *node)
     bool is_new = !disk_file_exists(node->disk, DISK_NODES_CONF);
     const char *overrides = node->config_overrides != NULL ? node->config_overrides : "";
 
-    if (config_parse(&node->config, disk_bytes(node->disk, DISK_CONFIG)).data != NULL ||
+    if (config_parse(&node->config, disk_get_contents(node->disk, DISK_CONFIG)).data != NULL ||
         config_parse(&node->config, bytes_of(overrides)).data != NULL)
         return "invalid configuration file";
     /* Ignore the port in the configuration file, because the cluster assigns each node's port. */
     node->config.numbers[CONFIG_PORT] = node->self->address.port;
-    if (!is_new && !nodes_conf_load(node, disk_bytes(node->disk, DISK_NODES_CONF)))
+    if (!is_new && !nodes_conf_load(node, disk_get_contents(node->disk, DISK_NODES_CONF)))
         return "corrupted cluster config file";
     if (!is_new)
         membership_invalidate(node);
@@ -95,7 +95,7 @@ static void read_inbox(struct timer *timer)
 
 /* Called when a resumed node has run all its overdue timers. Defers reading the inbox once more, so that
  * clients unblocked by those timers run first. */
-static void on_resumed(struct timer *timer)
+static void on_node_resumed(struct timer *timer)
 {
     const struct node *node = container_of(timer, struct node, inbox_timer);
 
@@ -106,7 +106,7 @@ static void on_resumed(struct timer *timer)
 void node_resume(struct node *node)
 {
     timer_group_resume(&node->group, node->clock);
-    node->inbox_timer.fire = on_resumed;
+    node->inbox_timer.fire = on_node_resumed;
     clock_arm(node->clock, &node->inbox_timer, clock_now_us(node->clock));
 }
 

@@ -149,16 +149,16 @@ void node_set_clock_skew(struct node *node, int64_t skew_us);
 
 static inline int64_t node_timeout_ms(const struct node *node)
 {
-    return config_number(&node->config, CONFIG_CLUSTER_NODE_TIMEOUT);
+    return config_get_number(&node->config, CONFIG_CLUSTER_NODE_TIMEOUT);
 }
 
 static inline int64_t node_cron_period_us(const struct node *node)
 {
-    return 1000 / config_number(&node->config, CONFIG_HZ) * 1000;
+    return 1000 / config_get_number(&node->config, CONFIG_HZ) * 1000;
 }
 
 /* Returns the time of the first future tick at or after `at_us`, given the tick interval (§9.1). */
-static inline int64_t node_tick_at_us(const struct node *node, int64_t period_us, int64_t at_us)
+static inline int64_t node_next_tick_time_us(const struct node *node, int64_t period_us, int64_t at_us)
 {
     int64_t earliest_us = clock_now_us(node->clock) + 1;
     int64_t since_us = (at_us > earliest_us ? at_us : earliest_us) - node->start_at_us;

@@ -61,12 +61,12 @@ static bool parse_address(struct bus *bus, struct bytes text, struct address *ad
     int64_t number;
 
     while (memchr(port.data, ':', port.size) != NULL)
-        bytes_cut(&port, ':');
+        bytes_next_token(&port, ':');
     if (port.size == text.size || text.size - port.size > HOST_SIZE || !bytes_to_integer(port, &number))
         return false;
     *address = (struct address){.port = (int)number};
     memcpy(address->host, text.data, text.size - port.size - 1);
-    address->bus_index = bus_find_or_add(bus, address->host, address->port);
+    address->bus_index = bus_find_or_add_node(bus, address->host, address->port);
     return true;
 }
 
@@ -78,9 +78,9 @@ static int64_t parse_timestamp(const struct node *node, struct bytes word)
 
 static bool parse_node_line(struct node *node, struct bytes line, bool *has_self)
 {
-    struct bytes id = bytes_cut(&line, ' ');
-    struct bytes host_port = bytes_cut(&line, ' ');
-    struct bytes flag_list = bytes_cut(&line, ' ');
+    struct bytes id = bytes_next_token(&line, ' ');
+    struct bytes host_port = bytes_next_token(&line, ' ');
+    struct bytes flag_list = bytes_next_token(&line, ' ');
     struct address address;
     struct node_id name = {0};
     struct peer *peer;
@@ -98,8 +98,8 @@ static bool parse_node_line(struct node *node, struct bytes line, bool *has_self
     peer = peer_add(node, &name, &address);
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
         *(bool *)((char *)peer + flags[i].offset) = bytes_list_contains(flag_list, ',', flags[i].name);
-    peer->ping_sent_at_ms = parse_timestamp(node, bytes_cut(&line, ' '));
-    peer->pong_received_at_ms = parse_timestamp(node, bytes_cut(&line, ' '));
+    peer->ping_sent_at_ms = parse_timestamp(node, bytes_next_token(&line, ' '));
+    peer->pong_received_at_ms = parse_timestamp(node, bytes_next_token(&line, ' '));
     return true;
 }
 
@@ -108,7 +108,7 @@ bool nodes_conf_load(struct node *node, struct bytes text)
     bool has_self = false;
 
     while (text.size > 0) {
-        struct bytes line = bytes_cut(&text, '\n');
+        struct bytes line = bytes_next_token(&text, '\n');
 
         if (line.size > 0 && !bytes_has_prefix(line, VARS) && !parse_node_line(node, line, &has_self))
             return false;

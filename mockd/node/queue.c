@@ -55,7 +55,7 @@ static void queue_drop(struct queue *queue)
     queue_free(queue);
 }
 
-static bool is_unused(const struct queue *queue)
+static bool is_queue_unused(const struct queue *queue)
 {
     return queue->jobs.count == 0 && queue->waiting_count == 0 && queue->pause == 0;
 }
@@ -65,21 +65,21 @@ static int64_t idle_deadline_ms(const struct queue *queue)
     return (queue->atime_ms / 1000 + idle_s[queue->node->memory_level]) * 1000;
 }
 
-/* Arms the idle timer if the queue is unused. Call this whenever is_unused may have changed. The timer is
- * left armed when the queue is reused, because most queues soon become empty again. */
+/* Arms the idle timer if the queue is unused. Call this whenever is_queue_unused may have changed. The timer
+ * is left armed when the queue is reused, because most queues soon become empty again. */
 static void arm_idle_timer(struct queue *queue)
 {
     struct node *node = queue->node;
 
-    if (is_unused(queue) && !timer_is_armed(&queue->idle))
+    if (is_queue_unused(queue) && !timer_is_armed(&queue->idle))
         clock_arm(node->clock, &queue->idle,
-                  node_tick_at_us(node, TICK_US, node_clock_us(node, idle_deadline_ms(queue))));
+                  node_next_tick_time_us(node, TICK_US, node_clock_us(node, idle_deadline_ms(queue))));
 }
 
 /* Drops an unused queue if its idle period has elapsed, and otherwise arms its idle timer. */
 static void queue_drop_if_idle(struct queue *queue)
 {
-    if (is_unused(queue) && idle_deadline_ms(queue) <= node_now_ms(queue->node))
+    if (is_queue_unused(queue) && idle_deadline_ms(queue) <= node_now_ms(queue->node))
         queue_drop(queue);
     else
         arm_idle_timer(queue);

@@ -137,7 +137,7 @@ void replication_on_enqueue(struct node *node, struct peer *sender, const struct
 
 /* ---- Queueing ---- */
 
-static int64_t next_qtime_ms(const struct job *job)
+static int64_t next_requeue_time_ms(const struct job *job)
 {
     return node_now_ms(job_node(job)) + job_seconds_to_ms(job->retry_s) + job_jitter_ms(job);
 }
@@ -145,7 +145,7 @@ static int64_t next_qtime_ms(const struct job *job)
 static void reset_retry_timer(struct job *job)
 {
     job->flags |= JOB_BCAST_WILLQUEUE;
-    job->qtime_ms = next_qtime_ms(job);
+    job->qtime_ms = next_requeue_time_ms(job);
 }
 
 bool job_enqueue(struct job *job, enum node_event reason)
@@ -236,7 +236,7 @@ void replication_on_timer(struct job *job)
     if (is_due && job->state == JOB_QUEUED) {
         reset_retry_timer(job);
     } else if (is_due && job->retry_s > 0 && is_input_paused(job)) {
-        job->qtime_ms = next_qtime_ms(job);
+        job->qtime_ms = next_requeue_time_ms(job);
     } else if (is_due) {
         job_enqueue(job, (job->flags & JOB_WAS_QUEUED) != 0 ? QUEUED_BY_RETRY : QUEUED_BY_DELAY);
     }

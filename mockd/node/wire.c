@@ -32,7 +32,7 @@ struct wire {
 };
 
 /* Encodes or decodes raw bytes. Inlined because this is a hot path and `size` is usually a constant. */
-static inline void codec_bytes(struct wire *wire, void *bytes, size_t size)
+static inline void codec_process_bytes(struct wire *wire, void *bytes, size_t size)
 {
     if (wire->out != NULL) {
         memcpy(buffer_reserve(wire->out, size), bytes, size);
@@ -42,39 +42,40 @@ static inline void codec_bytes(struct wire *wire, void *bytes, size_t size)
         wire->is_invalid = true;
     } else {
         memcpy(bytes, wire->in.data, size);
-        wire->in = bytes_after(wire->in, size);
+        wire->in = bytes_skip_prefix(wire->in, size);
     }
 }
 
-static void codec_padding(struct wire *wire, size_t size)
+static void codec_process_padding(struct wire *wire, size_t size)
 {
     char zeros[MY_IP_AND_UNUSED_SIZE] = {0};
 
-    codec_bytes(wire, zeros, size);
+    codec_process_bytes(wire, zeros, size);
 }
 
 /* Encodes `value` or decodes an integer, depending on the direction. Returns the integer in either case. */
-static inline uint64_t codec_integer(struct wire *wire, size_t size, uint64_t value, bool is_little_endian)
+static inline uint64_t codec_process_integer(struct wire *wire, size_t size, uint64_t value,
+                                             bool is_little_endian)
 {
     uint64_t bytes = wire->out == NULL ? 0 : is_little_endian ? htole64(value) : htobe64(value);
 
-    codec_bytes(wire, (char *)&bytes + (is_little_endian ? 0 : sizeof(bytes) - size), size);
+    codec_process_bytes(wire, (char *)&bytes + (is_little_endian ? 0 : sizeof(bytes) - size), size);
     return is_little_endian ? le64toh(bytes) : be64toh(bytes);
 }
 
 /* Encode or decode `variable` as a big-endian or little-endian integer of `size` bytes. */
 #define BIG(wire, size, variable)                                                                            \
-    ((variable) = (__typeof__(variable))codec_integer(wire, size, (uint64_t)(variable), false))
+    ((variable) = (__typeof__(variable))codec_process_integer(wire, size, (uint64_t)(variable), false))
 #define LITTLE(wire, size, variable)                                                                         \
-    ((variable) = (__typeof__(variable))codec_integer(wire, size, (uint64_t)(variable), true))
+    ((variable) = (__typeof__(variable))codec_process_integer(wire, size, (uint64_t)(variable), true))
 
 /* ---- Jobs ---- */
 
-static void codec_job_fields(struct wire *wire, struct job *job)
+static void codec_process_job_fields(struct wire *wire, struct job *job)
 {
     uint8_t state = (uint8_t)(job->state | job->gc_count << 4);
 
-    codec_bytes(wire, job->id.text, JOB_ID_SIZE);
+    codec_process_bytes(wire, job->id.text, JOB_ID_SIZE);
     LITTLE(wire, 1, state);
     LITTLE(wire, 1, job->flags);
     LITTLE(wire, 2, job->repl);
@@ -99,7 +100,7 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
     fields.flags &= (uint8_t)~JOB_DELIVERED;
     fields.etime_s = expires_s;
     LITTLE(&wire, 4, size);
-    codec_job_fields(&wire, &fields);
+    codec_process_job_fields(&wire, &fields);
     LITTLE(&wire, 4, fields.queue_size);
     buffer_add_bytes(out, job_queue_name(job));
     LITTLE(&wire, 4, fields.body_size);
@@ -133,7 +134,7 @@ static struct bytes parse_string(struct wire *wire)
         return string;
     }
     string = (struct bytes){wire->in.data, size};
-    wire->in = bytes_after(wire->in, size);
+    wire->in = bytes_skip_prefix(wire->in, size);
     return string;
 }
 
@@ -154,7 +155,7 @@ static bool parse_job(struct bytes *in, struct job_parts *parts)
     if (job.in.size < JOB_FIXED_SIZE)
         return false;
     parts->fields = (struct bytes){job.in.data, JOB_FIXED_SIZE};
-    job.in = bytes_after(job.in, JOB_FIXED_SIZE);
+    job.in = bytes_skip_prefix(job.in, JOB_FIXED_SIZE);
     parts->queue = parse_string(&job);
     parts->body = parse_string(&job);
     LITTLE(&job, 4, count);
@@ -173,7 +174,7 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
     if (!parse_job(in, &parts))
         return NULL;
     job = job_new(node, &(struct job_id){0}, JOB_ACTIVE, parts.queue, parts.body);
-    codec_job_fields(&(struct wire){.in = parts.fields}, job);
+    codec_process_job_fields(&(struct wire){.in = parts.fields}, job);
     job->etime_s += (uint32_t)since_s;
     for (size_t at = 0; at < parts.holders.size; at += NODE_ID_SIZE) {
         const struct peer *peer = peer_find_established(node, parts.holders.data + at);
@@ -198,22 +199,22 @@ size_t wire_size(const char start[WIRE_START_SIZE])
 }
 
 /* Encodes or decodes the header after the size field. Returns false for an unknown version or type. */
-static bool codec_header(struct wire *wire, struct message *message)
+static bool codec_process_header(struct wire *wire, struct message *message)
 {
     uint16_t version = VERSION, type = (uint16_t)message->type, count = (uint16_t)message->gossip_count;
     uint16_t sender_flags = SENDER_MYSELF | (message->sender_is_leaving ? SENDER_LEAVING : 0);
 
     BIG(wire, 2, version);
-    codec_padding(wire, 2);
+    codec_process_padding(wire, 2);
     BIG(wire, 2, type);
     BIG(wire, 2, count);
-    codec_bytes(wire, message->sender.text, NODE_ID_SIZE);
-    codec_padding(wire, MY_IP_AND_UNUSED_SIZE);
+    codec_process_bytes(wire, message->sender.text, NODE_ID_SIZE);
+    codec_process_padding(wire, MY_IP_AND_UNUSED_SIZE);
     BIG(wire, 2, message->sender_port);
     BIG(wire, 2, sender_flags);
-    codec_padding(wire, 1);
+    codec_process_padding(wire, 1);
     BIG(wire, 1, message->flags);
-    codec_padding(wire, 2);
+    codec_process_padding(wire, 2);
     message->type = (enum message_type)type;
     message->base.kind = type;
     message->gossip_count = type <= MSG_MEET ? count : 0;
@@ -221,20 +222,20 @@ static bool codec_header(struct wire *wire, struct message *message)
     return version == VERSION && type < MSG_TYPE_COUNT;
 }
 
-static void codec_gossip(struct wire *wire, struct message *message)
+static void codec_process_gossip(struct wire *wire, struct message *message)
 {
     if (wire->out == NULL)
         message->gossip = xcalloc(message->gossip_count, sizeof(*message->gossip));
     for (size_t i = 0; i < message->gossip_count; i++) {
         struct gossip *entry = &message->gossip[i];
 
-        codec_bytes(wire, entry->id.text, NODE_ID_SIZE);
+        codec_process_bytes(wire, entry->id.text, NODE_ID_SIZE);
         BIG(wire, 4, entry->ping_sent_ms);
         BIG(wire, 4, entry->pong_received_ms);
-        codec_bytes(wire, entry->address.host, HOST_SIZE);
+        codec_process_bytes(wire, entry->address.host, HOST_SIZE);
         BIG(wire, 2, entry->address.port);
         BIG(wire, 2, entry->flags);
-        codec_padding(wire, 6);
+        codec_process_padding(wire, 6);
         if (wire->out == NULL) {
             entry->address.host[HOST_SIZE - 1] = '\0';
             entry->address.bus_index = -1;
@@ -257,7 +258,7 @@ static void check_jobs(struct wire *wire, struct message *message)
     message->data.size -= rest.size;
 }
 
-static void codec_payload(struct wire *wire, struct message *message)
+static void codec_process_payload(struct wire *wire, struct message *message)
 {
     size_t size = message->data.size;
 
@@ -274,37 +275,37 @@ static void codec_payload(struct wire *wire, struct message *message)
         check_jobs(wire, message);
 }
 
-static void codec_body(struct wire *wire, struct message *message)
+static void codec_process_body(struct wire *wire, struct message *message)
 {
     switch (message->type) {
     case MSG_PING:
     case MSG_PONG:
     case MSG_MEET:
-        codec_gossip(wire, message);
+        codec_process_gossip(wire, message);
         break;
     case MSG_FAIL:
-        codec_bytes(wire, message->node_id.text, NODE_ID_SIZE);
+        codec_process_bytes(wire, message->node_id.text, NODE_ID_SIZE);
         break;
     case MSG_REPLJOB:
     case MSG_YOURJOBS:
     case MSG_NEEDJOBS:
     case MSG_PAUSE:
-        codec_payload(wire, message);
+        codec_process_payload(wire, message);
         break;
     default:
-        codec_bytes(wire, message->job_id.text, JOB_ID_SIZE);
+        codec_process_bytes(wire, message->job_id.text, JOB_ID_SIZE);
         BIG(wire, 4, message->number);
     }
 }
 
 struct message *wire_read(struct bytes bytes)
 {
-    struct wire wire = {.in = bytes_after(bytes, WIRE_START_SIZE)};
+    struct wire wire = {.in = bytes_skip_prefix(bytes, WIRE_START_SIZE)};
     struct message *message = message_new(MSG_IGNORED);
 
     assert(bytes.size >= HEADER_SIZE);
-    if (codec_header(&wire, message)) {
-        codec_body(&wire, message);
+    if (codec_process_header(&wire, message)) {
+        codec_process_body(&wire, message);
         if (!wire.is_invalid && wire.in.size == 0)
             return message;
     }
@@ -321,9 +322,9 @@ void wire_write(struct buffer *out, const struct message *message)
 
     assert(message->type < MSG_TYPE_COUNT);
     buffer_add(out, signature, sizeof(signature));
-    codec_bytes(&wire, &size, sizeof(size));
-    codec_header(&wire, &copy);
-    codec_body(&wire, &copy);
+    codec_process_bytes(&wire, &size, sizeof(size));
+    codec_process_header(&wire, &copy);
+    codec_process_body(&wire, &copy);
     size = htobe32((uint32_t)(out->size - start));
     memcpy(out->data + start + sizeof(signature), &size, sizeof(size));
 }

@@ -28,8 +28,8 @@ const struct cli_option *cli_find(const struct cli *cli, const char *name)
     return NULL;
 }
 
-bool cli_set(const struct cli *cli, const struct cli_option *option, const char *value, void *values,
-             FILE *errors)
+bool cli_set_option(const struct cli *cli, const struct cli_option *option, const char *value, void *values,
+                    FILE *errors)
 {
     void *field = (char *)values + option->field;
 
@@ -60,7 +60,7 @@ static bool set_matched_option(const struct cli *cli, int code, const char *arg,
 
     if (strcspn(arg, "=") != strlen(option->name))
         return reject_option(cli, arg, errors);
-    return cli_set(cli, option, value, values, errors);
+    return cli_set_option(cli, option, value, values, errors);
 }
 
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
@@ -93,7 +93,7 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
         else if (code == ':')
             ok = set_matched_option(cli, optopt, argv[arg_index], NULL, values, errors);
         else if (code == 'h')
-            ok = cli_set(cli, cli_find(cli, "--help"), NULL, values, errors);
+            ok = cli_set_option(cli, cli_find(cli, "--help"), NULL, values, errors);
         else
             ok = set_matched_option(cli, code, argv[arg_index], optarg, values, errors);
     }
@@ -120,7 +120,7 @@ void cli_print_options(const struct cli *cli, FILE *out)
         width = text.size - line_start;
         assert(width < HELP_COLUMN);
         buffer_printf(&text, "%*s", (int)(HELP_COLUMN - width), "");
-        buffer_add_wrapped(&text, option->help, HELP_COLUMN, TEXT_WIDTH);
+        buffer_add_wrapped_text(&text, option->help, HELP_COLUMN, TEXT_WIDTH);
         buffer_add_char(&text, '\n');
     }
     fputs(text.data, out);

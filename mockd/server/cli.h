@@ -40,8 +40,8 @@ const struct cli_option *cli_find(const struct cli *cli, const char *name);
 
 /* Parses `value` into the option's field of `values`. Prints an error and returns false if a required value
  * is NULL or invalid. */
-bool cli_set(const struct cli *cli, const struct cli_option *option, const char *value, void *values,
-             FILE *errors);
+bool cli_set_option(const struct cli *cli, const struct cli_option *option, const char *value, void *values,
+                    FILE *errors);
 
 void cli_print_options(const struct cli *cli, FILE *out);
 

@@ -112,7 +112,7 @@ static void poll_parent(evutil_socket_t fd, short what, void *ctx)
     if (parent_exited)
         on_shutdown(-1, 0, loop);
     else
-        event_base_once(host_base(loop), -1, EV_TIMEOUT, poll_parent, daemon,
+        event_base_once(host_get_event_base(loop), -1, EV_TIMEOUT, poll_parent, daemon,
                         &(struct timeval){.tv_usec = PARENT_POLL_US});
 }
 
@@ -140,7 +140,8 @@ static bool install_shutdown_handlers(struct daemon *daemon)
         poll_parent(-1, 0, daemon);
     fd = signalfd(-1, &signals, SFD_CLOEXEC);
     if (fd >= 0)
-        event_base_once(host_base(loop), fd, EV_READ, on_shutdown, loop, NULL); /* fd stays open until exit */
+        event_base_once(host_get_event_base(loop), fd, EV_READ, on_shutdown, loop,
+                        NULL); /* fd stays open until exit */
     return fd >= 0 || print_error("cannot set up signal handling: %s", strerror(errno));
 }
 

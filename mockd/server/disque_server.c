@@ -94,7 +94,7 @@ static bool parse_config(struct disque_server *server)
 
 const char *disque_server_config_string(const struct disque_server *server, enum config_name name)
 {
-    struct bytes text = config_text(&server->config, name);
+    struct bytes text = config_get_text(&server->config, name);
 
     return text.size > 0 ? text.data : NULL;
 }
@@ -108,14 +108,14 @@ static bool apply_config(const struct disque_server *server, struct settings *se
 
     settings->server = server;
     settings->listening.hosts = hosts != NULL ? hosts : "0.0.0.0 -::";
-    settings->cluster.base_port = (int)config_number(&server->config, CONFIG_PORT);
+    settings->cluster.base_port = (int)config_get_number(&server->config, CONFIG_PORT);
     settings->listening.unixsocket = disque_server_config_string(server, CONFIG_UNIXSOCKET);
     settings->directory = ".";
     if (nodes_conf != NULL)
         settings->nodes_conf_name = nodes_conf;
     if (aof_name != NULL)
         settings->aof_name = aof_name;
-    settings->daemonize = config_number(&server->config, CONFIG_DAEMONIZE) != 0;
+    settings->daemonize = config_get_number(&server->config, CONFIG_DAEMONIZE) != 0;
     if (settings->daemonize) /* Disque writes a PID file only when daemonized */
         settings->pidfile = disque_server_config_string(server, CONFIG_PIDFILE);
     if (directory != NULL && chdir(directory) != 0) {

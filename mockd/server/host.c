@@ -54,7 +54,7 @@ const char *host_check_libevent(void)
 }
 
 /* Creates an event base with precise timers, because libevent's default timers fire up to 4 ms late. */
-static struct event_base *new_base(void)
+static struct event_base *create_event_base(void)
 {
     struct event_config *config = event_config_new();
     const char *conflict = host_check_libevent();
@@ -105,7 +105,7 @@ static struct host *host_new(struct loop *loop, struct event_base *base)
     host->loop = loop;
     host->echo_fd = -1;
     host->is_base_borrowed = base != NULL;
-    host->base = base != NULL ? base : new_base();
+    host->base = base != NULL ? base : create_event_base();
     loop->host = &host->in_loop;
     return host;
 }
@@ -115,14 +115,14 @@ static struct host *get_or_create_host(struct loop *loop)
     return loop->host != NULL ? container_of(loop->host, struct host, in_loop) : host_new(loop, NULL);
 }
 
-struct event_base *host_base(struct loop *loop)
+struct event_base *host_get_event_base(struct loop *loop)
 {
     return get_or_create_host(loop)->base;
 }
 
 /* ---- Serving in real time ---- */
 
-static void on_work(evutil_socket_t fd, short what, void *ctx)
+static void on_work_timer(evutil_socket_t fd, short what, void *ctx)
 {
     struct host *host = ctx;
     int64_t wait_us;
@@ -136,7 +136,7 @@ static void on_work(evutil_socket_t fd, short what, void *ctx)
 
 static void start_serving(struct host *host)
 {
-    host->work = evtimer_new(host->base, on_work, host);
+    host->work = evtimer_new(host->base, on_work_timer, host);
     event_active(host->work, EV_TIMEOUT, 0);
 }
 
@@ -223,7 +223,7 @@ static void on_iteration(evutil_socket_t fd, short what, void *ctx)
     struct host *host = ctx;
 
     advance_clock(host);
-    host->wakeup_at_us = loop_serve_at(host->loop, host_monotonic_us());
+    host->wakeup_at_us = loop_run_once(host->loop, host_monotonic_us());
     event_add(host->work, &(struct timeval){0});
 }
 

@@ -15,7 +15,7 @@ typedef void host_set_clock(int64_t now_us, uint64_t seed);
 /* Returns an error message if libev's compatibility functions override libevent's, and NULL otherwise. */
 const char *host_check_libevent(void);
 
-struct event_base *host_base(struct loop *loop);
+struct event_base *host_get_event_base(struct loop *loop);
 
 void host_serve(struct loop *loop);
 void host_stop(struct loop *loop);

@@ -14,7 +14,7 @@
 
 enum { READ_SIZE = 65536, FILE_MODE = 0644 };
 
-static bool is_regular(int fd)
+static bool is_regular_file_fd(int fd)
 {
     struct stat status;
 
@@ -72,7 +72,7 @@ int host_file_write(int fd, struct bytes bytes)
 
         if (count < 0 && errno != EINTR)
             return errno;
-        bytes = bytes_after(bytes, count > 0 ? (size_t)count : 0);
+        bytes = bytes_skip_prefix(bytes, count > 0 ? (size_t)count : 0);
     }
     return 0;
 }
@@ -189,7 +189,7 @@ int host_file_load(struct disk *disk, enum disk_file name, const char *path)
     attach_backend(file, path);
     if (fd < 0)
         return 0;
-    rc = is_regular(fd) ? host_file_read_all(fd, &file->bytes) : EINVAL;
+    rc = is_regular_file_fd(fd) ? host_file_read_all(fd, &file->bytes) : EINVAL;
     file->exists = name != DISK_NODES_CONF || file->bytes.size > 0;
     file->backend->size = file->bytes.size;
     if (name == DISK_CONFIG)

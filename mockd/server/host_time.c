@@ -31,12 +31,12 @@ struct real_time host_time(double speed)
 
 int64_t host_serve_now(struct loop *loop)
 {
-    int64_t now_us = host_monotonic_us(), wakeup_at_us = loop_serve_at(loop, now_us);
+    int64_t now_us = host_monotonic_us(), wakeup_at_us = loop_run_once(loop, now_us);
 
     for (int i = 0; i < SPINS_MAX && wakeup_at_us > now_us && wakeup_at_us - now_us < SPIN_US; i++) {
         while ((now_us = host_monotonic_us()) < wakeup_at_us)
             continue;
-        wakeup_at_us = loop_serve_at(loop, now_us);
+        wakeup_at_us = loop_run_once(loop, now_us);
     }
     return wakeup_at_us;
 }

@@ -113,7 +113,7 @@ struct http_response *http_response_new(struct http_server *server, void *reques
     struct evkeyvalq *headers = evhttp_request_get_output_headers(request);
 
     *response = (struct http_response){.server = server, .request = request, .pending = evbuffer_new()};
-    response->flush_timer = evtimer_new(host_base(server->loop), on_flush, response);
+    response->flush_timer = evtimer_new(host_get_event_base(server->loop), on_flush, response);
     list_append(&server->responses, &response->in_list);
     evhttp_connection_set_closecb(evhttp_request_get_connection(request), on_closed, response);
     evhttp_add_header(headers, "Content-Type", type);
@@ -174,7 +174,7 @@ struct http_server *http_new(struct loop *loop, const char *hosts, int port, con
         return NULL;
     server = xcalloc(1, sizeof(*server));
     *server = (struct http_server){
-        .loop = loop, .http = evhttp_new(host_base(loop)), .port = listener->port, .site = *site};
+        .loop = loop, .http = evhttp_new(host_get_event_base(loop)), .port = listener->port, .site = *site};
     list_init(&server->responses);
     evhttp_set_allowed_methods(server->http, EVHTTP_REQ_GET | EVHTTP_REQ_POST);
     evhttp_set_max_headers_size(server->http, REQUEST_BYTES_MAX);

@@ -181,7 +181,7 @@ EMSCRIPTEN_KEEPALIVE void on_input_end(struct socket *socket)
 EMSCRIPTEN_KEEPALIVE void on_disconnect(struct socket *socket)
 {
     host_enter(socket->session.loop);
-    session_report_lost(&socket->session);
+    session_report_disconnect(&socket->session);
 }
 
 /* Called when the socket can accept more output. */

@@ -22,7 +22,7 @@ enum { BACKLOG = 511 }; /* Disque's default tcp-backlog */
 /* ---- Addresses ---- */
 
 /* Resolves `host` and `port`. Host names resolve to IPv4 only. Returns NULL, or an error message. */
-static const char *resolve(const char *host, int port, struct addrinfo **address)
+static const char *resolve_address(const char *host, int port, struct addrinfo **address)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV};
     char service[16];
@@ -111,7 +111,7 @@ static void on_accept(struct evconnlistener *socket, int fd, struct sockaddr *ad
 static void add_socket(struct listener *listener, int fd)
 {
     listener->sockets[listener->socket_count++] =
-        evconnlistener_new(host_base(listener->loop), on_accept, listener,
+        evconnlistener_new(host_get_event_base(listener->loop), on_accept, listener,
                            LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_CLOSE_ON_FREE | LEV_OPT_DISABLED, 0, fd);
 }
 
@@ -121,7 +121,7 @@ int listener_add_host(struct listener *listener, const char *host, int port, con
     struct sockaddr_storage bound;
     int fd, error = 0;
 
-    *reason = resolve(host, port, &address);
+    *reason = resolve_address(host, port, &address);
     if (*reason == NULL && listener->socket_count == LISTENER_HOSTS_MAX)
         *reason = "too many addresses";
     if (*reason != NULL) {
@@ -193,7 +193,7 @@ bool listener_is_bound_to(const struct listener *listener, const char *host)
     bool is_bound = false;
     int probe;
 
-    if (!listener_is_ip_address(host) || resolve(host, 0, &address) != NULL)
+    if (!listener_is_ip_address(host) || resolve_address(host, 0, &address) != NULL)
         return false;
     probe = bind_socket(address->ai_addr, address->ai_addrlen);
     freeaddrinfo(address);
@@ -246,7 +246,7 @@ void listener_open(struct listener *listener, void *ctx)
 }
 
 /* Creates an outbound socket, bound to the listener's first non-wildcard address in `family`, if any. */
-static int bind_source(const struct listener *listener, int family)
+static int open_outbound_socket(const struct listener *listener, int family)
 {
     struct sockaddr_storage local;
     char host[LISTENER_HOST_SIZE];
@@ -268,8 +268,8 @@ int listener_connect(const struct listener *listener, const char *host, int port
     int fd = -1;
 
     errno = EADDRNOTAVAIL;
-    if (port <= UINT16_MAX && listener_is_ip_address(host) && resolve(host, port, &address) == NULL)
-        fd = bind_source(listener, address->ai_family);
+    if (port <= UINT16_MAX && listener_is_ip_address(host) && resolve_address(host, port, &address) == NULL)
+        fd = open_outbound_socket(listener, address->ai_family);
     if (fd >= 0)
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     if (fd >= 0 && connect(fd, address->ai_addr, address->ai_addrlen) != 0 && errno != EINPROGRESS) {

@@ -148,7 +148,7 @@ static bool is_cluster_shut_down(const struct mockd *cluster)
 
 /* Opens or closes a node's listeners when its state changes. A node that refuses clients still accepts bus
  * connections. `index` may refer to a reserved port that has no node. */
-static void on_accepting(void *ctx, int index, bool is_accepting)
+static void on_accept_state_change(void *ctx, int index, bool is_accepting)
 {
     struct node_ports *ports = ctx;
     const struct mockd *cluster = ports->cluster;
@@ -172,8 +172,8 @@ static void on_accepting(void *ctx, int index, bool is_accepting)
 void node_ports_open(struct node_ports *ports, struct mockd *cluster)
 {
     ports->cluster = cluster;
-    cluster->on_accepting = on_accepting;
+    cluster->on_accepting = on_accept_state_change;
     cluster->accepting_ctx = ports;
     for (int i = 0; i < ports->size; i++)
-        on_accepting(ports, i, mockd_node_is_up(cluster, i));
+        on_accept_state_change(ports, i, mockd_node_is_up(cluster, i));
 }

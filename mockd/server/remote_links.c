@@ -54,7 +54,7 @@ static void abort_link(struct remote_link *link)
     if (link->connection == NULL)
         free_link(link);
     else if (link->node < 0)
-        bus_report_lost(link->connection);
+        bus_report_connection_lost(link->connection);
     else
         bus_close(&link->channel);
 }
@@ -133,7 +133,7 @@ static bool identify_sender(struct remote_link *link, int port)
 
     if (port == link->port)
         return true;
-    index = bus_find_or_add_remote(link->bus, link->host, port);
+    index = bus_find_or_add_remote_node(link->bus, link->host, port);
     if (index < 0)
         return false;
     link->port = port;
@@ -147,7 +147,7 @@ static bool identify_sender(struct remote_link *link, int port)
 }
 
 /* Processes all complete messages in `input`. Returns false on a protocol error. */
-static bool receive_all(struct remote_link *link, struct evbuffer *input)
+static bool process_received_messages(struct remote_link *link, struct evbuffer *input)
 {
     char start[WIRE_START_SIZE];
     struct message *message;
@@ -171,7 +171,7 @@ static bool receive_all(struct remote_link *link, struct evbuffer *input)
 
 /* Reads more data into `input`, bypassing libevent's limit of 4 KB per loop iteration. The buffer must be
  * unfrozen first, because a bufferevent does not let other code append to it. */
-static bool read_more(struct evbuffer *input, int fd)
+static bool read_more_input(struct evbuffer *input, int fd)
 {
     int size;
 
@@ -191,8 +191,8 @@ static void on_readable(struct bufferevent *stream, void *ctx)
 
     host_enter(link->links->loop);
     do
-        ok = receive_all(link, input);
-    while (ok && read_more(input, bufferevent_getfd(stream)));
+        ok = process_received_messages(link, input);
+    while (ok && read_more_input(input, bufferevent_getfd(stream)));
     if (!ok)
         abort_link(link);
 }
@@ -207,7 +207,7 @@ static struct remote_link *link_new(struct remote_links *links, struct bus *bus,
     list_append(&links->links, &link->in_links);
     if (fd < 0)
         return link;
-    link->stream = bufferevent_socket_new(host_base(links->loop), fd, BEV_OPT_CLOSE_ON_FREE);
+    link->stream = bufferevent_socket_new(host_get_event_base(links->loop), fd, BEV_OPT_CLOSE_ON_FREE);
     bufferevent_setcb(link->stream, on_readable, NULL, on_event, link);
     bufferevent_set_max_single_write(link->stream, WRITE_BYTES_MAX);
     return link;
@@ -226,7 +226,7 @@ static void connect_link(void *ctx, struct connection *connection)
     if (fd >= 0 && bufferevent_socket_connect(link->stream, NULL, 0) == 0)
         bufferevent_enable(link->stream, EV_READ | EV_WRITE);
     else
-        bus_report_lost(connection);
+        bus_report_connection_lost(connection);
 }
 
 void remote_links_accept(struct loop *loop, void *ctx, int fd)

@@ -24,7 +24,7 @@ int mockd_save(struct mockd *cluster, const char *path)
     if (cluster->recording != NULL)
         error = output_open(&output, path, &recording);
     if (error == NULL) {
-        save_write(cluster, &text);
+        recording_write_scenario(cluster, &text);
         fwrite(text.data, 1, text.size, output.file);
         error = output_close(&output);
         buffer_fini(&text);

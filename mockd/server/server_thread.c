@@ -93,7 +93,7 @@ static void start_request(evutil_socket_t fd, short what, void *ctx)
     host_enter(server->loop);
     if (read(fd, &request, sizeof(request)) == sizeof(request))
         loop_start_task(server->loop, &request->task);
-    event_base_once(host_base(server->loop), fd, EV_READ, start_request, server, NULL);
+    event_base_once(host_get_event_base(server->loop), fd, EV_READ, start_request, server, NULL);
 }
 
 static void *run_thread(void *ctx)
@@ -110,7 +110,7 @@ static void *run_thread(void *ctx)
 
 /* Runs a request on the calling thread, which drives the event loop when options.base is set. The loop is not
  * reentrant, so a request made from an event callback is abandoned if it would block. */
-static int run_inline(struct mockd_server *server, struct request *request)
+static int run_request_inline(struct mockd_server *server, struct request *request)
 {
     struct event_base *base = server->options.base;
 
@@ -131,7 +131,7 @@ static int submit_request(struct mockd_server *server, struct request *request)
     request->task.run = run_request;
     list_init(&request->task.in_loop);
     if (server->options.base != NULL)
-        return run_inline(server, request);
+        return run_request_inline(server, request);
     if (pthread_equal(pthread_self(), server->thread))
         return MOCKD_INVALID;
     pthread_mutex_lock(&server->mutex);
@@ -205,7 +205,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
 
 static void write_report(struct mockd *cluster, void *report)
 {
-    report_write(cluster, report);
+    write_diagnostic_report(cluster, report);
 }
 
 char *mockd_server_report(struct mockd_server *server)
@@ -264,7 +264,8 @@ static int start_thread(struct mockd_server *server)
     sigset_t blocked, saved;
     int rc;
 
-    event_base_once(host_base(server->loop), server->request_pipe[0], EV_READ, start_request, server, NULL);
+    event_base_once(host_get_event_base(server->loop), server->request_pipe[0], EV_READ, start_request,
+                    server, NULL);
     sigfillset(&blocked);
     for (size_t i = 0; i < ARRAY_LEN(synchronous); i++)
         sigdelset(&blocked, synchronous[i]);

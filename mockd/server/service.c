@@ -92,8 +92,8 @@ static bool load_disks(struct service *service)
              load_file(disk, DISK_NODES_CONF, directory.data, settings->nodes_conf_name) &&
              load_file(disk, DISK_JOBS, directory.data, settings->aof_name);
         buffer_fini(&directory);
-        service->has_preexisting_jobs |= disk_bytes(disk, DISK_JOBS).size > 0;
-        service->has_preexisting_nodes_conf |= disk_bytes(disk, DISK_NODES_CONF).size > 0;
+        service->has_preexisting_jobs |= disk_get_contents(disk, DISK_JOBS).size > 0;
+        service->has_preexisting_nodes_conf |= disk_get_contents(disk, DISK_NODES_CONF).size > 0;
     }
     return ok;
 }
@@ -262,11 +262,11 @@ static const char *check_replace_allowed(const struct service *service, const st
 
     if (options->clock != MOCKD_WALL && service->settings->listening.has_bus)
         return "the cluster bus requires the wall clock; start mockd with --bus no";
-    if (service->disks != NULL && (server == NULL || config_text(&server->config, CONFIG_DIR).size > 0))
+    if (service->disks != NULL && (server == NULL || config_get_text(&server->config, CONFIG_DIR).size > 0))
         return "`new` would delete the files in --dir";
     if (service->has_preexisting_nodes_conf)
         return "nodes.conf belongs to a previous server; remove the file and restart";
-    if (service->disks != NULL && config_number(&server->config, CONFIG_APPENDONLY) != 0 &&
+    if (service->disks != NULL && config_get_number(&server->config, CONFIG_APPENDONLY) != 0 &&
         service->has_preexisting_jobs)
         return "the append-only file contains jobs from a previous server; remove the file and restart";
     return NULL;
@@ -317,7 +317,7 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
 }
 
 /* Implements the `save` command. The path is restricted so that clients cannot create shell startup files. */
-static bool save_as(void *ctx, const char *path, struct buffer *reply)
+static bool save_recording_to_path(void *ctx, const char *path, struct buffer *reply)
 {
     const struct service *service = ctx;
     char *dir = getcwd(NULL, 0), *real_path;
@@ -352,7 +352,7 @@ static bool start_control(struct service *service)
 
     if (!settings->control_enabled)
         return true;
-    service->control_host = (struct control_host){service, replace_cluster, save_as};
+    service->control_host = (struct control_host){service, replace_cluster, save_recording_to_path};
     service->control = control_new(service->cluster, &settings->cluster, &service->control_host);
     if (settings->control_port >= 0) {
         service->control_port = listener_bind(service->loop, settings->control_hosts, settings->control_port,

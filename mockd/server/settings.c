@@ -165,7 +165,7 @@ int settings_parse_option(struct settings *settings, char **args)
 {
     const struct cli_option *option = cli_find(&cli, args[0]);
 
-    if (!cli_set(&cli, option, args[1], settings, stderr))
+    if (!cli_set_option(&cli, option, args[1], settings, stderr))
         return 0;
     return option->value != NULL ? 2 : 1;
 }

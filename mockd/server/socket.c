@@ -58,7 +58,7 @@ static void on_readable(evutil_socket_t fd, short what, void *ctx)
         session_end_input(&socket->session);
     } else if (!is_transient_error(errno)) {
         set_reading(socket, false);
-        session_report_lost(&socket->session);
+        session_report_disconnect(&socket->session);
     }
 }
 
@@ -129,8 +129,8 @@ struct session *socket_start_session(struct loop *loop, struct node *node, int f
 
     evutil_make_socket_nonblocking(fd);
     socket->fd = fd;
-    socket->readable = event_new(host_base(loop), fd, EV_READ | EV_PERSIST, on_readable, socket);
-    socket->writable = event_new(host_base(loop), fd, EV_WRITE, on_writable, socket);
+    socket->readable = event_new(host_get_event_base(loop), fd, EV_READ | EV_PERSIST, on_readable, socket);
+    socket->writable = event_new(host_get_event_base(loop), fd, EV_WRITE, on_writable, socket);
     session_init(&socket->session, loop, node, &transport, name);
     session_report_change(&socket->session, SESSION_OPENED);
     if (node != NULL)

@@ -69,7 +69,7 @@ static void unref_connection(struct connection *connection)
     free(connection);
 }
 
-static struct bus_end *receiving_end(const struct bus_message *message)
+static struct bus_end *get_receiver_endpoint(const struct bus_message *message)
 {
     return &message->connection->ends[message->is_reverse ? BACK : FORWARD];
 }
@@ -136,7 +136,7 @@ static int64_t normal_delay_us(const struct bus_message *message)
  * predecessor. Equal times are safe because timers fire in the order they were armed. */
 static void schedule_arrival(struct bus_message *message)
 {
-    int64_t *last_at_us = &receiving_end(message)->last_at_us;
+    int64_t *last_at_us = &get_receiver_endpoint(message)->last_at_us;
 
     assert(message->held_by == NULL && message->due_us != CLOCK_NEVER);
     if (*last_at_us < message->due_us)
@@ -194,7 +194,7 @@ void bus_send(struct connection *connection, struct bus_message *message, bool i
 }
 
 /* Notifies the owner of an open channel that the peer is down, like a TCP reset. */
-static void send_lost_signal(struct connection *connection)
+static void notify_connection_lost(struct connection *connection)
 {
     struct bus_message *signal;
 
@@ -222,7 +222,7 @@ static void deliver_message(struct bus_message *message)
             channel->on_lost(channel);
     } else if (!message->is_reverse && connection->state != CONNECTION_OPEN) {
         bus_log_message(message, "lost", "closed");
-        send_lost_signal(connection);
+        notify_connection_lost(connection);
         message->free(message);
     } else if (is_remote(bus, message->to)) {
         bus->transport->send(connection, message);
@@ -243,13 +243,14 @@ static void message_on_arrival(struct timer *timer)
     }
     list_remove(&message->on_connection); /* keep unread messages in arrival order */
     list_append(&message->connection->messages, &message->on_connection);
-    inbox_add(inbox, &receiving_end(message)->input);
+    inbox_add(inbox, &get_receiver_endpoint(message)->input);
 }
 
 static struct bus_message *first_unread_message(const struct bus_end *end)
 {
     LIST_FOR_EACH (struct bus_message, message, &end->connection->messages, on_connection)
-        if (receiving_end(message) == end && message->held_by == NULL && !timer_is_armed(&message->timer))
+        if (get_receiver_endpoint(message) == end && message->held_by == NULL &&
+            !timer_is_armed(&message->timer))
             return message;
     return NULL;
 }
@@ -278,7 +279,7 @@ static void connect_nodes(struct connection *connection)
     connection->state = CONNECTION_OPEN;
     if (to < 0 || (!is_remote(bus, to) && bus->nodes[to].deliver == NULL)) {
         connection->state = CONNECTION_REFUSED;
-        send_lost_signal(connection);
+        notify_connection_lost(connection);
     } else if (is_remote(bus, to)) {
         bus->transport->open(bus->transport->ctx, connection);
     } else if (bus->nodes[to].inbox != NULL) {
@@ -295,12 +296,12 @@ static bool is_connection_held(const struct connection *connection)
 }
 
 /* Returns true if the message has reached its node, read or not. Link faults can no longer hold it. */
-static bool has_arrived(const struct bus_message *message)
+static bool message_has_arrived(const struct bus_message *message)
 {
     return message->held_by == NULL && message->timer.at_us <= clock_now_us(message->bus->clock);
 }
 
-void bus_update_holds(struct bus *bus)
+void bus_update_held_messages(struct bus *bus)
 {
     LIST_FOR_EACH_SAFE (struct connection, connection, &bus->waiting, in_list)
         if (!is_connection_held(connection))
@@ -309,7 +310,7 @@ void bus_update_holds(struct bus *bus)
         int64_t earliest_us = clock_now_us(bus->clock) + normal_delay_us(message);
         bool was_held = message->held_by != NULL;
 
-        if (has_arrived(message))
+        if (message_has_arrived(message))
             continue;
         message->held_by = find_holding_fault(bus, message);
         if (message->held_by != NULL) {
@@ -333,7 +334,7 @@ void bus_cancel_delay(struct bus *bus, const void *cause)
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
         int64_t earliest_us = clock_now_us(bus->clock) + normal_delay_us(message);
 
-        receiving_end(message)->last_at_us = 0;
+        get_receiver_endpoint(message)->last_at_us = 0;
         if (message->late.cause == NULL || (cause != NULL && message->late.cause != cause))
             continue;
         message->due_us -= message->late.us;
@@ -344,7 +345,7 @@ void bus_cancel_delay(struct bus *bus, const void *cause)
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
         int64_t at_us = message->timer.at_us;
 
-        if (message->held_by != NULL || has_arrived(message))
+        if (message->held_by != NULL || message_has_arrived(message))
             continue;
         schedule_arrival(message);
         if (message->timer.at_us < at_us)
@@ -358,16 +359,16 @@ const char *bus_name(const struct bus *bus, int index)
     return index >= 0 ? bus->nodes[index].name : "?";
 }
 
-int bus_find_or_add(struct bus *bus, const char *host, int port)
+int bus_find_or_add_node(struct bus *bus, const char *host, int port)
 {
     for (int i = 0; i < bus->node_count; i++)
         if (bus->nodes[i].port == port && (strcmp(bus->nodes[i].host, host) == 0 ||
                                            (bus->is_alias != NULL && bus->is_alias(bus->alias_ctx, host))))
             return i;
-    return bus_find_or_add_remote(bus, host, port);
+    return bus_find_or_add_remote_node(bus, host, port);
 }
 
-int bus_find_or_add_remote(struct bus *bus, const char *host, int port)
+int bus_find_or_add_remote_node(struct bus *bus, const char *host, int port)
 {
     int index = bus->node_count + bus->remote_count;
     struct buffer name = {0};
@@ -406,7 +407,7 @@ void bus_detach(struct bus *bus, int index)
         if (connection->state != CONNECTION_OPEN)
             continue;
         connection->state = CONNECTION_LOST;
-        send_lost_signal(connection);
+        notify_connection_lost(connection);
     }
 }
 
@@ -446,11 +447,11 @@ void bus_close(struct channel *channel)
     unref_connection(connection);
 }
 
-void bus_report_lost(struct connection *connection)
+void bus_report_connection_lost(struct connection *connection)
 {
     assert(connection->link != NULL);
     connection->state = CONNECTION_LOST;
-    send_lost_signal(connection);
+    notify_connection_lost(connection);
 }
 
 bool bus_has_backlog(const struct channel *channel)

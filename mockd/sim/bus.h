@@ -160,25 +160,25 @@ struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us,
                     const struct bus_transport *transport);
 
 /* Reports that the transport lost its connection to a remote node. The channel's on_lost is called later. */
-void bus_report_lost(struct connection *connection);
+void bus_report_connection_lost(struct connection *connection);
 
 /* Frees the bus and all undelivered messages. All channels must already be closed. */
 void bus_free(struct bus *bus);
 
 /* Re-evaluates which messages are held after the faults change. In-flight messages that a fault now blocks
  * are held, and messages that are no longer blocked are released in order. */
-void bus_update_holds(struct bus *bus);
+void bus_update_held_messages(struct bus *bus);
 
 /* Returns the node's name, HOST:PORT for a remote node, or "?" if `index` is negative. */
 const char *bus_name(const struct bus *bus, int index);
 
 /* Returns the index of the node at the given address. An unknown address is added as a remote node, even if
  * it is unreachable. Returns -1 if there is no transport or BUS_REMOTE_MAX has been reached. */
-int bus_find_or_add(struct bus *bus, const char *host, int port);
+int bus_find_or_add_node(struct bus *bus, const char *host, int port);
 
 /* Returns the index of a node that connected through the transport, adding the node if necessary. The node is
  * treated as remote even if it reports the address of a local node. */
-int bus_find_or_add_remote(struct bus *bus, const char *host, int port);
+int bus_find_or_add_remote_node(struct bus *bus, const char *host, int port);
 
 enum { BUS_REMOTE_MAX = 10000 };
 

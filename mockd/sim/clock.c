@@ -38,7 +38,7 @@ static bool is_slot_earlier(const struct heap_slot *a, const struct heap_slot *b
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->timer->order < b->timer->order;
 }
 
-static size_t parent_of(size_t index)
+static size_t heap_parent_index(size_t index)
 {
     return (index + CHILDREN - 2) / CHILDREN;
 }
@@ -49,7 +49,7 @@ static void set_slot(struct heap *heap, size_t index, struct heap_slot slot)
     slot.timer->heap_index = (uint32_t)index;
 }
 
-static size_t first_due_child(const struct heap *heap, size_t index)
+static size_t find_earliest_child(const struct heap *heap, size_t index)
 {
     size_t first = CHILDREN * index - (CHILDREN - 2), due = first;
 
@@ -67,9 +67,10 @@ static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
     size_t child;
 
     assert(index > 0 && index <= heap->count);
-    for (; index > 1 && is_slot_earlier(&slot, &heap->slots[parent_of(index)]); index = parent_of(index))
-        set_slot(heap, index, heap->slots[parent_of(index)]);
-    while ((child = first_due_child(heap, index)) != 0 && is_slot_earlier(&heap->slots[child], &slot)) {
+    for (; index > 1 && is_slot_earlier(&slot, &heap->slots[heap_parent_index(index)]);
+         index = heap_parent_index(index))
+        set_slot(heap, index, heap->slots[heap_parent_index(index)]);
+    while ((child = find_earliest_child(heap, index)) != 0 && is_slot_earlier(&heap->slots[child], &slot)) {
         set_slot(heap, index, heap->slots[child]);
         index = child;
     }
@@ -116,7 +117,7 @@ void clock_free(struct clock *clock)
     free(clock);
 }
 
-void clock_move(struct clock *clock, int64_t now_us)
+void clock_jump_to(struct clock *clock, int64_t now_us)
 {
     if (now_us > clock->now_us)
         clock->now_us = now_us;
@@ -187,7 +188,7 @@ void clock_disarm(struct clock *clock, struct timer *timer)
         heap_remove(get_timer_heap(clock, timer), timer);
 }
 
-struct timer *clock_next(const struct clock *clock)
+struct timer *clock_peek_timer(const struct clock *clock)
 {
     const struct heap *soon = &clock->timers[TIMER_SOON], *later = &clock->timers[TIMER_LATER];
 
@@ -196,9 +197,9 @@ struct timer *clock_next(const struct clock *clock)
     return heap_top(is_slot_earlier(&later->slots[1], &soon->slots[1]) ? later : soon);
 }
 
-int64_t clock_next_us(const struct clock *clock)
+int64_t clock_next_deadline_us(const struct clock *clock)
 {
-    const struct timer *first = clock_next(clock);
+    const struct timer *first = clock_peek_timer(clock);
 
     return first != NULL ? first->at_us : CLOCK_NEVER;
 }
@@ -209,7 +210,7 @@ size_t clock_fire(struct clock *clock)
     struct timer *first;
     size_t fired = 0;
 
-    while ((first = clock_next(clock)) != NULL && first->at_us <= clock->now_us &&
+    while ((first = clock_peek_timer(clock)) != NULL && first->at_us <= clock->now_us &&
            first->order <= armed_before) {
         if (first->group != NULL && first->group->paused > 0) {
             move_timer(clock, first, TIMER_DUE);

@@ -77,14 +77,14 @@ static inline int64_t clock_now_us(const struct clock *clock)
 }
 
 /* Advances the clock to `now_us` without firing any timers. Does nothing if `now_us` is in the past. */
-void clock_move(struct clock *clock, int64_t now_us);
+void clock_jump_to(struct clock *clock, int64_t now_us);
 
 /* Makes the clock follow real time, which the caller supplies in microseconds from an arbitrary origin. From
  * then on, cluster time is `now_us` plus `speed` times the real time elapsed since `real_us`. */
 void clock_follow_real_time(struct clock *clock, int64_t now_us, int64_t real_us, double speed);
 bool clock_is_valid_speed(double speed);
 
-/* Returns true if the clock follows real time. A virtual clock advances only through clock_move. */
+/* Returns true if the clock follows real time. A virtual clock advances only through clock_jump_to. */
 bool clock_is_real(const struct clock *clock);
 
 /* Converts a real time to cluster time. The first reading in each millisecond is rounded down to the start of
@@ -104,9 +104,9 @@ static inline bool timer_is_armed(const struct timer *timer)
     return timer->heap_index != 0;
 }
 
-/* Returns the earliest timer, or NULL. clock_next_us returns its expiration time, or CLOCK_NEVER. */
-struct timer *clock_next(const struct clock *clock);
-int64_t clock_next_us(const struct clock *clock);
+/* Returns the earliest timer, or NULL. clock_next_deadline_us returns its expiration time, or CLOCK_NEVER. */
+struct timer *clock_peek_timer(const struct clock *clock);
+int64_t clock_next_deadline_us(const struct clock *clock);
 
 /* Fires all due timers and returns the number fired. Timers armed by the callbacks do not fire until the next
  * call, even if they are already due. */

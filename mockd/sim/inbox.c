@@ -11,7 +11,7 @@ void inbox_init(struct inbox *inbox)
     list_init(&inbox->opened);
 }
 
-static void unlink_all(struct list_node *inputs)
+static void unlink_all_inputs(struct list_node *inputs)
 {
     while (!list_is_empty(inputs))
         list_remove(inputs->next);
@@ -19,8 +19,8 @@ static void unlink_all(struct list_node *inputs)
 
 void inbox_fini(struct inbox *inbox)
 {
-    unlink_all(&inbox->unread);
-    unlink_all(&inbox->opened);
+    unlink_all_inputs(&inbox->unread);
+    unlink_all_inputs(&inbox->opened);
 }
 
 void inbox_stop(struct inbox *inbox)

@@ -36,7 +36,8 @@ struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct activ
     return faults;
 }
 
-/* Ends and frees a rule. If the rule can hold messages, the caller must then call bus_update_holds. */
+/* Ends and frees a rule. If the rule can hold messages, the caller must then call bus_update_held_messages.
+ */
 static void free_rule(struct rule *rule)
 {
     rule->faults->ended_at_us = clock_now_us(rule->faults->bus->clock);
@@ -53,7 +54,7 @@ static void end_rule(void *owner)
 
     bus_cancel_delay(bus, rule);
     free_rule(rule);
-    bus_update_holds(bus);
+    bus_update_held_messages(bus);
 }
 
 void link_faults_free(struct link_faults *faults)
@@ -93,15 +94,15 @@ static struct rule *find_rule(const struct link_faults *faults, enum link_effect
     return NULL;
 }
 
-static uint64_t draw_link_random(struct link_faults *faults, const struct bus_message *message,
-                                 uint64_t bound)
+static uint64_t draw_link_random_number(struct link_faults *faults, const struct bus_message *message,
+                                        uint64_t bound)
 {
     size_t count = (size_t)faults->bus->node_count;
 
     if (faults->link_rngs == NULL) {
         faults->link_rngs = xcalloc(count * count, sizeof(*faults->link_rngs));
         for (size_t i = 0; i < count * count; i++)
-            faults->link_rngs[i] = rng_stream(faults->seed, "link", i);
+            faults->link_rngs[i] = rng_derive_stream(faults->seed, "link", i);
     }
     return rng_below(&faults->link_rngs[(size_t)message->from * count + (size_t)message->to], bound);
 }
@@ -120,14 +121,15 @@ static void record_hit(const struct rule *rule, enum link_effect effect, const s
     bus_log_message(message, words[effect], cause);
 }
 
-static struct rule *try_trigger(struct link_faults *faults, enum link_effect effect,
-                                const struct bus_message *message)
+static struct rule *try_trigger_rule(struct link_faults *faults, enum link_effect effect,
+                                     const struct bus_message *message)
 {
     struct rule *rule = find_rule(faults, effect, message);
     uint32_t probability = effect == LINK_LOSS && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
 
     if (rule == NULL || probability == 0 ||
-        (probability < PROBABILITY_ONE && draw_link_random(faults, message, PROBABILITY_ONE) >= probability))
+        (probability < PROBABILITY_ONE &&
+         draw_link_random_number(faults, message, PROBABILITY_ONE) >= probability))
         return NULL;
     record_hit(rule, effect, message);
     return rule;
@@ -160,17 +162,17 @@ static struct message_verdict apply_rules(void *ctx, const struct bus_message *m
     int64_t range_us, late_us;
 
     for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
-        if ((rule = try_trigger(faults, losses[i], message)) == NULL)
+        if ((rule = try_trigger_rule(faults, losses[i], message)) == NULL)
             continue;
         if (losses[i] == LINK_DROP && --rule->spec.left == 0)
             free_rule(rule);
         return (struct message_verdict){.is_lost = true};
     }
-    if ((rule = try_trigger(faults, LINK_DELAY, message)) != NULL) {
+    if ((rule = try_trigger_rule(faults, LINK_DELAY, message)) != NULL) {
         late_us = rule->spec.delay_min_us - delay_us;
         range_us = rule->spec.delay_max_us - rule->spec.delay_min_us;
         if (range_us > 0)
-            late_us += (int64_t)draw_link_random(faults, message, (uint64_t)range_us + 1);
+            late_us += (int64_t)draw_link_random_number(faults, message, (uint64_t)range_us + 1);
         verdict.late = (struct message_delay){rule, late_us};
     }
     return verdict;
@@ -196,7 +198,7 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
         list_prepend(&faults->rules, &rule->in_list);
     faults->bus->faults =
         (struct bus_faults){.ctx = faults, .find_holder = find_holder, .apply = apply_rules};
-    bus_update_holds(faults->bus);
+    bus_update_held_messages(faults->bus);
 }
 
 bool link_is_blocked(const struct link_faults *faults, int from, int to)
@@ -229,7 +231,7 @@ void link_fault_release(struct link_faults *faults, const struct link_rule *link
               endpoints_overlap(held->to, link->from))))
             free_rule(rule);
     }
-    bus_update_holds(faults->bus);
+    bus_update_held_messages(faults->bus);
 }
 
 void link_fault_heal(struct link_faults *faults)
@@ -238,5 +240,5 @@ void link_fault_heal(struct link_faults *faults)
         free_rule(rule);
     faults->bus->faults = (struct bus_faults){0};
     bus_cancel_delay(faults->bus, NULL);
-    bus_update_holds(faults->bus);
+    bus_update_held_messages(faults->bus);
 }

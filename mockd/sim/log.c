@@ -29,7 +29,7 @@ void log_fini(struct log *log)
 /* ---- Event formatting ---- */
 
 /* Appends `prefix` followed by `text`. Appends nothing if `text` is empty. */
-static void print_optional(struct buffer *out, const char *prefix, const char *text)
+static void print_prefixed_if_nonempty(struct buffer *out, const char *prefix, const char *text)
 {
     if (text[0] == '\0')
         return;
@@ -48,7 +48,7 @@ static void print_event_text(const struct event *event, struct buffer *out)
     case EVENT_CLIENT:
     case EVENT_CONTINUED:
         buffer_printf(out, "%s %s", event->kind == EVENT_NODE ? event->node : event->from, event->word);
-        print_optional(out, " ", event->text);
+        print_prefixed_if_nonempty(out, " ", event->text);
         break;
     case EVENT_PEER:
     case EVENT_LINK:
@@ -60,9 +60,9 @@ static void print_event_text(const struct event *event, struct buffer *out)
         break;
     case EVENT_JOB:
         buffer_printf(out, "%s job %.*s %s", event->node, EVENT_JOB_SIZE, event->job, event->word);
-        print_optional(out, " in ", event->text);
-        print_optional(out, " by ", event->from);
-        print_optional(out, event->from[0] != '\0' ? " " : " by ", event->by);
+        print_prefixed_if_nonempty(out, " in ", event->text);
+        print_prefixed_if_nonempty(out, " by ", event->from);
+        print_prefixed_if_nonempty(out, event->from[0] != '\0' ? " " : " by ", event->by);
         break;
     case EVENT_UNREAD:
         buffer_printf(out, "%s %s %s", event->from, event->by, event->text);
@@ -77,14 +77,14 @@ static void print_event_text(const struct event *event, struct buffer *out)
     default:
         buffer_printf(out, "%s%s%s %s", event->from, event->kind == EVENT_ARRIVED ? "=>" : "->", event->node,
                       event->word);
-        print_optional(out, " ", event->text);
+        print_prefixed_if_nonempty(out, " ", event->text);
         if (event->job[0] != '\0')
             buffer_printf(out, " %.*s", EVENT_JOB_SIZE, event->job);
     }
     if (event->message != 0)
         buffer_printf(out, " #%" PRIu64, event->message);
     if (event->kind >= EVENT_LOST)
-        print_optional(out, " by ", event->by);
+        print_prefixed_if_nonempty(out, " by ", event->by);
 }
 
 /* Formats an event as a single line, truncating long text and replacing control characters with spaces. */

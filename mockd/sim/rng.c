@@ -4,26 +4,26 @@
 
 #include <assert.h>
 
-static uint64_t mix(uint64_t z)
+static uint64_t splitmix64_mix(uint64_t z)
 {
     z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
     z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
     return z ^ (z >> 31);
 }
 
-struct rng rng_stream(uint64_t seed, const char *purpose, uint64_t number)
+struct rng rng_derive_stream(uint64_t seed, const char *purpose, uint64_t number)
 {
-    uint64_t state = mix(seed + UINT64_C(0x9e3779b97f4a7c15));
+    uint64_t state = splitmix64_mix(seed + UINT64_C(0x9e3779b97f4a7c15));
 
     for (; *purpose != '\0'; purpose++)
-        state = mix(state ^ (unsigned char)*purpose);
-    return (struct rng){mix(state ^ (number + 1) * UINT64_C(0x9e3779b97f4a7c15))};
+        state = splitmix64_mix(state ^ (unsigned char)*purpose);
+    return (struct rng){splitmix64_mix(state ^ (number + 1) * UINT64_C(0x9e3779b97f4a7c15))};
 }
 
 uint64_t rng_next(struct rng *rng)
 {
     rng->state += UINT64_C(0x9e3779b97f4a7c15);
-    return mix(rng->state);
+    return splitmix64_mix(rng->state);
 }
 
 /* Uses rejection sampling to avoid modulo bias. The first comparison in the loop condition is only an

@@ -11,7 +11,7 @@ struct rng {
 };
 
 /* Creates a deterministic stream. The same arguments always produce the same sequence. */
-struct rng rng_stream(uint64_t seed, const char *purpose, uint64_t number);
+struct rng rng_derive_stream(uint64_t seed, const char *purpose, uint64_t number);
 
 uint64_t rng_next(struct rng *rng);
 

@@ -64,7 +64,8 @@ bool args_fail_unknown(const struct args *args, const char *what, const char *(*
     struct bytes word = peek_bytes(args);
 
     args_fail_expected(args, what);
-    error_add_suggestion(args->outcome->text, sizeof(args->outcome->text), bytes_cut(&word, '='), usage);
+    error_add_suggestion(args->outcome->text, sizeof(args->outcome->text), bytes_next_token(&word, '='),
+                         usage);
     return false;
 }
 
@@ -140,7 +141,7 @@ static bool split_once(struct bytes text, const char *separator, struct bytes *l
     if (at == NULL)
         return false;
     *left = (struct bytes){text.data, (size_t)(at - text.data)};
-    *right = bytes_after(text, left->size + strlen(separator));
+    *right = bytes_skip_prefix(text, left->size + strlen(separator));
     return true;
 }
 

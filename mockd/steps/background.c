@@ -77,7 +77,7 @@ static void write_request(struct background_client *client, struct buffer *reque
         reply_bulk_array(request, (struct bytes[]){bytes_of("GETJOB"), bytes_of("FROM"), queue}, 3);
     } else {
         reply_array(request, 4 + config->option_count);
-        reply_named_bytes(request, "ADDJOB", queue);
+        reply_add_bytes_field(request, "ADDJOB", queue);
         client->count++;
         if (config->body != NULL)
             reply_text(request, config->body);
@@ -156,7 +156,7 @@ static void send_request(struct background_client *client)
             delay_next_request(client, RETRY_US);
             return;
         }
-        memory_watch(client->conn, on_readable, client);
+        memory_conn_set_read_callback(client->conn, on_readable, client);
     }
     client->is_waiting = true;
     write_request(client, &request);
@@ -188,7 +188,7 @@ static void on_timer(struct timer *timer)
         clock_arm(clock, &client->timer, client->next_at_us);
 }
 
-static bool is_unlimited(const struct background_client *client)
+static bool is_endless_client(const struct background_client *client)
 {
     return client->config.count == UINT64_MAX;
 }
@@ -204,25 +204,25 @@ int step_background_run(struct mockd *cluster, struct mockd_step *step, struct m
     client->config.options = arena_copy(&client->arena, bytes_of(config->options)).data;
     if (config->body != NULL)
         client->config.body = arena_copy(&client->arena, bytes_of(config->body)).data;
-    client->entry = activity_add(&cluster->activities, step->name, step->text,
-                                 is_unlimited(client) ? "runs until `settle` or `cancel`" : "still running",
-                                 client, stop_client);
+    client->entry = activity_add(
+        &cluster->activities, step->name, step->text,
+        is_endless_client(client) ? "runs until `settle` or `cancel`" : "still running", client, stop_client);
     list_append(&cluster->background_clients, &client->in_list);
     clock_arm(cluster->clock, &client->timer, clock_now_us(cluster->clock));
     return 0;
 }
 
-void background_stop_unlimited(struct mockd *cluster)
+void background_stop_endless_clients(struct mockd *cluster)
 {
     LIST_FOR_EACH_SAFE (struct background_client, client, &cluster->background_clients, in_list)
-        if (is_unlimited(client))
+        if (is_endless_client(client))
             stop_client(client);
 }
 
 const char *background_find_unfinished(const struct mockd *cluster)
 {
     LIST_FOR_EACH (struct background_client, client, &cluster->background_clients, in_list)
-        if (!is_unlimited(client))
+        if (!is_endless_client(client))
             return client->entry->text;
     return NULL;
 }
@@ -265,7 +265,7 @@ static bool parse_producer_option(struct args *args, struct client_config *confi
     for (size_t i = 0; (name = addjob_option_name(i)) != NULL; i++) {
         if (!args_accept_key(args, name))
             continue;
-        reply_named_text(options, name, args_peek(args));
+        reply_add_text_field(options, name, args_peek(args));
         config->option_count += 2;
         return args_parse_number(args, &number);
     }

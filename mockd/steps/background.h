@@ -18,6 +18,6 @@ const char *background_find_producer(const struct mockd *cluster, const char *co
 
 bool background_has_consumer(const struct mockd *cluster, struct bytes queue);
 
-void background_stop_unlimited(struct mockd *cluster);
+void background_stop_endless_clients(struct mockd *cluster);
 
 #endif

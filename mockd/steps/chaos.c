@@ -50,12 +50,12 @@ static int64_t random_duration_us(struct chaos *chaos, uint64_t mean_ms)
  *
  * Changing the sequence of random draws below changes the result of every run that uses `chaos`. */
 
-static int random_node(const struct mockd *cluster, struct rng *rng)
+static int pick_random_node(const struct mockd *cluster, struct rng *rng)
 {
     return (int)rng_below(rng, (uint64_t)mockd_node_count(cluster));
 }
 
-static int random_other_node(const struct mockd *cluster, struct rng *rng, int node)
+static int pick_other_random_node(const struct mockd *cluster, struct rng *rng, int node)
 {
     uint64_t others = (uint64_t)mockd_node_count(cluster) - 1;
 
@@ -66,7 +66,7 @@ static int random_other_node(const struct mockd *cluster, struct rng *rng, int n
 static void format_partition_step(const struct mockd *cluster, struct rng *rng, unsigned number,
                                   struct buffer *step)
 {
-    int left = random_node(cluster, rng), right = random_other_node(cluster, rng, left);
+    int left = pick_random_node(cluster, rng), right = pick_other_random_node(cluster, rng, left);
     struct buffer others = {0};
 
     buffer_printf(step, "partition chaos-%u = %s", number, mockd_node_name(cluster, left));
@@ -81,7 +81,7 @@ static void format_partition_step(const struct mockd *cluster, struct rng *rng, 
 static void format_link_step(const struct mockd *cluster, struct rng *rng, unsigned number,
                              struct buffer *step)
 {
-    int from = random_node(cluster, rng), to = random_other_node(cluster, rng, from);
+    int from = pick_random_node(cluster, rng), to = pick_other_random_node(cluster, rng, from);
 
     buffer_printf(step, "link chaos-%u = %s->%s delay=1ms..200ms loss=20%%", number,
                   mockd_node_name(cluster, from), mockd_node_name(cluster, to));
@@ -186,7 +186,7 @@ static void inject_fault(struct mockd *cluster, struct mockd_step *step, const s
         kind->format(cluster, &chaos->rng, chaos->count, &line);
         snprintf(fault->undo, sizeof(fault->undo), "cancel chaos-%u", chaos->count);
     } else {
-        int node = random_node(cluster, &chaos->rng);
+        int node = pick_random_node(cluster, &chaos->rng);
 
         buffer_printf(&line, "%s %s", kind->name, mockd_node_name(cluster, node));
         snprintf(fault->undo, sizeof(fault->undo), "%s %s", kind->undo, mockd_node_name(cluster, node));
@@ -235,7 +235,7 @@ int step_chaos_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
         if (entry == NULL || entry->unfinished == NULL)
             activity_add(&cluster->activities, CHAOS_ENTRY, step->text, "not followed by `settle`", NULL,
                          NULL);
-        chaos->rng = rng_stream(cluster->options.seed, "chaos", (uint64_t)now_us);
+        chaos->rng = rng_derive_stream(cluster->options.seed, "chaos", (uint64_t)now_us);
         chaos->end_at_us = now_us + chaos->duration_us;
         for (size_t i = 0; i < KIND_COUNT; i++)
             if (chaos->intervals_ms[i] > 0)

@@ -25,7 +25,7 @@ static const struct {
 #undef FINDING
 };
 
-static bool parse_check_delivery(struct args *args, struct range *allowed)
+static bool parse_delivery_check(struct args *args, struct range *allowed)
 {
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         allowed[i].max = findings[i].max;
@@ -56,7 +56,7 @@ static int fail_delivery(const struct delivery_report *report, int finding, cons
     return MOCKD_FAILED;
 }
 
-static int run_check_delivery(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct range *allowed = ((const struct check_step *)step->data)->allowed;
     struct delivery_report report;
@@ -81,7 +81,7 @@ static int run_check_delivery(struct mockd *cluster, struct mockd_step *step, st
 
 /* ---- check why: verifies the diagnosis of a duplicate, lost or leftover job ---- */
 
-static bool parse_check_why(struct args *args, const char **diagnosis)
+static bool parse_diagnosis_check(struct args *args, const char **diagnosis)
 {
     const char *const *words = args->argv + args->index;
     struct buffer text = {0};
@@ -94,7 +94,7 @@ static bool parse_check_why(struct args *args, const char **diagnosis)
     return true;
 }
 
-static int run_check_why(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const char *expected = ((const struct check_step *)step->data)->diagnosis,
                *id = strchr(expected, ' ') + 1;
@@ -106,7 +106,7 @@ static int run_check_why(struct mockd *cluster, struct mockd_step *step, struct 
         return step_fail(outcome, MOCKD_FAILED, "check why requires an event log (set on_event)");
     why_explain(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &diagnosis);
     rest = buffer_bytes(&diagnosis);
-    got = bytes_cut(&rest, '\n');
+    got = bytes_next_token(&rest, '\n');
     if (!bytes_equal_text(got, expected)) {
         rc = step_fail(outcome, MOCKD_FAILED, "%s", expected);
         snprintf(outcome->got, sizeof(outcome->got), "%.*s", BYTES_ARG(got));
@@ -117,7 +117,8 @@ static int run_check_why(struct mockd *cluster, struct mockd_step *step, struct 
 
 /* ---- check finished: verifies that no step is left unfinished ---- */
 
-static int run_check_finished(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_steps_finished_check(struct mockd *cluster, struct mockd_step *step,
+                                    struct mockd_outcome *outcome)
 {
     const char *reason, *unfinished = cluster_find_unfinished_step(cluster, &reason);
 
@@ -133,20 +134,20 @@ bool step_check_parse(struct args *args, struct mockd_step *step)
     struct check_step *data = step_data_new(step, sizeof(*data));
 
     if (args_accept(args, "delivery")) {
-        data->run = run_check_delivery;
-        return parse_check_delivery(args, data->allowed);
+        data->run = run_delivery_check;
+        return parse_delivery_check(args, data->allowed);
     }
     if (args_accept(args, "converged")) {
         data->run = step_converged_run;
         return true;
     }
     if (args_accept(args, "finished")) {
-        data->run = run_check_finished;
+        data->run = run_steps_finished_check;
         return true;
     }
-    data->run = run_check_why;
+    data->run = run_diagnosis_check;
     step->is_unlogged = true;
-    return args_accept(args, "why") ? parse_check_why(args, &data->diagnosis)
+    return args_accept(args, "why") ? parse_diagnosis_check(args, &data->diagnosis)
                                     : args_fail_expected(args, "delivery, converged, finished or why");
 }
 

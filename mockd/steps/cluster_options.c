@@ -66,7 +66,7 @@ static bool parse_config(struct args *args, struct buffer *config)
 }
 
 /* Returns a pointer to option number `index` within the usage string, or NULL if there is no such option. */
-static const char *option_usage(int index)
+static const char *find_option_usage(int index)
 {
     const char *at = strchr(MOCKD_SERVED_OPTIONS_USAGE, '[');
 
@@ -93,7 +93,7 @@ static bool parse_option(struct args *args, struct mockd_options *options, struc
         return parse_bool_option(args, "yes", "no", &options->no_join, false);
     if (args_accept_key(args, "check_delivery"))
         return parse_bool_option(args, "yes", "no", &options->check_delivery, true);
-    return args_fail_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, option_usage);
+    return args_fail_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, find_option_usage);
 }
 
 static bool parse_node_count(struct args *args, struct mockd_options *options)

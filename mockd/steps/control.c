@@ -35,7 +35,7 @@ struct pending_request {
     struct mockd_outcome outcome;
 };
 
-static void reply_outcome(struct buffer *out, int rc, const struct mockd_outcome *outcome)
+static void reply_with_step_outcome(struct buffer *out, int rc, const struct mockd_outcome *outcome)
 {
     int64_t number;
 
@@ -76,7 +76,7 @@ static int64_t run_request(struct task *task)
         request->step = request->step->next;
         return mockd_now_us(cluster);
     }
-    reply_outcome(&request->client->out, rc, &request->outcome);
+    reply_with_step_outcome(&request->client->out, rc, &request->outcome);
     client_unblock(request->client);
     free_request(request);
     return TASK_DONE;
@@ -145,8 +145,8 @@ static bool cmd_save(struct control *control, struct client *client, struct args
 
 /* Parses `[OPTIONS] [then STEP ...]` for the `new` command. Omitted options default to their command-line
  * values. If all are omitted, reuses the current options. Sets *steps only if `then` is present. */
-static bool parse_new_args(const struct control *control, struct args *args, struct mockd_options *options,
-                           char **config, struct mockd_step **steps)
+static bool parse_new_cluster_args(const struct control *control, struct args *args,
+                                   struct mockd_options *options, char **config, struct mockd_step **steps)
 {
     struct args rest;
     bool has_steps = args_split_at(args, "then", &rest), has_options = args_peek(args) != NULL;
@@ -171,7 +171,7 @@ static bool cmd_new(struct control *control, struct client *client, struct args 
     struct list_node dropped;
     bool fresh_ports = args_accept(args, "fresh-ports");
 
-    if (!parse_new_args(control, args, &options, &config, &steps) ||
+    if (!parse_new_cluster_args(control, args, &options, &config, &steps) ||
         (!control->host->replace_cluster(control->host->ctx, &options, fresh_ports, error) &&
          !args_fail(args, "%s", error))) {
         mockd_step_free(steps);
@@ -377,7 +377,7 @@ const struct request_handler *control_handler(const struct control *control)
 
 struct mockd_conn *control_connect(struct control *control)
 {
-    return memory_connect_handler(control->cluster->loop, &control->handler);
+    return memory_conn_open_with_handler(control->cluster->loop, &control->handler);
 }
 
 void control_free(struct control *control)

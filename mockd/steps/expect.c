@@ -55,7 +55,8 @@ static uint64_t *get_command_counter(const struct mockd *cluster, const struct e
 }
 
 /* Counts the matching requests in the recording. If `consume` is set, excludes them from future counts. */
-static uint64_t count_recorded(struct mockd *cluster, const struct expect_step *expected, bool consume)
+static uint64_t count_recorded_requests(struct mockd *cluster, const struct expect_step *expected,
+                                        bool consume)
 {
     uint64_t count = 0;
 
@@ -72,7 +73,8 @@ static uint64_t count_recorded(struct mockd *cluster, const struct expect_step *
 }
 
 /* Counts requests by command name, without using the recording. If `consume` is set, resets the counters. */
-static uint64_t count_received(struct mockd *cluster, const struct expect_step *expected, bool consume)
+static uint64_t count_received_requests(struct mockd *cluster, const struct expect_step *expected,
+                                        bool consume)
 {
     uint64_t count = 0;
 
@@ -126,13 +128,13 @@ int step_expect_run(struct mockd *cluster, struct mockd_step *step, struct mockd
 
     if (has_arguments && cluster->recording == NULL)
         return step_fail(outcome, MOCKD_INVALID, "matching arguments requires options.record to be set");
-    count =
-        has_arguments ? count_recorded(cluster, expected, false) : count_received(cluster, expected, false);
+    count = has_arguments ? count_recorded_requests(cluster, expected, false)
+                          : count_received_requests(cluster, expected, false);
     if (count == expected->count) {
         if (cluster->recording != NULL)
-            count_recorded(cluster, expected, true);
+            count_recorded_requests(cluster, expected, true);
         if (!has_arguments)
-            count_received(cluster, expected, true);
+            count_received_requests(cluster, expected, true);
         return 0;
     }
     snprintf(outcome->text, sizeof(outcome->text), "%s%s x%" PRIu64 " on %s", expected->command->name,

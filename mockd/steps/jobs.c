@@ -70,13 +70,13 @@ bool query_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
         if (status.state == NULL)
             continue;
         job_at = out->size;
-        reply_named_bytes(out, "id", job_id_bytes(&job->id));
-        reply_named_bytes(out, "queue", buffer_bytes(&job->queue));
-        reply_named_bytes(out, "body", buffer_bytes(&job->body));
-        reply_named_text(out, "state", status.state);
-        reply_named_text(out, "node", mockd_node_name(cluster, status.node));
-        reply_named_integer(out, "deliveries", (int64_t)job->deliveries);
-        reply_named_integer(out, "nacks", (int64_t)job->nacks);
+        reply_add_bytes_field(out, "id", job_id_bytes(&job->id));
+        reply_add_bytes_field(out, "queue", buffer_bytes(&job->queue));
+        reply_add_bytes_field(out, "body", buffer_bytes(&job->body));
+        reply_add_text_field(out, "state", status.state);
+        reply_add_text_field(out, "node", mockd_node_name(cluster, status.node));
+        reply_add_integer_field(out, "deliveries", (int64_t)job->deliveries);
+        reply_add_integer_field(out, "nacks", (int64_t)job->nacks);
         reply_wrap_in_array(out, job_at);
     }
     reply_wrap_in_array(out, at);
@@ -119,7 +119,8 @@ static bool has_queue_been_used(const struct delivery_check *check, const char *
 static bool has_recoverable_jobs(const struct mockd *cluster)
 {
     for (int i = 0; i < mockd_node_count(cluster); i++)
-        if (cluster->processes[i].node == NULL && disk_bytes(cluster->processes[i].disk, DISK_JOBS).size > 0)
+        if (cluster->processes[i].node == NULL &&
+            disk_get_contents(cluster->processes[i].disk, DISK_JOBS).size > 0)
             return true;
     LIST_FOR_EACH (const struct bus_message, message, &cluster->bus->messages, on_bus)
         if (message->kind == MSG_REPLJOB || message->kind == MSG_YOURJOBS)
@@ -176,8 +177,8 @@ static void append_diagnosis(const struct mockd *cluster, const struct job_id *i
 
     why_explain(&cluster->log, job_id_bytes(id), &diagnosis);
     line = buffer_bytes(&diagnosis);
-    bytes_cut(&line, ':');
-    line = bytes_cut(&line, '\n');
+    bytes_next_token(&line, ':');
+    line = bytes_next_token(&line, '\n');
     if (line.size > 0)
         snprintf(outcome->got + size, sizeof(outcome->got) - size, "; first job:%.*s", BYTES_ARG(line));
     buffer_fini(&diagnosis);

@@ -13,7 +13,7 @@ static void restart_node(struct process *process, bool argument)
     process_start(process);
 }
 
-static void mark_leaving(struct process *process, bool argument)
+static void mark_node_leaving(struct process *process, bool argument)
 {
     process->node->self->is_leaving = true;
     nodes_conf_save(process->node);
@@ -22,12 +22,12 @@ static void mark_leaving(struct process *process, bool argument)
 static void refuse_connections(struct process *process, bool is_ignoring)
 {
     if (process->node->is_refusing)
-        process_set_refusing(process, false);
+        process_set_refuses_clients(process, false);
     process->node->is_ignoring = is_ignoring;
-    process_set_refusing(process, true);
+    process_set_refuses_clients(process, true);
 }
 
-/* When adding a node fault, also update heal_all (settle.c), is_fault_free_since (cluster.c) and the
+/* When adding a node fault, also update heal_all_faults (settle.c), is_fault_free_since (cluster.c) and the
  * diagnosis of unread requests (why/history.c). Otherwise `why` will report the wrong cause. */
 static const struct node_action {
     const char *name;
@@ -41,9 +41,9 @@ static const struct node_action {
     {"thaw", process_set_frozen, false, NULL},
     {"refuse", refuse_connections, false, "accept"},
     {"ignore", refuse_connections, true, "accept"},
-    {"accept", process_set_refusing, false, NULL},
+    {"accept", process_set_refuses_clients, false, NULL},
     {"restart", restart_node, false, NULL},
-    {"leave", mark_leaving, false, NULL},
+    {"leave", mark_node_leaving, false, NULL},
 };
 
 struct nodes_data {

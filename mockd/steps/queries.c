@@ -16,19 +16,20 @@ bool query_nodes(struct mockd *cluster, struct buffer *out, struct args *args)
         const struct address *announced = &cluster->announced[i];
 
         reply_array(out, 16);
-        reply_named_text(out, "name", mockd_node_name(cluster, i));
-        reply_named_text(out, "id", mockd_node_id(cluster, i));
-        reply_named_text(out, "host", announced->port != 0 ? announced->host : mockd_node_host(cluster, i));
-        reply_named_integer(out, "port",
-                            (announced->port != 0 ? announced->port : mockd_node_port(cluster, i)));
-        reply_named_text(out, "state",
-                         node == NULL        ? "down"
-                         : node->is_frozen   ? "frozen"
-                         : node->is_refusing ? "refusing"
-                                             : "up");
-        reply_named_integer(out, "clients", node != NULL ? (int64_t)node->connected_count : 0);
-        reply_named_integer(out, "jobs", node != NULL ? (int64_t)node->jobs.count : 0);
-        reply_named_integer(out, "queues", node != NULL ? (int64_t)node->queues.count : 0);
+        reply_add_text_field(out, "name", mockd_node_name(cluster, i));
+        reply_add_text_field(out, "id", mockd_node_id(cluster, i));
+        reply_add_text_field(out, "host",
+                             announced->port != 0 ? announced->host : mockd_node_host(cluster, i));
+        reply_add_integer_field(out, "port",
+                                (announced->port != 0 ? announced->port : mockd_node_port(cluster, i)));
+        reply_add_text_field(out, "state",
+                             node == NULL        ? "down"
+                             : node->is_frozen   ? "frozen"
+                             : node->is_refusing ? "refusing"
+                                                 : "up");
+        reply_add_integer_field(out, "clients", node != NULL ? (int64_t)node->connected_count : 0);
+        reply_add_integer_field(out, "jobs", node != NULL ? (int64_t)node->jobs.count : 0);
+        reply_add_integer_field(out, "queues", node != NULL ? (int64_t)node->queues.count : 0);
     }
     return true;
 }
@@ -42,9 +43,9 @@ bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
         if (entry->done)
             continue;
         reply_array(out, 6);
-        reply_named_text(out, "name", entry->name != NULL ? entry->name : "");
-        reply_named_text(out, "step", entry->text);
-        reply_named_integer(out, "hits", (int64_t)entry->hits);
+        reply_add_text_field(out, "name", entry->name != NULL ? entry->name : "");
+        reply_add_text_field(out, "step", entry->text);
+        reply_add_integer_field(out, "hits", (int64_t)entry->hits);
         count++;
     }
     reply_insert_array_header(out, at, count);
@@ -95,7 +96,7 @@ bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *ar
 
     if ((args_peek(args) != NULL && !args_parse_number(args, &count)) || !args_expect_end(args))
         return false;
-    if (save_write(cluster, &text) == 0)
+    if (recording_write_scenario(cluster, &text) == 0)
         text.size = 0;
     reply_lines_truncated(out, buffer_bytes(&text), count,
                           "# ... lines omitted; use `save FILE` for the full transcript");
@@ -117,12 +118,12 @@ bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args
         if (event->kind != RECORDED_REQUEST)
             continue;
         reply_array(out, 10);
-        reply_named_integer(out, "conn", (int64_t)event->conn->connection);
-        reply_named_integer(out, "opened-after", (int64_t)event->conn->opened_after);
-        reply_named_text(out, "node", mockd_node_name(cluster, event->conn->node));
-        reply_named_bytes(out, "command",
-                          command_find(event->words[0]) != NULL ? event->words[0] : bytes_of(""));
-        reply_named_text(out, "fault", event->failure != NULL ? event->failure : "");
+        reply_add_integer_field(out, "conn", (int64_t)event->conn->connection);
+        reply_add_integer_field(out, "opened-after", (int64_t)event->conn->opened_after);
+        reply_add_text_field(out, "node", mockd_node_name(cluster, event->conn->node));
+        reply_add_bytes_field(out, "command",
+                              command_find(event->words[0]) != NULL ? event->words[0] : bytes_of(""));
+        reply_add_text_field(out, "fault", event->failure != NULL ? event->failure : "");
         count++;
     }
     reply_insert_array_header(out, at, count);
@@ -134,12 +135,12 @@ bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args
 enum { REPORTED_CAUSES = 8, REPORTED_EVENTS = 20 };
 
 /* Appends up to REPORTED_CAUSES lines, followed by a blank line. Does nothing if `lines` is empty. */
-static void add_causes(struct bytes lines, struct buffer *out)
+static void append_diagnosis_lines(struct bytes lines, struct buffer *out)
 {
     if (lines.size == 0)
         return;
     for (int i = 0; i < REPORTED_CAUSES && lines.size > 0; i++) {
-        buffer_add_bytes(out, bytes_cut(&lines, '\n'));
+        buffer_add_bytes(out, bytes_next_token(&lines, '\n'));
         buffer_add_char(out, '\n');
     }
     buffer_add_char(out, '\n');
@@ -155,7 +156,7 @@ static void add_events(const struct log *log, struct buffer *out)
     log_print(log, SIZE_MAX, '\n', &lines);
     rest = buffer_bytes(&lines);
     while (rest.size > 0) {
-        line = bytes_cut(&rest, '\n');
+        line = bytes_next_token(&rest, '\n');
         if (memmem(line.data, line.size, " NEEDJOBS ", 10) == NULL)
             last[count++ % REPORTED_EVENTS] = line;
     }
@@ -164,16 +165,16 @@ static void add_events(const struct log *log, struct buffer *out)
     buffer_fini(&lines);
 }
 
-void report_write(struct mockd *cluster, struct buffer *out)
+void write_diagnostic_report(struct mockd *cluster, struct buffer *out)
 {
     struct buffer diagnoses = {0};
 
     why_explain_clients(cluster, &diagnoses);
     why_explain(&cluster->log, bytes_of(""), &diagnoses);
-    add_causes(buffer_bytes(&diagnoses), out);
+    append_diagnosis_lines(buffer_bytes(&diagnoses), out);
     buffer_fini(&diagnoses);
     if (cluster->recording != NULL)
-        save_write(cluster, out);
+        recording_write_scenario(cluster, out);
     buffer_add_char(out, '\n');
     add_events(&cluster->log, out);
 }

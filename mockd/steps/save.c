@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Converts a recording into a scenario for mockd_save, mockd_transcript and the control port. The entry point
- * is save_write. Requests and replies go through flush_line, which replaces IDs with variables. */
+ * is recording_write_scenario. Requests and replies go through flush_line, which replaces IDs with variables.
+ */
 #include "mockd/steps/save.h"
 
 #include "mockd/base/duration.h"
@@ -51,7 +52,7 @@ struct writer {
 };
 
 /* Returns true if a job or node ID starts at offset `at` (at least 1). `line` must be NUL-terminated. */
-static bool has_id_at(struct bytes line, size_t at)
+static bool id_starts_at_offset(struct bytes line, size_t at)
 {
     static const char digits[] = "0123456789abcdef";
     struct job_id id;
@@ -107,13 +108,13 @@ static void flush_line(struct writer *writer)
 
     /* Error patterns cannot contain variables, so keep only the error code if the message has an ID. */
     for (size_t at = 2; is_reply && line.data[2] == '-' && at < line.size; at++)
-        if (has_id_at(line, at)) {
+        if (id_starts_at_offset(line, at)) {
             struct bytes code = {line.data + 2, line.size - 2};
 
-            line.size = 2 + bytes_cut(&code, ' ').size;
+            line.size = 2 + bytes_next_token(&code, ' ').size;
         }
     for (size_t at = 0, size; at < line.size; at += size) {
-        size = at > 1 && has_id_at(line, at) ? add_variable(writer, line, at) : 0;
+        size = at > 1 && id_starts_at_offset(line, at) ? add_variable(writer, line, at) : 0;
         if (size == 0) {
             size = 1;
             buffer_add_char(&writer->out, line.data[at]);
@@ -157,7 +158,7 @@ static void wait_until(struct writer *writer, int64_t at_us)
         writer->now_us = at_us;
 }
 
-static void add_close(struct writer *writer, struct recorded_conn *conn)
+static void add_close_step(struct writer *writer, struct recorded_conn *conn)
 {
     if (conn->is_open)
         add_line(writer, conn->label, " close");
@@ -292,7 +293,7 @@ static void add_step(struct writer *writer, const struct recorded_event *step)
 
 /* Returns true if the replay needs this event. A reply is needed only if its request is in the scenario. A
  * close is needed only if the client is waiting for a reply or a later connection may reuse its name. */
-static bool is_needed(const struct recorded_event *event)
+static bool is_needed_for_replay(const struct recorded_event *event)
 {
     const struct recorded_conn *conn = event->conn;
 
@@ -306,7 +307,7 @@ static bool is_needed(const struct recorded_event *event)
 static void add_events(struct writer *writer)
 {
     LIST_FOR_EACH (struct recorded_event, event, &writer->recording->events, in_list) {
-        if (event->is_omitted || !is_needed(event))
+        if (event->is_omitted || !is_needed_for_replay(event))
             continue;
         if (event->kind >= RECORDED_REPLY) {
             add_result(writer, event, false);
@@ -321,7 +322,7 @@ static void add_events(struct writer *writer)
         if (event->kind == RECORDED_STEP) {
             add_step(writer, event);
         } else if (event->kind == RECORDED_CLOSE) {
-            add_close(writer, event->conn);
+            add_close_step(writer, event->conn);
         } else if (event->kind == RECORDED_OPEN || event->kind == RECORDED_INPUT) {
             event->conn->is_open = true;
             buffer_printf(&writer->line, "%s>> ", event->conn->label);
@@ -334,7 +335,7 @@ static void add_events(struct writer *writer)
     /* Close the connections that are still waiting for a reply, and reset the per-connection state. */
     LIST_FOR_EACH (struct recorded_conn, conn, &writer->recording->conns, in_list) {
         if (conn->is_waiting)
-            add_close(writer, conn);
+            add_close_step(writer, conn);
         conn->request = conn->oldest = NULL;
         conn->replies_to_omit = 0;
         conn->is_open = conn->is_monitor = false;
@@ -395,7 +396,7 @@ static bool assign_label(struct writer *writer, struct recorded_conn *conn, cons
     return true;
 }
 
-static void label_conns(struct writer *writer)
+static void assign_connection_labels(struct writer *writer)
 {
     char number[24];
 
@@ -414,7 +415,7 @@ static void add_time(const struct recording *recording, int64_t at_us, struct bu
 }
 
 /* Appends the step that creates the cluster, such as "cluster 3 seed=7 link_delay=5ms". */
-static void add_cluster(struct writer *writer, struct buffer *out)
+static void add_cluster_step(struct writer *writer, struct buffer *out)
 {
     const struct mockd_options *options = &writer->recording->options;
     struct bytes lines = bytes_of(options->config != NULL ? options->config : "");
@@ -423,8 +424,8 @@ static void add_cluster(struct writer *writer, struct buffer *out)
                   options->no_jitter ? " jitter=off" : "", options->no_join ? " joined=no" : "");
     duration_print(options->link_delay_us, out);
     while (lines.size > 0) {
-        struct bytes value = bytes_cut(&lines, '\n');
-        struct bytes name = bytes_cut(&value, ' ');
+        struct bytes value = bytes_next_token(&lines, '\n');
+        struct bytes name = bytes_next_token(&value, ' ');
 
         buffer_printf(out, " config.%.*s=", BYTES_ARG(name));
         if (bytes_equal_text_nocase(name, "requirepass") && value.size > 0)
@@ -456,7 +457,7 @@ static void add_header(const struct writer *writer, struct bytes cluster, struct
     buffer_add_text(out, "\n");
 }
 
-size_t save_write(struct mockd *cluster, struct buffer *out)
+size_t recording_write_scenario(struct mockd *cluster, struct buffer *out)
 {
     struct writer writer = {
         .cluster = cluster, .recording = cluster->recording, .now_us = cluster->recording->start_us};
@@ -470,9 +471,9 @@ size_t save_write(struct mockd *cluster, struct buffer *out)
         snprintf(id->name, sizeof(id->name), "%s.id", mockd_node_name(cluster, i));
     }
     recording_parse_requests(cluster->recording);
-    label_conns(&writer);
+    assign_connection_labels(&writer);
     filter_events(writer.recording);
-    add_cluster(&writer, &cluster_step);
+    add_cluster_step(&writer, &cluster_step);
     add_events(&writer);
     add_header(&writer, buffer_bytes(&cluster_step), out);
     buffer_add(out, writer.out.data, writer.out.size);
@@ -492,6 +493,6 @@ char *mockd_transcript(struct mockd *cluster)
 
     if (cluster->recording == NULL)
         return NULL;
-    save_write(cluster, &text);
+    recording_write_scenario(cluster, &text);
     return text.data;
 }

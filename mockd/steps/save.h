@@ -10,6 +10,6 @@ struct mockd;
 #define SAVE_TITLE "# Recorded by mockd: "
 
 /* Appends the cluster's recording to `out` as a scenario. Returns the number of requests written. */
-size_t save_write(struct mockd *cluster, struct buffer *out);
+size_t recording_write_scenario(struct mockd *cluster, struct buffer *out);
 
 #endif

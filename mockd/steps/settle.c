@@ -89,7 +89,7 @@ static bool check_no_job_matches(const struct node *node, bool (*predicate)(cons
     return true;
 }
 
-static bool is_transient(const struct job *job)
+static bool is_job_in_transient_state(const struct job *job)
 {
     return job->state == JOB_WAIT_REPL || job->state == JOB_ACKED;
 }
@@ -97,11 +97,11 @@ static bool is_transient(const struct job *job)
 /* Returns true if the job may still be delivered. A delivered RETRY 0 job is stored but never redelivered. */
 static bool is_deliverable(const struct job *job)
 {
-    return is_transient(job) || job->state == JOB_QUEUED || job_can_be_queued(job);
+    return is_job_in_transient_state(job) || job->state == JOB_QUEUED || job_can_be_queued(job);
 }
 
 /* Returns false if an in-flight heartbeat has an outdated leaving flag, which would mislead its receiver. */
-static bool check_heartbeats_current(const struct mockd *cluster, struct mockd_outcome *outcome)
+static bool check_no_stale_heartbeats(const struct mockd *cluster, struct mockd_outcome *outcome)
 {
     LIST_FOR_EACH (const struct bus_message, next, &cluster->bus->messages, on_bus) {
         const struct message *message = container_of(next, struct message, base);
@@ -123,10 +123,10 @@ static bool is_converged(const struct mockd *cluster, struct mockd_outcome *outc
             return fail_check(outcome, "every node to be running", "%s is frozen or in DEBUG SLEEP",
                               node->name);
         if (!check_all_peers_known(cluster, node, outcome) ||
-            !check_no_job_matches(node, is_transient, "no job in a transient state", outcome))
+            !check_no_job_matches(node, is_job_in_transient_state, "no job in a transient state", outcome))
             return false;
     }
-    return check_heartbeats_current(cluster, outcome);
+    return check_no_stale_heartbeats(cluster, outcome);
 }
 
 /* Returns true if no job is awaiting delivery or redelivery. */
@@ -160,7 +160,7 @@ run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *forma
     return rc == 0;
 }
 
-static bool heal_all(struct mockd *cluster, struct mockd_outcome *outcome)
+static bool heal_all_faults(struct mockd *cluster, struct mockd_outcome *outcome)
 {
     if (!link_faults_are_inactive_since(cluster->link_faults, INT64_MAX))
         run_line(cluster, outcome, "heal");
@@ -190,7 +190,7 @@ int step_settle_run(struct mockd *cluster, struct mockd_step *step, struct mockd
     struct activity *chaos = activity_find(&cluster->activities, CHAOS_ENTRY);
     const char *running;
 
-    if (step->deadline_us == 0 && !heal_all(cluster, outcome))
+    if (step->deadline_us == 0 && !heal_all_faults(cluster, outcome))
         return MOCKD_FAILED;
     running = background_find_unfinished(cluster);
     if (running != NULL) {
@@ -200,7 +200,7 @@ int step_settle_run(struct mockd *cluster, struct mockd_step *step, struct mockd
     /* Run the cheapest check first, because this step may be polled every millisecond. */
     if (running != NULL || !is_drained(cluster, outcome) || !is_converged(cluster, outcome))
         return step_wait(cluster, step, outcome);
-    background_stop_unlimited(cluster);
+    background_stop_endless_clients(cluster);
     if (chaos != NULL)
         chaos->unfinished = NULL;
     return 0;

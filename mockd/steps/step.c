@@ -195,7 +195,7 @@ void mockd_step_free(struct mockd_step *step)
 }
 
 /* Returns true if the step can wait. Such steps are recorded on completion, after the events they await. */
-static bool can_wait(const struct mockd_step *step)
+static bool step_can_wait(const struct mockd_step *step)
 {
     return (step->kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0;
 }
@@ -259,7 +259,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
     if (!step->was_run && !starts_fault && !step->is_unlogged) /* activity_add logs faults */
         log_event(&cluster->log, EVENT_NOTE, .word = step->is_from_chaos ? "chaos" : "step",
                   .text = step->text);
-    if (!can_wait(step))
+    if (!step_can_wait(step))
         recorded = record_step(cluster, step);
     step->was_run = true;
     rc = step->kind->run(cluster, step, outcome);
@@ -268,7 +268,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
     /* Schedule the cancellation of a timed fault. Node steps such as `crash` schedule their own undo. */
     if (rc == 0 && starts_fault && step->name != NULL)
         step_defer_undo(cluster, step->for_us, "cancel", step->name);
-    if (can_wait(step) && rc != MOCKD_AGAIN)
+    if (step_can_wait(step) && rc != MOCKD_AGAIN)
         recorded = record_step(cluster, step);
     if (recorded != NULL)
         record_result(cluster, step, recorded, rc, outcome);
@@ -279,7 +279,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
 
 int step_wait(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    int64_t now_us = mockd_now_us(cluster), next_us = clock_next_us(cluster->clock);
+    int64_t now_us = mockd_now_us(cluster), next_us = clock_next_deadline_us(cluster->clock);
 
     assert(step->within_us >= 0);
     if (step->deadline_us == 0)
@@ -341,7 +341,7 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
     *steps = NULL;
     *outcome = (struct mockd_outcome){0};
     for (int line = 1; rest.size > 0 && rc == 0; line++) {
-        struct bytes text = bytes_trim(bytes_cut(&rest, '\n'));
+        struct bytes text = bytes_trim(bytes_next_token(&rest, '\n'));
 
         if (text.size == 0 || text.data[0] == '#')
             continue;
@@ -365,7 +365,7 @@ void step_print_failure(const char *script, int rc, const struct mockd_outcome *
     char where[32] = "";
 
     for (int line = 1; line <= outcome->line; line++)
-        text = bytes_trim(bytes_cut(&rest, '\n'));
+        text = bytes_trim(bytes_next_token(&rest, '\n'));
     if (outcome->line > 1 || (outcome->line == 1 && rest.size > 0))
         snprintf(where, sizeof(where), "line %d: ", outcome->line);
     fprintf(stderr, "mockd: %s%s step: %.*s: %s%s%s%s\n", where, rc == MOCKD_INVALID ? "invalid" : "failed",

@@ -139,7 +139,7 @@ typedef bool query_fn(struct mockd *cluster, struct buffer *out, struct args *ar
 query_fn query_nodes, query_faults, query_requests, query_log, query_why, query_transcript;
 
 /* Appends the diagnostic report for a failed test to `out`. See mockd_server_report. */
-void report_write(struct mockd *cluster, struct buffer *out);
+void write_diagnostic_report(struct mockd *cluster, struct buffer *out);
 
 /* The `jobs` query and the `drain` step (jobs.c). */
 query_fn query_jobs;

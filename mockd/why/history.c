@@ -40,7 +40,7 @@ static const struct event *find_fault_start(const struct job_history *history, c
     return event_find_last(history->events, event, FILTER(EVENT_FAULT, "begins", .from = event->by));
 }
 
-static const char *cause_text(const struct job_history *history, const struct event *event)
+static const char *describe_event_cause(const struct job_history *history, const struct event *event)
 {
     const struct event *fault;
 
@@ -54,7 +54,7 @@ const char *history_cite_cause(const struct job_history *history, const struct e
 {
     history_cite(history, event);
     history_cite(history, find_fault_start(history, event));
-    return cause_text(history, event);
+    return describe_event_cause(history, event);
 }
 
 void history_print_clock(const struct job_history *history, const char *node, const struct event *before)
@@ -113,11 +113,12 @@ static const struct event *find_next_drop_or_hold(const struct event *from, cons
 
 /* Returns when a message sent at `sent` would have been read if `stop` had been the only fault. Returns 0 if
  * the fault would not have affected the message, or INT64_MAX if it would never have been read. */
-static int64_t arrival_us(const struct job_history *history, const struct event *stop,
-                          const struct event *sent)
+static int64_t estimate_arrival_us(const struct job_history *history, const struct event *stop,
+                                   const struct event *sent)
 {
     const struct event *begin = stop->kind == EVENT_NODE ? stop : find_fault_start(history, stop), *end;
-    const char *delay = strcmp(stop->word, "late") == 0 ? strstr(cause_text(history, stop), "delay=") : NULL;
+    const char *delay =
+        strcmp(stop->word, "late") == 0 ? strstr(describe_event_cause(history, stop), "delay=") : NULL;
     int64_t end_us, delay_us;
 
     if (begin == NULL)
@@ -139,8 +140,8 @@ static int64_t arrival_us(const struct job_history *history, const struct event 
 /* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE that froze the
  * receiver. If there are several, returns the first that would have stopped it on its own. Returns `sent` if
  * the message was merely in flight, or NULL if it had arrived. */
-static const struct event *message_outcome(const struct job_history *history, const struct event *sent,
-                                           const struct event *before)
+static const struct event *find_message_blocker(const struct job_history *history, const struct event *sent,
+                                                const struct event *before)
 {
     const struct event *first = find_next_drop_or_hold(sent, before),
                        *outage = history_find_outage(history, sent->node, sent);
@@ -149,7 +150,7 @@ static const struct event *message_outcome(const struct job_history *history, co
     /* If the event `before` is an enqueue, a freeze matters only if a client was already blocked in GETJOB.
      * Otherwise, the thawed node reads the message before it serves the next GETJOB. */
     bool is_frozen = outage != NULL && strcmp(outage->word, "frozen") == 0 &&
-                     arrival_us(history, outage, sent) >= before->at_us &&
+                     estimate_arrival_us(history, outage, sent) >= before->at_us &&
                      (strcmp(before->word, "queued") != 0 ||
                       (next != NULL && next->at_us - before->at_us < 20 * MESSAGE_US));
 
@@ -160,7 +161,7 @@ static const struct event *message_outcome(const struct job_history *history, co
         (find_fault_start(history, first) == NULL || outage < find_fault_start(history, first)))
         return outage;
     for (const struct event *stop = first; stop != NULL; stop = find_next_drop_or_hold(stop, before))
-        if (arrival_us(history, stop, sent) >= before->at_us)
+        if (estimate_arrival_us(history, stop, sent) >= before->at_us)
             return stop;
     if (outage == NULL) /* an outage may have started and ended while the message was in flight */
         outage = event_find_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
@@ -174,7 +175,7 @@ const struct event *history_find_missing_message(const struct job_history *histo
     const struct event *found = NULL;
 
     for (const struct event *sent = begin; (sent = event_find_first(sent, end, filter)) != NULL; sent++) {
-        const struct event *outcome = message_outcome(history, sent, end);
+        const struct event *outcome = find_message_blocker(history, sent, end);
 
         if (outcome != NULL && outcome != sent)
             return sent;
@@ -188,12 +189,12 @@ bool history_would_block_message(const struct job_history *history, struct event
                                  const struct event *begin, const struct event *then, const struct event *end)
 {
     const struct event *sent = history_find_missing_message(history, filter, begin, end);
-    const struct event *outcome = sent != NULL ? message_outcome(history, sent, end) : NULL, *fault_end;
+    const struct event *outcome = sent != NULL ? find_message_blocker(history, sent, end) : NULL, *fault_end;
 
     while (outcome != NULL) {
         fault_end = event_find_first(outcome, history->end, FILTER(EVENT_FAULT, "ends", .from = outcome->by));
         /* A fault that expired after stopping this message would not have stopped the next one. */
-        if (outcome != sent && arrival_us(history, outcome, then) >= end->at_us &&
+        if (outcome != sent && estimate_arrival_us(history, outcome, then) >= end->at_us &&
             (fault_end == NULL || fault_end->at_us > outcome->at_us))
             break;
         outcome = find_next_drop_or_hold(outcome, history->end);
@@ -207,11 +208,11 @@ static bool is_sole_cause(const struct job_history *history, const struct event 
                           const struct event *end)
 {
     for (const struct event *other = begin; (other = event_find_first(other, end, filter)) != NULL; other++) {
-        const struct event *stopped = message_outcome(history, other, end);
+        const struct event *stopped = find_message_blocker(history, other, end);
 
         if (stopped != NULL && stopped != other && strcmp(stopped->by, outcome->by) != 0 &&
             (stopped->kind == EVENT_NODE || strcmp(other->from, sent->from) == 0) &&
-            arrival_us(history, stopped, sent) >= end->at_us)
+            estimate_arrival_us(history, stopped, sent) >= end->at_us)
             return false;
     }
     return true;
@@ -241,7 +242,7 @@ static void print_stop_cause(const struct job_history *history, const struct eve
         history_printf(history, "%s had no connection to %s", lost->from, lost->node);
     } else {
         history_printf(history, "%s", history_cite_cause(history, lost));
-        buffer_printf(named, "%s\n", cause_text(history, lost));
+        buffer_printf(named, "%s\n", describe_event_cause(history, lost));
     }
 }
 
@@ -249,7 +250,7 @@ static void print_stop_cause(const struct job_history *history, const struct eve
 static void print_missing_message(const struct job_history *history, const struct event *sent,
                                   const struct event *end, struct buffer *named)
 {
-    const struct event *outcome = message_outcome(history, sent, end);
+    const struct event *outcome = find_message_blocker(history, sent, end);
 
     history_report(history, sent, "%s from %s to %s was ", sent->word, sent->from, sent->node);
     history_cite(history, outcome);
@@ -263,7 +264,7 @@ static void print_missing_message(const struct job_history *history, const struc
                    : strcmp(outcome->word, "held") == 0 ? "blocked"
                                                         : "delayed");
     print_stop_cause(history, outcome, named);
-    while (arrival_us(history, outcome, sent) < end->at_us &&
+    while (estimate_arrival_us(history, outcome, sent) < end->at_us &&
            (outcome = find_next_drop_or_hold(outcome, end)) != NULL) {
         history_printf(history, ", then ");
         print_stop_cause(history, outcome, named);
@@ -282,7 +283,7 @@ bool history_print_missing_messages(const struct job_history *history, const cha
         return false;
     history_printf(history, "%s", prefix);
     for (const struct event *sent = begin; (sent = event_find_first(sent, end, filter)) != NULL; sent++) {
-        const struct event *outcome = message_outcome(history, sent, end);
+        const struct event *outcome = find_message_blocker(history, sent, end);
 
         if (outcome == NULL || outcome == sent)
             continue;
@@ -290,7 +291,7 @@ bool history_print_missing_messages(const struct job_history *history, const cha
         if ((printed != NULL &&
              (strcmp(printed->by, outcome->by) == 0 ||
               (outcome->kind != EVENT_NODE &&
-               strstr(buffer_bytes(&named).data, cause_text(history, outcome)) != NULL))) ||
+               strstr(buffer_bytes(&named).data, describe_event_cause(history, outcome)) != NULL))) ||
             !is_sole_cause(history, sent, outcome, filter, begin, end))
             continue;
         history_printf(history, printed != NULL ? ", and " : "");
@@ -308,7 +309,7 @@ bool history_has_blocked_message(const struct job_history *history, struct event
 {
     const struct event *missing = history_find_missing_message(history, filter, begin, end);
 
-    return missing != NULL && message_outcome(history, missing, end) != missing;
+    return missing != NULL && find_message_blocker(history, missing, end) != missing;
 }
 
 /* ---- Requests ---- */
@@ -506,7 +507,7 @@ const struct event *history_find_replica_loss(const struct job_history *history,
     return replica != NULL && strcmp(replica->word, "gone") != 0 ? down : NULL;
 }
 
-int64_t history_retry_s(const struct job_history *history)
+int64_t history_get_retry_seconds(const struct job_history *history)
 {
     const struct event *replica = history_find_creation_event(history);
 
@@ -522,8 +523,8 @@ bool history_is_at_most_once(const struct job_history *history)
 
 void history_print_retry(const struct job_history *history)
 {
-    if (history_retry_s(history) > 0)
-        history_printf(history, "RETRY %" PRId64 " s", history_retry_s(history));
+    if (history_get_retry_seconds(history) > 0)
+        history_printf(history, "RETRY %" PRId64 " s", history_get_retry_seconds(history));
     else
         history_printf(history, "the retry period");
 }

@@ -135,7 +135,7 @@ const struct event *history_find_replica_loss(const struct job_history *history,
                                               const struct event *end);
 
 /* Returns the job's RETRY in seconds, or 0 if it is unknown or the job is an at-most-once job. */
-int64_t history_retry_s(const struct job_history *history);
+int64_t history_get_retry_seconds(const struct job_history *history);
 bool history_is_at_most_once(const struct job_history *history);
 
 /* Writes the job's retry period, for example "RETRY 5 s". */

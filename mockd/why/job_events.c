@@ -22,7 +22,7 @@ bool has_option(const struct event *request, const char *option)
     return false;
 }
 
-static bool is_match(const char *text, const char *wanted)
+static bool matches_optional_text(const char *text, const char *wanted)
 {
     return wanted == NULL || strcmp(text, wanted) == 0;
 }
@@ -30,8 +30,10 @@ static bool is_match(const char *text, const char *wanted)
 static bool matches_filter(const struct event *event, const struct event_filter *filter)
 {
     return event->kind == filter->kind && (filter->words == NULL || is_one_of(event->word, filter->words)) &&
-           (filter->by == NULL || is_one_of(event->by, filter->by)) && is_match(event->node, filter->node) &&
-           is_match(event->from, filter->from) && (filter->message == 0 || event->message == filter->message);
+           (filter->by == NULL || is_one_of(event->by, filter->by)) &&
+           matches_optional_text(event->node, filter->node) &&
+           matches_optional_text(event->from, filter->from) &&
+           (filter->message == 0 || event->message == filter->message);
 }
 
 const struct event *event_find_first(const struct event *begin, const struct event *end,
@@ -88,7 +90,7 @@ static void add_part(struct job_events *events, struct event_group *job, struct 
 }
 
 /* Creates a group, replacing any earlier group with the same key in the map. */
-static struct event_group *new_group(struct job_events *events, struct bytes key)
+static struct event_group *create_event_group(struct job_events *events, struct bytes key)
 {
     struct event_group *older = map_get(&events->groups, key),
                        *group = arena_new(&events->arena, 1, sizeof(*group));
@@ -100,19 +102,19 @@ static struct event_group *new_group(struct job_events *events, struct bytes key
     return group;
 }
 
-static struct event_group *ensure_job(struct job_events *events, struct bytes id)
+static struct event_group *find_or_create_job_group(struct job_events *events, struct bytes id)
 {
     struct event_group *job = map_get(&events->groups, id);
 
     if (job == NULL) {
-        job = new_group(events, id);
+        job = create_event_group(events, id);
         list_append(&events->jobs, &job->in_jobs);
     }
     return job;
 }
 
 /* Returns true if the request has received its reply or the message has arrived. */
-static bool is_done(const struct event_group *part)
+static bool is_exchange_complete(const struct event_group *part)
 {
     for (size_t i = 0; i < part->event_count; i++)
         if (part->events[i]->kind == EVENT_REPLY || part->events[i]->kind == EVENT_ARRIVED)
@@ -133,7 +135,7 @@ static void add_getjob(struct job_events *events, struct bytes queue, struct eve
         map_add(&events->queues, group);
     }
     for (size_t i = 0; i < group->part_count; i++)
-        if (!is_done(group->parts[i]))
+        if (!is_exchange_complete(group->parts[i]))
             group->parts[kept++] = group->parts[i];
     group->part_count = kept;
     add_part(events, group, request);
@@ -178,17 +180,17 @@ static void index_request(struct job_events *events, const struct event *event, 
 /* Indexes a message. A YOURJOBS event names only its last job; the preceding events identify the others. */
 static void index_message(struct job_events *events, const struct event *event)
 {
-    struct event_group *message = new_group(events, subgroup_key(event));
+    struct event_group *message = create_event_group(events, subgroup_key(event));
 
     add_event(events, message, event);
     if (event->job[0] == '\0') {
         add_part(events, map_get(&events->queues, event->queue), message);
         return;
     }
-    add_part(events, ensure_job(events, job_key(event)), message);
+    add_part(events, find_or_create_job_group(events, job_key(event)), message);
     if (strcmp(event->word, "YOURJOBS") == 0)
         for (const struct event *at = event; at-- > events->first && strcmp(at->by, "NEEDJOBS") == 0;)
-            add_part(events, ensure_job(events, job_key(at)), message);
+            add_part(events, find_or_create_job_group(events, job_key(at)), message);
 }
 
 static void index_event(struct job_events *events, const struct event *event)
@@ -197,11 +199,11 @@ static void index_event(struct job_events *events, const struct event *event)
 
     switch (event->kind) {
     case EVENT_JOB:
-        job = ensure_job(events, job_key(event));
+        job = find_or_create_job_group(events, job_key(event));
         add_event(events, job, event);
         /* The request may have been dropped from the log, but its reply still needs a group. */
         if (cause == NULL && event->from[0] != '\0')
-            cause = new_group(events, subgroup_key(event));
+            cause = create_event_group(events, subgroup_key(event));
         add_part(events, job, cause);
         if (strcmp(event->by, "TTL") == 0)
             attach_getjobs(events, job);
@@ -211,7 +213,7 @@ static void index_event(struct job_events *events, const struct event *event)
         add_event(events, &events->shared, event);
         break;
     case EVENT_REQUEST:
-        index_request(events, event, new_group(events, subgroup_key(event)));
+        index_request(events, event, create_event_group(events, subgroup_key(event)));
         break;
     case EVENT_UNREAD:
         index_request(events, event, arena_new(&events->arena, 1, sizeof(struct event_group)));

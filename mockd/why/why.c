@@ -24,7 +24,7 @@ static bool has_addjob_request(const struct event_group *job)
 enum { CAUSES_MAX = 3 };
 
 /* Copies `text` to `key` without the first mention of `client`, so that causes match across workers. */
-static void strip_client(const char *text, const char *client, struct buffer *key)
+static void strip_client_name(const char *text, const char *client, struct buffer *key)
 {
     const char *name = strstr(text, client);
 
@@ -52,7 +52,7 @@ static void explain_redeliveries(const struct job_history *history)
         history_cite(&next, cur);
         explain_duplicate(&next, prev, cur);
         next.advice = NULL; /* only the first cause selects the advice */
-        strip_client(text.data, prev->from, &key);
+        strip_client_name(text.data, prev->from, &key);
         if (causes > 0 && strstr(keys.data, key.data) != NULL)
             continue;
         buffer_printf(&keys, "%s\n", key.data);
@@ -118,7 +118,7 @@ static bool explain_job(const struct job_events *events, const struct event_grou
     else if (report_removal)
         explain_removal(&history);
     else
-        kind = explain_undelivered(&history, is_requested);
+        kind = explain_undelivered_job(&history, is_requested);
     if (deliveries > 2)
         history_printf(&history, "; the job was delivered %s%d times in total", has_start ? "" : "at least ",
                        deliveries);
@@ -174,7 +174,7 @@ void mockd_end_log(struct mockd *cluster)
         return;
     why_explain_all(&cluster->log, &lines);
     for (struct bytes rest = buffer_bytes(&lines); rest.size > 0;) {
-        struct bytes text = bytes_cut(&rest, '\n');
+        struct bytes text = bytes_next_token(&rest, '\n');
 
         lines.data[text.data + text.size - lines.data] = '\0';
         log_event(&cluster->log, EVENT_NOTE, .word = "why", .text = text.data);

@@ -28,12 +28,13 @@ static void explain_getjob(const struct mockd *cluster, const struct waiter *wai
 }
 
 /* Explains why a client is blocked. Returns false if it is not, or is only awaiting in-flight messages. */
-static bool explain_blocked(const struct mockd *cluster, const struct client *client, struct buffer *out)
+static bool explain_blocked_client(const struct mockd *cluster, const struct client *client,
+                                   struct buffer *out)
 {
     const struct session *session = container_of(client, const struct session, client);
 
     if (client->job != NULL)
-        return missing_replicas_explain(cluster, client->job, out);
+        return explain_missing_replicas(cluster, client->job, out);
     if (client->job_waiter.wait_count > 0)
         explain_getjob(cluster, &client->job_waiter, out);
     else if (client_is_frozen(client) && session_unread_size(session) > 0)
@@ -50,7 +51,7 @@ static void note_blocked_clients(const struct mockd *cluster, struct buffer *out
     FOR_EACH_NODE_UP (node, cluster)
         AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
             text.size = 0;
-            if (client->label != NULL && explain_blocked(cluster, client, &text))
+            if (client->label != NULL && explain_blocked_client(cluster, client, &text))
                 buffer_printf(out, "note %s: %.*s\n", client->label, BYTES_ARG(buffer_bytes(&text)));
         }
     buffer_fini(&text);

@@ -61,15 +61,15 @@ static int64_t ack_deadline_us(const struct job_history *history, const struct e
 {
     if (!was_frozen(history, requeue))
         return requeue->at_us - MESSAGE_US;
-    return find_timer_start(history, requeue)->at_us + history_retry_s(history) * 1000000 + JITTER_US -
-           MESSAGE_US;
+    return find_timer_start(history, requeue)->at_us + history_get_retry_seconds(history) * 1000000 +
+           JITTER_US - MESSAGE_US;
 }
 
 /* Returns the time at which the node would have requeued the job if its clock had not been set forward. */
 static int64_t unskewed_requeue_time_us(const struct job_history *history, const struct event *requeue)
 {
     const struct event *begin = find_timer_start(history, requeue);
-    int64_t full_us = begin->at_us + history_retry_s(history) * 1000000 + JITTER_US;
+    int64_t full_us = begin->at_us + history_get_retry_seconds(history) * 1000000 + JITTER_US;
     int64_t jump_us = history_clock_shift_us(requeue->node, begin, requeue);
 
     if (jump_us <= 0 || requeue->at_us >= full_us)
@@ -80,7 +80,8 @@ static int64_t unskewed_requeue_time_us(const struct job_history *history, const
 /* Returns true if a clock change made the node requeue the job more than a tenth of RETRY early. */
 static bool is_requeue_early(const struct job_history *history, const struct event *requeue)
 {
-    return unskewed_requeue_time_us(history, requeue) - requeue->at_us > history_retry_s(history) * 100000;
+    return unskewed_requeue_time_us(history, requeue) - requeue->at_us >
+           history_get_retry_seconds(history) * 100000;
 }
 
 /* ---- Acknowledgments that did not reach every node ---- */
@@ -333,7 +334,7 @@ static bool explain_outage(const struct job_history *history, const struct event
     const struct event *outage = history_find_outage(history, delivery->node, requeue);
     const struct event *down = history_find_next_down_event(history, requeue);
     const struct event_filter any = FILTER(EVENT_SENT, .from = delivery->node, .node = requeue->node);
-    int64_t tenth_us = history_retry_s(history) * 100000 + JITTER_US,
+    int64_t tenth_us = history_get_retry_seconds(history) * 100000 + JITTER_US,
             unskewed_at_us = unskewed_requeue_time_us(history, requeue);
 
     if (ack == NULL && outage != NULL && !is_exporter_unknown(history, delivery, requeue) &&
@@ -356,8 +357,8 @@ static bool explain_outage(const struct job_history *history, const struct event
 }
 
 /* Returns the size of the job's GETJOB batch if the client acknowledged other jobs first, or 1 otherwise. */
-static int batch_size(const struct job_history *history, const struct event *delivery,
-                      const struct event *requeue)
+static int get_getjob_batch_size(const struct job_history *history, const struct event *delivery,
+                                 const struct event *requeue)
 {
     const struct event *end = history->log->first + history->log->count;
     const struct event *at = job_events_lower_bound(history->log, delivery->at_us);
@@ -419,8 +420,8 @@ static bool explain_late_delivery(const struct job_history *history, const struc
     hit = history_request_was_executed(history, ack) ? NULL : history_find_result(history, ack, EVENT_HIT);
     while (early > history->events && early->at_us > early_us)
         early--;
-    if (late_us <= history_retry_s(history) * 100000 ||
-        early_us > queued->at_us + history_retry_s(history) * 1000000 ||
+    if (late_us <= history_get_retry_seconds(history) * 100000 ||
+        early_us > queued->at_us + history_get_retry_seconds(history) * 1000000 ||
         (hit != NULL && event_find_last(history->events, early + 1,
                                         FILTER(EVENT_FAULT, "begins", .from = hit->by)) != NULL) ||
         history_would_block_message(history, FILTER(EVENT_SENT, "SETACK DELJOB", .from = ack->node), ack,
@@ -445,7 +446,8 @@ static bool explain_missed_queued_message(const struct job_history *history, con
     const struct event_filter msg = FILTER(EVENT_SENT, "QUEUED", .from = queued->node, .node = requeue->node);
     const struct event *begin = event_find_last(history->events, queued, msg);
 
-    if (ack == NULL || begin == NULL || ack->at_us > queued->at_us + history_retry_s(history) * 1000000 ||
+    if (ack == NULL || begin == NULL ||
+        ack->at_us > queued->at_us + history_get_retry_seconds(history) * 1000000 ||
         !history_has_blocked_message(history, msg, begin, requeue))
         return false;
     history_set_advice(history, "queued-twice");
@@ -465,11 +467,11 @@ static void explain_slow_worker(const struct job_history *history, const struct 
                                                   : requeue->at_us;
     int64_t remaining_us = (end_us > start_us ? end_us : requeue->at_us) - start_us;
     int64_t ack_us = ack != NULL ? ack->at_us - start_us : INT64_MAX,
-            retry_us = history_retry_s(history) * 1000000;
+            retry_us = history_get_retry_seconds(history) * 1000000;
     /* Durations are printed with millisecond precision, so compare only those that visibly differ. */
     bool show_remaining = remaining_us < retry_us * 9 / 10 - JITTER_US || ack_us < retry_us + 1000;
     bool show_duration = ack != NULL && ack_us >= (show_remaining ? remaining_us : retry_us) + 1000;
-    int batch = batch_size(history, delivery, requeue);
+    int batch = get_getjob_batch_size(history, delivery, requeue);
 
     if (explain_outage(history, delivery, requeue, cur, ack) ||
         explain_missed_queued_message(history, delivery, requeue, ack) ||
@@ -592,7 +594,7 @@ static void explain_retry(const struct job_history *history, const struct event 
         prev = failed > requeue ? failed : prev; /* the job had already been requeued */
     } else if (history_print_lost_reply(history, prev, requeue < prev ? cur : requeue)) {
         /* The client never received the first delivery. */
-    } else if (requeue < prev && cur->at_us - prev->at_us <= history_retry_s(history) * 1100000) {
+    } else if (requeue < prev && cur->at_us - prev->at_us <= history_get_retry_seconds(history) * 1100000) {
         explain_double_enqueue(history, requeue, prev, cur);
         history_set_advice(history, "queued-twice");
     } else if (requeue < prev) {

@@ -182,7 +182,7 @@ static bool is_getjob_complete(const struct job_history *history, const struct e
            event_find_first(getjob, before, delivery) != NULL;
 }
 
-static void explain_queued(const struct job_history *history, const struct event *queued)
+static void explain_queued_job(const struct job_history *history, const struct event *queued)
 {
     const struct event *outage = history_find_outage(history, queued->node, history->end), *getjob = NULL,
                        *any = NULL, *too_early = NULL, *pause = NULL, *down;
@@ -257,7 +257,7 @@ static void explain_queued(const struct job_history *history, const struct event
 }
 
 /* Explains a job that is stored but not queued, because a timer is pending or a message went missing. */
-static void explain_unqueued(const struct job_history *history, const struct event *replica)
+static void explain_unqueued_job(const struct job_history *history, const struct event *replica)
 {
     const struct event_filter filter = FILTER(EVENT_SENT, "ENQUEUE YOURJOBS");
     const struct event *queued = event_find_last(history->events, history->end, FILTER(EVENT_JOB, "queued"));
@@ -296,11 +296,11 @@ static void explain_unqueued(const struct job_history *history, const struct eve
         history_printf(history, "%s %s not queue its replica until ", replica->node, will);
         history_print_retry(history);
         history_printf(history, " %s elapsed", select_verb_tense(history, "has", "had"));
-        print_clock_setback(history, replica, history_retry_s(history), history->end);
+        print_clock_setback(history, replica, history_get_retry_seconds(history), history->end);
     }
 }
 
-static void explain_leftover(const struct job_history *history)
+static void explain_leftover_job(const struct job_history *history)
 {
     const struct event *queued = find_replica(history, history->events, "queued", false);
     const struct event *lost = find_replica(history, history->events, "queued", true);
@@ -326,14 +326,14 @@ static void explain_leftover(const struct job_history *history)
         return;
     }
     if (queued != NULL) {
-        explain_queued(history, queued);
+        explain_queued_job(history, queued);
         return;
     }
     if (lost != NULL)
         history_report(history, history_find_next_down_event(history, lost),
                        "%s %s with the job in its queue, and ", lost->node,
                        history_describe_outage(history_find_next_down_event(history, lost)));
-    explain_unqueued(history, replica);
+    explain_unqueued_job(history, replica);
 }
 
 /* ---- Lost jobs ---- */
@@ -369,12 +369,12 @@ static void explain_expiry(const struct job_history *history)
         return;
     }
     history_printf(history, "received it: ");
-    explain_leftover(&before);
+    explain_leftover_job(&before);
     history_set_advice(history, "ttl-expired");
 }
 
 /* Explains a job that no node holds. Returns false if its producer got no ID or no cause was found. */
-static bool explain_lost(const struct job_history *history)
+static bool explain_lost_job(const struct job_history *history)
 {
     const struct event *added =
         event_find_first(history->events, history->end, FILTER(EVENT_REQUEST, "ADDJOB"));
@@ -411,7 +411,8 @@ static bool explain_lost(const struct job_history *history)
             explain_earlier_getjobs(history, replica, down, down);
         else if (!history_is_at_most_once(history) && getjob != NULL &&
                  strcmp(getjob->from, replica->from) != 0)
-            print_clock_setback(history, queued != NULL ? queued : replica, history_retry_s(history), down);
+            print_clock_setback(history, queued != NULL ? queued : replica,
+                                history_get_retry_seconds(history), down);
     } else if (strcmp(gone->by, "maxmemory") == 0) {
         history_report(history, gone, "%s ran out of memory and evicted the job", gone->node);
     } else {
@@ -461,13 +462,13 @@ static bool explain_next_delivery(const struct job_history *history, const struc
                        delivery->from);
     }
     if (queued != NULL)
-        explain_queued(history, queued);
+        explain_queued_job(history, queued);
     else
-        explain_unqueued(history, replica);
+        explain_unqueued_job(history, replica);
     return true;
 }
 
-const char *explain_undelivered(const struct job_history *history, bool include_held)
+const char *explain_undelivered_job(const struct job_history *history, bool include_held)
 {
     const struct event *delivery =
         event_find_first(history->events, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
@@ -486,7 +487,7 @@ const char *explain_undelivered(const struct job_history *history, bool include_
         }
     }
     if (find_replica(history, history->events, STATES, false) != NULL) {
-        explain_leftover(history);
+        explain_leftover_job(history);
         return "leftover";
     }
     if ((file = find_down_node_with_aof(history)) != NULL) {
@@ -495,5 +496,5 @@ const char *explain_undelivered(const struct job_history *history, bool include_
         history_report(history, file, "%s is down, but its append-only file may contain the job", file->node);
         return "leftover";
     }
-    return explain_lost(history) ? "lost" : NULL;
+    return explain_lost_job(history) ? "lost" : NULL;
 }

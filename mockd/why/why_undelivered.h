@@ -8,6 +8,6 @@
 
 /* Writes the diagnosis and returns "lost" or "leftover". Returns NULL if the job was delivered or was never
  * added. If `include_held` is set, a job that a client is still processing also counts as "leftover". */
-const char *explain_undelivered(const struct job_history *history, bool include_held);
+const char *explain_undelivered_job(const struct job_history *history, bool include_held);
 
 #endif

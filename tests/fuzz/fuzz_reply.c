@@ -36,7 +36,7 @@ static void check_match(struct arena *arena, struct bytes expected, const struct
     if (pattern_parse(&pattern, &cursor)) {
         bool is_match = pattern_matches(&pattern, value, &vars);
 
-        require(is_match || vars_mark(&vars) == 0);
+        require(is_match || vars_checkpoint(&vars) == 0);
         require(!is_match || pattern_matches(&pattern, value, &vars));
     } else {
         require(cursor.error_at >= expected.data && cursor.error_at <= expected.data + expected.size);

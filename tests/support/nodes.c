@@ -50,11 +50,11 @@ void nodes_advance(struct nodes *nodes, int64_t duration_ms)
     int64_t until_us = clock_now_us(nodes->clock) + duration_ms * 1000;
     int64_t next_us;
 
-    while ((next_us = clock_next_us(nodes->clock)) <= until_us) {
-        clock_move(nodes->clock, next_us);
+    while ((next_us = clock_next_deadline_us(nodes->clock)) <= until_us) {
+        clock_jump_to(nodes->clock, next_us);
         clock_fire(nodes->clock);
     }
-    clock_move(nodes->clock, until_us);
+    clock_jump_to(nodes->clock, until_us);
 }
 
 struct peer *nodes_find_peer(const struct nodes *nodes, int observer, int other)

@@ -187,8 +187,8 @@ static struct mock_request parse_request(struct bytes text)
     struct mock_request request = {.connection = text.data[0] - '0'};
     struct bytes name;
 
-    text = bytes_after(text, 2);
-    name = bytes_cut(&text, '/');
+    text = bytes_skip_prefix(text, 2);
+    name = bytes_next_token(&text, '/');
     snprintf(request.name, sizeof(request.name), "%.*s", BYTES_ARG(name));
     request.depth = text.size > 0 ? text.data[0] - '0' : 0;
     return request;
@@ -203,11 +203,11 @@ static struct mock_request *list_requests(const struct test_run *run, size_t *co
         xcalloc(strlen(behavior->sends) + (size_t)(polled_ms / STEP_MS) + 1, sizeof(*list));
     const char *on = strstr(run->step, " on "), *after = strstr(run->step, " after ");
     const char *connection = strstr(run->step, " conn=");
-    struct bytes rest = bytes_of(on != NULL ? on + 4 : ""), target = bytes_cut(&rest, ' ');
+    struct bytes rest = bytes_of(on != NULL ? on + 4 : ""), target = bytes_next_token(&rest, ' ');
 
     rest = bytes_of(behavior->sends);
     for (*count = 0; rest.size > 0; ++*count)
-        list[*count] = parse_request(bytes_cut(&rest, ' '));
+        list[*count] = parse_request(bytes_next_token(&rest, ' '));
     for (int64_t ms = STEP_MS; ms <= polled_ms; ms += STEP_MS)
         list[(*count)++] = parse_request(bytes_of(behavior->poll_request));
     left = after != NULL ? atoi(after + 7) : 0;
@@ -233,15 +233,15 @@ static void add_requests(const struct test_run *run, struct buffer *out)
     reply_array(out, count);
     for (size_t i = 0; i < count; i++) {
         reply_array(out, 18);
-        reply_named_text(out, "node", list[i].connection % 2 == 1 ? "A" : "B");
-        reply_named_text(out, "command", list[i].name);
-        reply_named_text(out, "fault", list[i].is_hit ? run->step : "");
-        reply_named_integer(out, "conn", list[i].connection);
-        reply_named_integer(out, "opened-after", list[i].opened_after);
-        reply_named_integer(out, "process", list[i].connection);
-        reply_named_integer(out, "depth", list[i].depth);
-        reply_named_integer(out, "is-queued", 0);
-        reply_named_integer(out, "is-chosen", list[i].is_hit);
+        reply_add_text_field(out, "node", list[i].connection % 2 == 1 ? "A" : "B");
+        reply_add_text_field(out, "command", list[i].name);
+        reply_add_text_field(out, "fault", list[i].is_hit ? run->step : "");
+        reply_add_integer_field(out, "conn", list[i].connection);
+        reply_add_integer_field(out, "opened-after", list[i].opened_after);
+        reply_add_integer_field(out, "process", list[i].connection);
+        reply_add_integer_field(out, "depth", list[i].depth);
+        reply_add_integer_field(out, "is-queued", 0);
+        reply_add_integer_field(out, "is-chosen", list[i].is_hit);
     }
     free(list);
 }
@@ -271,8 +271,8 @@ static void add_jobs(const struct test_run *run, struct buffer *out)
         char queue[] = {(char)(*jobs | 0x20), '\0'};
 
         reply_array(out, 4);
-        reply_named_text(out, "queue", queue);
-        reply_named_integer(out, "deliveries", queue[0] == *jobs);
+        reply_add_text_field(out, "queue", queue);
+        reply_add_integer_field(out, "deliveries", queue[0] == *jobs);
     }
 }
 

@@ -169,7 +169,7 @@ TEST(all_ports_listen_on_ipv6, struct daemon_fixture *f)
 }
 
 /* A leading "-" marks a bind address as optional. The daemon skips the address if it is unavailable. */
-TEST(bind_accepts_optional_address_first, struct daemon_fixture *f)
+TEST(daemon_skips_unavailable_optional_address, struct daemon_fixture *f)
 {
     if (!has_ipv6())
         skip();

@@ -101,7 +101,7 @@ TEST(wall_clock_rejects_advance, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_can_change_clock_mode, struct daemon_fixture *f)
+TEST(new_command_can_change_clock_mode, struct daemon_fixture *f)
 {
     int control = start_with_clock(f, "auto");
 

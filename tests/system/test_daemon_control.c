@@ -66,7 +66,7 @@ TEST(accepts_redis_connection_setup_commands, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(refuse_keeps_existing_connections, struct daemon_fixture *f)
+TEST(refuse_step_keeps_existing_connections, struct daemon_fixture *f)
 {
     int control = start_cluster(f);
     int client = new_client(f, 0);
@@ -82,7 +82,7 @@ TEST(refuse_keeps_existing_connections, struct daemon_fixture *f)
 }
 
 /* The pending connect() eventually succeeds because Linux retransmits the SYN after one second. */
-TEST(ignore_leaves_connections_pending, struct daemon_fixture *f)
+TEST(ignore_step_leaves_connections_pending, struct daemon_fixture *f)
 {
     int control = start_cluster(f), client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct sockaddr_in address = {.sin_family = AF_INET,
@@ -341,7 +341,7 @@ TEST(jobs_command_reports_job_outcomes, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(why_diagnoses_all_jobs_or_one, struct daemon_fixture *f)
+TEST(why_command_diagnoses_jobs, struct daemon_fixture *f)
 {
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char text[1024], request[64];
@@ -358,7 +358,7 @@ TEST(why_diagnoses_all_jobs_or_one, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(why_suggests_fixes_for_client_errors, struct daemon_fixture *f)
+TEST(why_command_suggests_fixes_for_client_errors, struct daemon_fixture *f)
 {
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char text[2048];
@@ -443,7 +443,7 @@ TEST(transcript_runs_as_scenario, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_creates_empty_cluster_on_same_ports, struct daemon_fixture *f)
+TEST(new_command_resets_cluster_on_same_ports, struct daemon_fixture *f)
 {
     int control = start_cluster(f);
     int client = new_client(f, 0);
@@ -466,7 +466,7 @@ TEST(new_creates_empty_cluster_on_same_ports, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_accepts_cluster_options, struct daemon_fixture *f)
+TEST(new_command_accepts_cluster_options, struct daemon_fixture *f)
 {
     int control = start_cluster(f);
 
@@ -481,7 +481,7 @@ TEST(new_accepts_cluster_options, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(announced_address_persists_across_new, struct daemon_fixture *f)
+TEST(announced_address_survives_cluster_reset, struct daemon_fixture *f)
 {
     static const char *const expected = "$9\r\nlocalhost\r\n$5\r\n32768\r\n";
     int control = start_cluster(f), client = new_client(f, 0);
@@ -502,7 +502,7 @@ TEST(announced_address_persists_across_new, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(fresh_ports_discards_old_ports_and_announcements, struct daemon_fixture *f)
+TEST(fresh_ports_option_replaces_node_addresses, struct daemon_fixture *f)
 {
     int control = start_cluster(f);
     char reply[4096], *port;
@@ -528,7 +528,7 @@ TEST(fresh_ports_discards_old_ports_and_announcements, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(bare_new_reuses_previous_options, struct daemon_fixture *f)
+TEST(new_command_defaults_to_previous_options, struct daemon_fixture *f)
 {
     int control = start_cluster(f), client;
     char before[128], after[128];
@@ -551,7 +551,7 @@ TEST(bare_new_reuses_previous_options, struct daemon_fixture *f)
 }
 
 /* Clients that connect during `new` must not be served until the new cluster's faults are installed. */
-TEST(new_installs_faults_before_serving_requests, struct daemon_fixture *f)
+TEST(new_cluster_installs_faults_before_serving, struct daemon_fixture *f)
 {
     int control = start_cluster(f), early[8];
 
@@ -571,7 +571,7 @@ TEST(new_installs_faults_before_serving_requests, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_fails_pending_steps, struct daemon_fixture *f)
+TEST(new_command_aborts_pending_steps, struct daemon_fixture *f)
 {
     int control = start_cluster(f), other = connect_port(f, f->control);
 
@@ -655,7 +655,7 @@ TEST(faults_command_lists_active_faults, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(failed_new_leaves_no_ports_open, struct daemon_fixture *f)
+TEST(failed_cluster_creation_leaves_no_ports_open, struct daemon_fixture *f)
 {
     int control = start_cluster(f), port_d = f->ports[2] + 1, other = socket(AF_INET, SOCK_STREAM, 0);
     struct sockaddr_in address_e = {.sin_family = AF_INET,

@@ -388,7 +388,7 @@ TEST(appends_to_existing_log_file, struct daemon_fixture *f)
     assert_non_null(strstr(log, "bye bye"));
 }
 
-TEST(new_resets_files_in_working_directory, struct daemon_fixture *f)
+TEST(new_command_resets_files_in_working_directory, struct daemon_fixture *f)
 {
     char before[256] = "", after[256] = "";
     int control;
@@ -413,7 +413,7 @@ TEST(new_resets_files_in_working_directory, struct daemon_fixture *f)
     }
 }
 
-TEST(jobs_added_after_new_survive_restart, struct daemon_fixture *f)
+TEST(jobs_in_new_cluster_survive_restart, struct daemon_fixture *f)
 {
     char info[4096];
 
@@ -427,7 +427,7 @@ TEST(jobs_added_after_new_survive_restart, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_preserves_preexisting_files, struct daemon_fixture *f)
+TEST(new_command_keeps_preexisting_files, struct daemon_fixture *f)
 {
     char before[4096], id[4096], after[4096];
 
@@ -475,7 +475,7 @@ TEST(servers_cannot_share_append_only_file, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_can_increase_node_count, struct daemon_fixture *f)
+TEST(new_command_can_increase_node_count, struct daemon_fixture *f)
 {
     int control;
 
@@ -490,7 +490,7 @@ TEST(new_can_increase_node_count, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(dir_option_disables_new, struct daemon_fixture *f)
+TEST(dir_option_disables_new_command, struct daemon_fixture *f)
 {
     assert_int_equal(mkdir("data", 0755), 0);
     assert_error(START_WITH_CONTROL(f, "--dir", "data"), "new", "ERR", "--dir");

@@ -155,7 +155,7 @@ TEST(faults_are_replayed, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(failed_settle_is_replayed, struct daemon_fixture *f)
+TEST(failed_settle_step_is_replayed, struct daemon_fixture *f)
 {
     int control = start_recording(f), client = new_client(f, 0);
     char path[96], reply[64];
@@ -404,7 +404,7 @@ TEST(record_option_writes_file_per_cluster, struct daemon_fixture *f)
     assert_null(strstr(text, "QLEN two"));
 }
 
-TEST(recording_number_ignores_dot_in_directory, struct daemon_fixture *f)
+TEST(recording_suffix_ignores_dot_in_directory_name, struct daemon_fixture *f)
 {
     char dir[96], first[96], second[96];
 

@@ -126,7 +126,7 @@ static bool run_control_step(struct loop *loop, struct mockd_conn *conn, struct 
     mockd_send(conn, "\r\n", 2);
     for (int turns = 0; mockd_recv(conn, reply, sizeof(reply) - 1) == MOCKD_AGAIN; turns++) {
         assert_true(turns < 1000000);
-        real_us = loop_serve_at(loop, real_us);
+        real_us = loop_run_once(loop, real_us);
         if (real_us == CLOCK_NEVER)
             real_us = loop->real_us;
     }
@@ -149,7 +149,7 @@ static int run_control_port(const struct mockd_options *options, const char *scr
     control = control_new(cluster, &served.options, &host);
     conn = control_connect(control);
     for (int line = 1; rest.size > 0 && verdict == PASSES; line++)
-        if (!run_control_step(served.loop, conn, bytes_cut(&rest, '\n')))
+        if (!run_control_step(served.loop, conn, bytes_next_token(&rest, '\n')))
             verdict = line;
     if (verdict == PASSES && !run_control_step(served.loop, conn, bytes_of("check finished")))
         verdict = UNFINISHED;
@@ -170,7 +170,7 @@ static int run_control_chain(const struct mockd_options *options, const char *sc
 
     for (int line = 1; rest.size > 0 && verdict <= PASSES; line++) {
         buffer_add_text(&chain, line > 1 ? " then " : "");
-        buffer_add_bytes(&chain, bytes_cut(&rest, '\n'));
+        buffer_add_bytes(&chain, bytes_next_token(&rest, '\n'));
         verdict = run_control_port(options, chain.data);
         verdict = verdict > PASSES ? line : verdict;
     }
@@ -232,7 +232,7 @@ TEST_NO_FIXTURE(syntax_error_rejects_whole_script)
     assert_int_equal(mockd_free(cluster), 0);
 }
 
-TEST_NO_FIXTURE(only_allow_unfinished_disables_end_of_run_check)
+TEST_NO_FIXTURE(unfinished_step_fails_run_unless_allowed)
 {
     struct mockd *cluster = mockd_new(NULL);
 

@@ -15,7 +15,7 @@ static void mark_step_used(const struct step *step, bool *is_used)
 {
     const char *usage;
 
-    for (int i = 0; (usage = line_usage(i)) != NULL; i++)
+    for (int i = 0; (usage = get_step_usage(i)) != NULL; i++)
         is_used[i] |= step->kind->usage != NULL ? usage == step->kind->usage
                                                 : strncmp(step->source.data, usage, strcspn(usage, " ")) == 0;
 }
@@ -43,9 +43,9 @@ TEST_NO_FIXTURE(scenarios_cover_every_step)
         mark_scenario_steps(files.paths[i], is_used);
     files_fini(&files);
 
-    for (int i = 0; line_usage(i) != NULL; i++)
+    for (int i = 0; get_step_usage(i) != NULL; i++)
         if (!is_used[i])
-            fail_msg("no scenario uses this step: %s", line_usage(i));
+            fail_msg("no scenario uses this step: %s", get_step_usage(i));
 }
 
 RUN_TESTS

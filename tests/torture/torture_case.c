@@ -143,7 +143,7 @@ static bool run_all_steps(struct run *run)
     const struct scenario *scenario = run->scenario;
 
     for (size_t i = 0; i < scenario->step_count; i++) {
-        size_t mark = vars_mark(&run->vars);
+        size_t mark = vars_checkpoint(&run->vars);
 
         if (!run_steps(run, i, i + 1)) {
             if (run->is_livelocked)

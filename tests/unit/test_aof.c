@@ -73,7 +73,7 @@ static size_t job_count(const struct fixture *f)
 
 static size_t file_size(const struct fixture *f)
 {
-    return disk_bytes(&f->disk, DISK_JOBS).size;
+    return disk_get_contents(&f->disk, DISK_JOBS).size;
 }
 
 #define SET_UP    set_up
@@ -88,7 +88,7 @@ TEST(truncated_aof_loads_complete_jobs, struct fixture *f)
     one = file_size(f);
     add_jobs(f, 1);
     all = file_size(f);
-    file = xmemdup(disk_bytes(&f->disk, DISK_JOBS).data, all);
+    file = xmemdup(disk_get_contents(&f->disk, DISK_JOBS).data, all);
     for (size_t size = one; size <= all; size++) {
         disk_replace(&f->disk, DISK_JOBS, (struct bytes){file, size});
         restart_with_config(f, "appendonly yes\n");
@@ -130,7 +130,7 @@ TEST(rejects_invalid_aof_without_modifying_it, struct fixture *f)
         disk_replace(&f->disk, DISK_JOBS, bytes_of(files[i]));
         restart_with_config(f, "appendonly yes\n");
         assert_non_null(f->cluster->processes[0].error);
-        assert_true(bytes_equal(disk_bytes(&f->disk, DISK_JOBS), bytes_of(files[i])));
+        assert_true(bytes_equal(disk_get_contents(&f->disk, DISK_JOBS), bytes_of(files[i])));
     }
 }
 
@@ -143,7 +143,7 @@ TEST(rejects_job_with_corrupt_length, struct fixture *f)
     char *copy;
 
     add_jobs(f, 1);
-    file = disk_bytes(&f->disk, DISK_JOBS);
+    file = disk_get_contents(&f->disk, DISK_JOBS);
     assert_memory_equal(file.data, head, strlen(head));
     copy = xmemdup(file.data, file.size);
     file.data = copy;
@@ -167,7 +167,7 @@ TEST(duplicate_job_is_loaded_once, struct fixture *f)
     struct bytes file;
 
     add_jobs(f, 1);
-    file = disk_bytes(&f->disk, DISK_JOBS);
+    file = disk_get_contents(&f->disk, DISK_JOBS);
     buffer_add(&twice, file.data, file.size);
     buffer_add(&twice, file.data, file.size);
     disk_replace(&f->disk, DISK_JOBS, buffer_bytes(&twice));
@@ -263,7 +263,7 @@ TEST_NO_FIXTURE(replication_and_expiry_are_persisted)
 
         assert_int_equal(mockd_advance(cluster.cluster, wait_us), 0);
         assert_int_equal(stat(path, &status), 0);
-        assert_int_equal(status.st_size, disk_bytes(&disks[1], DISK_JOBS).size);
+        assert_int_equal(status.st_size, disk_get_contents(&disks[1], DISK_JOBS).size);
         assert_true(status.st_size > size);
     }
     mockd_free(cluster.cluster);
@@ -321,7 +321,7 @@ TEST_NO_FIXTURE(arbitrary_jobs_survive_restart)
     struct rng rng;
     struct mockd *cluster;
 
-    rng = rng_stream(1, "jobs", 0);
+    rng = rng_derive_stream(1, "jobs", 0);
     disk_replace(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
     cluster = cluster_new(&(struct cluster_options){.options = {.nodes = 2}, .disks = disks});
     for (size_t i = 0; i < JOBS; i++) {

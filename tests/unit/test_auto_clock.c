@@ -36,7 +36,7 @@ static void serve(struct fixture *f, int64_t duration_us)
     int64_t end_us = f->real_us + duration_us;
 
     while (f->real_us < end_us) {
-        int64_t wake_at_us = loop_serve_at(f->cluster->loop, f->real_us);
+        int64_t wake_at_us = loop_run_once(f->cluster->loop, f->real_us);
 
         if (wake_at_us > f->real_us)
             f->real_us = wake_at_us < end_us ? wake_at_us : end_us;
@@ -188,7 +188,7 @@ TEST(clock_ignores_worker_of_crashed_node, struct fixture *f)
 }
 
 /* The node crashes while the clock is jumping to just before the job's RETRY deadline. */
-TEST(crash_during_jump_releases_clock, struct fixture *f)
+TEST(clock_keeps_advancing_after_crash_during_jump, struct fixture *f)
 {
     assert_int_equal(mockd_step(f->cluster, "after 299s crash A"), 0);
     serve(f, 200000);
@@ -309,7 +309,7 @@ TEST(continuous_traffic_does_not_prolong_fault, struct fixture *f)
     for (int i = 0; i < 10100; i++) {
         send_text(third, "PING\r\n");
         f->real_us += 100;
-        loop_serve_at(f->cluster->loop, f->real_us);
+        loop_run_once(f->cluster->loop, f->real_us);
     }
     assert_non_null(mockd_connect(f->cluster, "B"));
 }

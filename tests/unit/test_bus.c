@@ -117,11 +117,11 @@ static void advance(struct net *net, int64_t duration_us)
     int64_t next_us;
 
     clock_fire(net->clock);
-    while ((next_us = clock_next_us(net->clock)) <= until_us) {
-        clock_move(net->clock, next_us);
+    while ((next_us = clock_next_deadline_us(net->clock)) <= until_us) {
+        clock_jump_to(net->clock, next_us);
         clock_fire(net->clock);
     }
-    clock_move(net->clock, until_us);
+    clock_jump_to(net->clock, until_us);
 }
 
 #define SET_UP    set_up
@@ -186,7 +186,7 @@ TEST(held_connect_succeeds_after_node_starts, struct net *net)
     assert_int_equal(net->lost, 0);
     bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     net->is_held = false;
-    bus_update_holds(net->bus);
+    bus_update_held_messages(net->bus);
     advance(net, DELAY_US);
 
     assert_int_equal(net->lost, 0);
@@ -202,7 +202,7 @@ TEST(held_connect_is_refused_after_release, struct net *net)
     advance(net, 1000000);
     assert_int_equal(net->lost, 0);
     net->is_held = false;
-    bus_update_holds(net->bus);
+    bus_update_held_messages(net->bus);
     advance(net, 0);
 
     assert_int_equal(net->lost, 1);
@@ -221,13 +221,13 @@ TEST(finds_node_by_address_or_alias)
         bus->nodes[i].host = i < 2 ? "127.0.0.1" : "127.0.0.2";
         bus->nodes[i].port = 7711 + i % 2;
     }
-    assert_int_equal(bus_find_or_add(bus, "127.0.0.1", 7712), 1);
-    assert_int_equal(bus_find_or_add(bus, "127.0.0.2", 7711), 2);
-    assert_int_equal(bus_find_or_add(bus, "127.0.0.2", 7712), -1);
-    assert_int_equal(bus_find_or_add(bus, "10.0.0.1", 7712), -1);
+    assert_int_equal(bus_find_or_add_node(bus, "127.0.0.1", 7712), 1);
+    assert_int_equal(bus_find_or_add_node(bus, "127.0.0.2", 7711), 2);
+    assert_int_equal(bus_find_or_add_node(bus, "127.0.0.2", 7712), -1);
+    assert_int_equal(bus_find_or_add_node(bus, "10.0.0.1", 7712), -1);
     bus->is_alias = is_gateway;
-    assert_int_equal(bus_find_or_add(bus, "10.0.0.1", 7712), 1);
-    assert_int_equal(bus_find_or_add(bus, "10.0.0.2", 7712), -1);
+    assert_int_equal(bus_find_or_add_node(bus, "10.0.0.1", 7712), 1);
+    assert_int_equal(bus_find_or_add_node(bus, "10.0.0.2", 7712), -1);
 }
 
 TEST(pending_messages_survive_receiver_restart, struct net *net)
@@ -239,7 +239,7 @@ TEST(pending_messages_survive_receiver_restart, struct net *net)
     bus_detach(net->bus, 1);
     bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
     net->is_held = false;
-    bus_update_holds(net->bus);
+    bus_update_held_messages(net->bus);
     advance(net, DELAY_US);
 
     assert_int_equal(net->mailboxes[1].count, 1);
@@ -255,7 +255,7 @@ TEST(close_discards_pending_messages, struct net *net)
     bus_close(&net->channel);
     assert_int_equal(net->freed, 1);
     net->is_held = false;
-    bus_update_holds(net->bus);
+    bus_update_held_messages(net->bus);
     advance(net, DELAY_US);
 
     assert_int_equal(net->mailboxes[1].count, 0);
@@ -279,7 +279,7 @@ TEST(resumed_node_reads_connections_in_order, struct net *net)
     advance(net, 2 * DELAY_US);
     send(net, 3);
     advance(net, 2 * DELAY_US);
-    bus_update_holds(net->bus);
+    bus_update_held_messages(net->bus);
     bus_cancel_delay(net->bus, NULL);
     advance(net, 10 * DELAY_US);
     assert_int_equal(net->mailboxes[1].count, 0);

@@ -160,7 +160,7 @@ TEST_NO_FIXTURE(splits_bytes_at_separator)
 {
     struct bytes rest = bytes_of("a,,b"), part;
 
-    assert_true(bytes_equal_text(bytes_cut(&rest, ','), "a") && bytes_equal_text(rest, ",b"));
+    assert_true(bytes_equal_text(bytes_next_token(&rest, ','), "a") && bytes_equal_text(rest, ",b"));
     assert_true(bytes_split(&rest, ',', &part) && bytes_equal_text(part, "") && bytes_equal_text(rest, "b"));
     assert_false(bytes_split(&rest, ',', &part));
     assert_true(bytes_equal_text(part, "b") && bytes_equal_text(rest, ""));
@@ -191,7 +191,7 @@ TEST_NO_FIXTURE(wraps_text_at_width_limit)
         struct buffer text = {0};
 
         buffer_add_text(&text, "before\n>");
-        buffer_add_wrapped(&text, rows[i].text, 2, 7);
+        buffer_add_wrapped_text(&text, rows[i].text, 2, 7);
         assert_string_equal(text.data + strlen("before\n"), rows[i].wrapped);
         buffer_fini(&text);
     }

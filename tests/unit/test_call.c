@@ -91,7 +91,7 @@ TEST(only_unsent_request_is_retried, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a), requests);
 }
 
-TEST(reply_is_valid_until_next_finish, struct client_fixture *f)
+TEST(each_pipelined_call_returns_its_own_reply, struct client_fixture *f)
 {
     const struct disq_bytes time = {"TIME", 4};
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
@@ -112,7 +112,7 @@ TEST(reply_is_valid_until_next_finish, struct client_fixture *f)
     }
 }
 
-TEST(process_reports_status_of_first_call, struct client_fixture *f)
+TEST(disq_process_reports_status_of_first_call, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
@@ -197,7 +197,7 @@ TEST(event_sets_only_relevant_fields, struct client_fixture *f)
 }
 
 /* Without the recv_until callback, the client must fall back to polling, even for a single connection. */
-TEST(resolve_and_recv_until_are_optional, struct client_fixture *f)
+TEST(client_works_without_optional_env_callbacks, struct client_fixture *f)
 {
     struct disq_env env = *scripted_env(f->net);
     struct disq *client;
@@ -377,7 +377,7 @@ static void free_client(void *ctx, struct disq *client)
     disq_free(client);
 }
 
-TEST(timeout_starts_when_wait_sends_call, struct client_fixture *f)
+TEST(call_timeout_starts_when_request_is_sent, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 1000});
 
@@ -435,7 +435,7 @@ TEST(flush_stops_when_callback_frees_client, struct client_fixture *f)
     assert_int_equal(disq_flush(client, 1000), DISQ_CANCELLED);
 }
 
-TEST(flush_fails_calls_when_waiting_fails, struct client_fixture *f)
+TEST(wait_error_during_flush_aborts_calls, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 

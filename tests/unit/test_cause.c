@@ -83,7 +83,7 @@ TEST_NO_FIXTURE(list_diff_reports_differing_line)
                  "AssertionError: expected 1 to be 2 // Object.is equality");
 }
 
-TEST_NO_FIXTURE(deviation_from_stable_baseline_line_is_error)
+TEST_NO_FIXTURE(changed_baseline_line_is_reported_as_error)
 {
     struct baseline_output baseline = {0};
     struct bytes error;
@@ -96,7 +96,7 @@ TEST_NO_FIXTURE(deviation_from_stable_baseline_line_is_error)
     baseline_output_fini(&baseline);
 }
 
-TEST_NO_FIXTURE(line_from_either_baseline_is_not_new)
+TEST_NO_FIXTURE(verdict_omits_lines_seen_in_any_baseline_run)
 {
     struct baseline_output baseline = {0};
     struct buffer shown = {0};

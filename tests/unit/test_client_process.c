@@ -48,7 +48,7 @@ TEST_NO_FIXTURE(kill_terminates_client_and_descendants)
     struct sockaddr_in address = listen_on_free_port(&listener);
     pid_t sibling, pid;
 
-    if (!client_processes_supported())
+    if (!can_identify_client_processes())
         skip();
     assert_int_equal(pipe(alive), 0);
     sibling = fork();
@@ -90,7 +90,7 @@ TEST_NO_FIXTURE(kill_terminates_client_and_descendants)
 
 /* A process's depth counts its connected ancestors, regardless of the order in which they connected. A shell
  * between two processes does not count. */
-TEST_NO_FIXTURE(depth_counts_connected_ancestors)
+TEST_NO_FIXTURE(process_depth_counts_connected_ancestors)
 {
     struct client_process list[] = {
         {.pid = 30, .parents = {20, 15, 10}}, {.pid = 10}, {.pid = 20, .parents = {15, 10}}, {.pid = 40}};
@@ -124,7 +124,7 @@ TEST_NO_FIXTURE(finds_client_with_ipv6_socket)
 
     address.sin6_port = listen_on_free_port(&listener).sin_port;
     inet_pton(AF_INET6, "::ffff:127.0.0.1", &address.sin6_addr);
-    if (!client_processes_supported() || client < 0 ||
+    if (!can_identify_client_processes() || client < 0 ||
         connect(client, (struct sockaddr *)&address, sizeof(address)) != 0)
         skip();
     fd = accept(listener, NULL, NULL);
@@ -147,7 +147,7 @@ TEST_NO_FIXTURE(distinguishes_clients_with_same_source_port)
     int listeners[2], fds[2];
     pid_t pids[2];
 
-    if (!client_processes_supported())
+    if (!can_identify_client_processes())
         skip();
     for (int i = 0; i < 2; i++) {
         struct sockaddr_in address = listen_on_free_port(&listeners[i]);
@@ -197,7 +197,7 @@ TEST_NO_FIXTURE(kills_process_tree_forked_from_thread)
     int listener, alive[2], fds[3];
     pthread_t thread;
 
-    if (!client_processes_supported())
+    if (!can_identify_client_processes())
         skip();
     launcher.address = listen_on_free_port(&listener);
     assert_int_equal(pipe(launcher.exit_pipe), 0);

@@ -69,7 +69,7 @@ TEST(simultaneous_timers_fire_in_arming_order, struct fixture *f)
     arm(f, &a, 2000);
     arm(f, &c, 1500);
     arm(f, &b, 2000);
-    clock_move(f->clock, 2000);
+    clock_jump_to(f->clock, 2000);
 
     assert_int_equal(clock_fire(f->clock), 3);
     assert_string_equal(f->fired, "cab");
@@ -87,7 +87,7 @@ TEST(paused_group_defers_timers_in_order, struct fixture *f)
 
     timer_group_pause(&group);
     timer_group_pause(&group);
-    clock_move(f->clock, 4000);
+    clock_jump_to(f->clock, 4000);
     clock_fire(f->clock);
     timer_group_resume(&group, f->clock);
     clock_fire(f->clock);
@@ -109,7 +109,7 @@ TEST(deferred_timer_can_be_disarmed_or_rearmed, struct fixture *f)
     a.timer.group = b.timer.group = &group;
     arm(f, &a, 2000);
     arm(f, &b, 2000);
-    clock_move(f->clock, 2000);
+    clock_jump_to(f->clock, 2000);
     clock_fire(f->clock);
 
     clock_disarm(f->clock, &a.timer);
@@ -117,7 +117,7 @@ TEST(deferred_timer_can_be_disarmed_or_rearmed, struct fixture *f)
     timer_group_resume(&group, f->clock);
     clock_fire(f->clock);
     assert_string_equal(f->fired, "");
-    assert_true(clock_next_us(f->clock) == 3000);
+    assert_true(clock_next_deadline_us(f->clock) == 3000);
     timer_group_fini(&group);
 }
 
@@ -139,7 +139,7 @@ static void on_ordered_timer(struct timer *timer)
 TEST(timers_stay_ordered_after_rearm_and_disarm, struct fixture *f)
 {
     enum { TIMERS = 500, MOVED = 250, DISARMED = 167 };
-    struct rng rng = rng_stream(1, "test", 0);
+    struct rng rng = rng_derive_stream(1, "test", 0);
     struct ordered_timer timers[TIMERS];
     struct timer *last = NULL;
 
@@ -151,7 +151,7 @@ TEST(timers_stay_ordered_after_rearm_and_disarm, struct fixture *f)
         clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_below(&rng, 50));
     for (int i = 0; i < TIMERS; i += 3)
         clock_disarm(f->clock, &timers[i].timer);
-    clock_move(f->clock, START_US + 50);
+    clock_jump_to(f->clock, START_US + 50);
 
     assert_int_equal(clock_fire(f->clock), TIMERS - DISARMED);
 }
@@ -171,10 +171,10 @@ TEST(clock_follows_real_time, struct fixture *f)
 TEST(first_read_rounds_down_to_millisecond, struct fixture *f)
 {
     clock_follow_real_time(f->clock, START_US, 0, 1);
-    clock_move(f->clock, clock_read(f->clock, 4700));
+    clock_jump_to(f->clock, clock_read(f->clock, 4700));
     assert_int_equal(clock_now_us(f->clock), START_US + 4000);
 
-    clock_move(f->clock, clock_read(f->clock, 4720));
+    clock_jump_to(f->clock, clock_read(f->clock, 4720));
     assert_int_equal(clock_now_us(f->clock), START_US + 4020);
     assert_int_equal(clock_to_real_time_us(f->clock, START_US + 4040), 4741);
     assert_int_equal(clock_read(f->clock, 5000), START_US + 5000);
@@ -204,10 +204,10 @@ TEST(distant_timers_fire_in_order, struct fixture *f)
 
     arm(f, &b, START_US + 1000500);
     arm(f, &c, START_US + 1000600);
-    clock_move(f->clock, START_US + 1000400);
+    clock_jump_to(f->clock, START_US + 1000400);
     arm(f, &a, START_US + 1000600);
-    assert_true(clock_next_us(f->clock) == START_US + 1000500);
-    clock_move(f->clock, START_US + 1000600);
+    assert_true(clock_next_deadline_us(f->clock) == START_US + 1000500);
+    clock_jump_to(f->clock, START_US + 1000600);
     clock_fire(f->clock);
 
     assert_string_equal(f->fired, "bca");

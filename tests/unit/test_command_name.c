@@ -136,7 +136,7 @@ static struct bytes eval_name(struct scripts *scripts, struct arena *arena, cons
 {
     const struct bytes argv[] = {bytes_of(command), bytes_of(script), bytes_of("0"), bytes_of(argument)};
 
-    return command_name(scripts, arena, argv, ARRAY_LEN(argv));
+    return command_derive_name(scripts, arena, argv, ARRAY_LEN(argv));
 }
 
 TEST_NO_FIXTURE(eval_and_evalsha_share_script_name)
@@ -167,8 +167,8 @@ TEST_NO_FIXTURE(long_title_is_truncated_at_word_boundary)
     struct arena arena = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_true(bytes_equal_text(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")),
-                                     rows[i].title));
+        assert_true(bytes_equal_text(
+            command_get_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
     arena_fini(&arena);
 }
 
@@ -182,7 +182,7 @@ TEST_NO_FIXTURE(script_load_registers_script_name)
 
     sha1_hex(load[2], hash);
     assert_true(bytes_equal_text(eval_name(&scripts, &arena, "evalsha", hash, "x"), "EVALSHA"));
-    assert_true(bytes_equal_text(command_name(&scripts, &arena, load, 3), "SCRIPT"));
+    assert_true(bytes_equal_text(command_derive_name(&scripts, &arena, load, 3), "SCRIPT"));
     assert_true(bytes_has_prefix(eval_name(&scripts, &arena, "EVALSHA_RO", hash, "x"), "take#"));
     assert_true(bytes_has_prefix(
         eval_name(&scripts, &arena, "evalsha", command_uppercase(&arena, bytes_of(hash)).data, "x"),
@@ -209,8 +209,8 @@ TEST_NO_FIXTURE(script_title_skips_license_header)
     struct arena arena = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_true(bytes_equal_text(command_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")),
-                                     rows[i].title));
+        assert_true(bytes_equal_text(
+            command_get_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
     arena_fini(&arena);
 }
 
@@ -300,7 +300,7 @@ TEST_NO_FIXTURE(command_names_can_be_abbreviated)
                      wanted[i].wanted);
     assert_true(command_is_script(bytes_of("take#1111")));
     assert_false(command_is_script(bytes_of("GET")));
-    assert_true(bytes_equal_text(command_title(bytes_of("take#1111:fetch")), "take"));
+    assert_true(bytes_equal_text(command_get_title(bytes_of("take#1111:fetch")), "take"));
     assert_true(bytes_equal_text(command_uppercase(&arena, bytes_of("xAdd-1")), "XADD-1"));
     arena_fini(&arena);
 }
@@ -328,8 +328,8 @@ TEST_NO_FIXTURE(blocking_pop_name_includes_key)
         size_t argc = 0;
 
         while (rest.size > 0)
-            argv[argc++] = bytes_cut(&rest, ' ');
-        name = command_name(&scripts, &arena, argv, argc);
+            argv[argc++] = bytes_next_token(&rest, ' ');
+        name = command_derive_name(&scripts, &arena, argv, argc);
         if (!bytes_equal_text(name, rows[i].name))
             fail_msg("request %s has unexpected name %.*s", rows[i].request, BYTES_ARG(name));
         assert_int_equal(command_is_pop(name), i + 1 < ARRAY_LEN(rows));
@@ -346,8 +346,8 @@ TEST_NO_FIXTURE(subcommand_detection_skips_keys)
     struct scripts scripts = {0};
     struct arena arena = {0};
 
-    assert_non_null(strstr(command_name(&scripts, &arena, argv, 5).data, ":add"));
-    assert_null(strchr(command_name(&scripts, &arena, argv, 4).data, ':'));
+    assert_non_null(strstr(command_derive_name(&scripts, &arena, argv, 5).data, ":add"));
+    assert_null(strchr(command_derive_name(&scripts, &arena, argv, 4).data, ':'));
     arena_fini(&arena);
 }
 

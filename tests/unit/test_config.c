@@ -42,7 +42,7 @@ TEST_NO_FIXTURE(parser_returns_first_invalid_line)
         config_init(&config);
         buffer_printf(&text, "hz 20\n%s\nhz 30\n", lines[i]);
         assert_true(bytes_equal_text(config_parse(&config, buffer_bytes(&text)), lines[i]));
-        assert_int_equal(config_number(&config, CONFIG_HZ), 20);
+        assert_int_equal(config_get_number(&config, CONFIG_HZ), 20);
         buffer_fini(&text);
         config_fini(&config);
     }
@@ -57,7 +57,7 @@ TEST_NO_FIXTURE(rewrite_preserves_unrelated_lines)
     config_init(&config);
     assert_null(config_parse(&config, bytes_of("timeout 6\nrequirepass 'a b'")).data);
     assert_int_equal(config_save(&config, &disk), 0);
-    assert_true(bytes_equal_text(disk_bytes(&disk, DISK_CONFIG),
+    assert_true(bytes_equal_text(disk_get_contents(&disk, DISK_CONFIG),
                                  "# mine\ntcp-backlog 9\nrequirepass \"a b\"\ntimeout \"6\"\n"));
     config_fini(&config);
     disk_fini(&disk);
@@ -65,13 +65,13 @@ TEST_NO_FIXTURE(rewrite_preserves_unrelated_lines)
 
 TEST_NO_FIXTURE(config_set_requires_all_lines_valid)
 {
-    assert_true(config_accepts(bytes_of("")));
-    assert_true(config_accepts(bytes_of("timeout 5\nhz 3\n")));
-    assert_false(config_accepts(bytes_of("hz 3\ntimeout -1\n")));
-    assert_true(config_accepts(bytes_of("appendfsync always\n"))); /* accepted but ignored */
-    assert_false(config_accepts(bytes_of("requirepass a\"b\n")));
-    assert_false(config_accepts(bytes_of("frob 1\nhz 3\n")));
-    assert_false(config_accepts(bytes_of("port 7712\n"))); /* valid only in the config file */
+    assert_true(config_lines_are_valid(bytes_of("")));
+    assert_true(config_lines_are_valid(bytes_of("timeout 5\nhz 3\n")));
+    assert_false(config_lines_are_valid(bytes_of("hz 3\ntimeout -1\n")));
+    assert_true(config_lines_are_valid(bytes_of("appendfsync always\n"))); /* accepted but ignored */
+    assert_false(config_lines_are_valid(bytes_of("requirepass a\"b\n")));
+    assert_false(config_lines_are_valid(bytes_of("frob 1\nhz 3\n")));
+    assert_false(config_lines_are_valid(bytes_of("port 7712\n"))); /* valid only in the config file */
 }
 
 RUN_TESTS

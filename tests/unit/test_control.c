@@ -99,7 +99,7 @@ static void run_loop(struct fixture *f, int64_t duration_us)
     int64_t end_us = f->real_us + duration_us, wakeup_at_us;
 
     do {
-        wakeup_at_us = loop_serve_at(f->loop, f->real_us);
+        wakeup_at_us = loop_run_once(f->loop, f->real_us);
         if (wakeup_at_us > f->real_us)
             f->real_us = wakeup_at_us < end_us ? wakeup_at_us : end_us;
     } while (f->real_us < end_us || wakeup_at_us <= end_us);
@@ -257,7 +257,7 @@ TEST(recorded_request_includes_its_fault, struct fixture *f)
 }
 
 /* The oldest requests are discarded once the recording reaches 16 MB. */
-TEST(requests_returns_nil_after_recording_overflow, struct fixture *f)
+TEST(request_query_returns_nil_after_recording_overflow, struct fixture *f)
 {
     enum { SIZE = 1 << 20, COUNT = 20 };
     char *request = malloc(SIZE);
@@ -345,7 +345,7 @@ TEST(http_request_closes_connection, struct fixture *f)
 }
 
 /* Omitted options default to their command-line values. A bare `new` reuses the previous options. */
-TEST(new_requests_cluster_from_host, struct fixture *f)
+TEST(new_command_passes_options_to_host, struct fixture *f)
 {
     static const struct {
         const char *line, *reply, *new_options;
@@ -380,7 +380,7 @@ TEST(new_requests_cluster_from_host, struct fixture *f)
     }
 }
 
-TEST(new_aborts_blocked_steps, struct fixture *f)
+TEST(new_command_aborts_blocked_steps, struct fixture *f)
 {
     f->clients[0] = control_connect(f->control);
     f->clients[1] = control_connect(f->control);
@@ -412,7 +412,7 @@ TEST_WITH(drain_advances_auto_clock, set_up_auto, tear_down, struct fixture *f)
 
 /* Each step eventually fails. It first waits `real_ms` of real time for clients, with the cluster clock
  * paused, and then advances the cluster clock by `cluster_ms`. */
-TEST(blocking_step_first_waits_in_real_time, struct fixture *f)
+TEST(blocking_step_waits_before_advancing_clock, struct fixture *f)
 {
     static const struct {
         const char *step;
@@ -446,13 +446,13 @@ TEST(blocking_step_first_waits_in_real_time, struct fixture *f)
     }
 }
 
-/* The host reads sockets only between calls to loop_serve_at, so no client can act in the middle. */
+/* The host reads sockets only between calls to loop_run_once, so no client can act in the middle. */
 TEST_WITH(chained_steps_finish_in_one_loop_iteration, set_up, tear_down, struct fixture *f)
 {
     const char *line = "new then produce A queue=q then refuse A then crash B\r\n";
 
     mockd_send(f->conn, line, strlen(line));
-    loop_serve_at(f->loop, f->real_us);
+    loop_run_once(f->loop, f->real_us);
     assert_false(mockd_node_is_up(f->cluster, 1));
 }
 

@@ -61,7 +61,7 @@ TEST(job_expires_during_last_slot_of_window)
     }
 }
 
-TEST(max_prefers_oldest_node_on_tie)
+TEST(oldest_node_wins_tie_for_highest_count)
 {
     add(*state, b, 0);
     add(*state, a, 1);
@@ -74,7 +74,7 @@ TEST(max_prefers_oldest_node_on_tie)
     assert_max(*state, 3, a, 2);
 }
 
-TEST(max_changes_when_jobs_expire)
+TEST(busiest_node_changes_when_jobs_expire)
 {
     add(*state, a, 0);
     add(*state, a, 0);
@@ -132,7 +132,7 @@ TEST(expiring_nodes_preserves_other_nodes)
     assert_int_equal(node_count(*state, WINDOW_US), NODES / 2);
 }
 
-TEST(keys_truncates_to_output_capacity)
+TEST(origin_list_is_truncated_to_output_capacity)
 {
     struct disq_origin origins[3] = {{.jobs = -1}, {.jobs = -1}, {.jobs = -1}};
 

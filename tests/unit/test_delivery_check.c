@@ -125,7 +125,7 @@ TEST(delivery_of_job_from_aof_is_expected)
     assert_int_equal(count_findings(*state, DELIVERY_UNEXPECTED), 0);
 }
 
-TEST(resurrection_is_measured_from_first_ack, struct fixture *f)
+TEST(delivery_after_first_ack_is_flagged, struct fixture *f)
 {
     add_job(f, 1, 1);
     record_event(f, DELIVERED_TO_CLIENT);
@@ -226,7 +226,7 @@ TEST(finished_jobs_are_pruned_on_second_pass)
     assert_int_equal(soak(&cluster, 2 * 4096 + 1, 86400), 4096 + 1);
 }
 
-TEST(fault_extends_tracking_until_ttl)
+TEST(jobs_are_tracked_until_ttl_after_fault)
 {
     struct cluster cluster = {.had_no_fault = false};
 

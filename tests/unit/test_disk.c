@@ -46,7 +46,7 @@ static void assert_file_contents(const char *path, const char *expected)
 
     assert_int_equal(host_file_load(&disk, DISK_JOBS, path), 0);
     assert_int_equal(disk_file_exists(&disk, DISK_JOBS), expected != NULL);
-    assert_true(expected == NULL || bytes_equal(disk_bytes(&disk, DISK_JOBS), bytes_of(expected)));
+    assert_true(expected == NULL || bytes_equal(disk_get_contents(&disk, DISK_JOBS), bytes_of(expected)));
     disk_fini(&disk);
 }
 
@@ -81,15 +81,15 @@ TEST(file_without_path_stays_in_memory, struct fixture *f)
     struct disk *disk = &f->disk;
 
     assert_false(disk_file_exists(disk, DISK_JOBS));
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("ab"));
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("cd"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("ab"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("cd"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     disk_truncate(disk, DISK_JOBS, 3);
-    assert_true(bytes_equal(disk_bytes(disk, DISK_JOBS), bytes_of("abc")));
+    assert_true(bytes_equal(disk_get_contents(disk, DISK_JOBS), bytes_of("abc")));
     assert_false(disk_file_exists(disk, DISK_NODES_CONF));
     disk_delete(disk, DISK_JOBS);
     assert_false(disk_file_exists(disk, DISK_JOBS));
-    assert_int_equal(disk_bytes(disk, DISK_JOBS).size, 0);
+    assert_int_equal(disk_get_contents(disk, DISK_JOBS).size, 0);
     assert_file_contents(f->path, NULL);
 }
 
@@ -98,10 +98,10 @@ TEST(flush_writes_appended_bytes, struct fixture *f)
     struct disk *disk = &f->disk;
 
     assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_file_contents(f->path, NULL);
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("two\n"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("two\n"));
     assert_file_contents(f->path, "one\n");
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     assert_file_contents(f->path, "one\ntwo\n");
@@ -109,13 +109,13 @@ TEST(flush_writes_appended_bytes, struct fixture *f)
     assert_file_contents(f->path, "one\nt");
 }
 
-TEST(reopened_file_is_appended_to, struct fixture *f)
+TEST(reopening_file_preserves_its_contents, struct fixture *f)
 {
     struct disk *disk = &f->disk;
 
     for (int i = 0; i < 2; i++) {
         assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-        buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("line\n"));
+        buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("line\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
         disk_fini(disk);
         *disk = (struct disk){0};
@@ -128,10 +128,10 @@ TEST(replace_overwrites_whole_file, struct fixture *f)
     struct disk *disk = &f->disk;
 
     assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("never flushed"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("never flushed"));
     assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
     assert_file_contents(f->path, "new\n");
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("more\n"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("more\n"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     assert_file_contents(f->path, "new\nmore\n");
 }
@@ -141,12 +141,12 @@ TEST(next_flush_retries_failed_write, struct fixture *f)
     struct disk *disk = &f->disk;
 
     assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_int_equal(rmdir(f->directory), 0);
     assert_int_equal(disk_flush(disk, DISK_JOBS), ENOENT);
     assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("lost")), ENOENT);
-    assert_true(bytes_equal(disk_bytes(disk, DISK_JOBS), bytes_of("one\n")));
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("two\n"));
+    assert_true(bytes_equal(disk_get_contents(disk, DISK_JOBS), bytes_of("one\n")));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("two\n"));
     assert_int_equal(mkdir(f->directory, 0755), 0);
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     assert_file_contents(f->path, "one\ntwo\n");
@@ -159,9 +159,9 @@ TEST(partial_write_is_rolled_back, struct fixture *f)
     struct rlimit limit, small;
 
     assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\n"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("two\n"));
+    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("two\n"));
     signal(SIGXFSZ, SIG_IGN);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
     small = (struct rlimit){strlen("one\ntw"), limit.rlim_max};
@@ -192,10 +192,10 @@ TEST(append_after_truncate_starts_at_new_end, struct fixture *f)
 
     assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     for (int i = 0; i < 2; i++) {
-        buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("one\ntwo\n"));
+        buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\ntwo\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
         disk_truncate(disk, DISK_JOBS, 4);
-        buffer_add_bytes(disk_buffer(disk, DISK_JOBS), bytes_of("three\n"));
+        buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("three\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
         assert_file_contents(f->path, "one\nthree\n");
         disk_delete(disk, DISK_JOBS);

@@ -106,7 +106,7 @@ TEST(calls_fail_on_null_or_invalid_client)
     assert_int_equal(disq_set_timeout(NULL, 1), DISQ_INVALID);
 }
 
-TEST(oversized_body_returns_no_memory, struct client_fixture *f)
+TEST(oversized_body_causes_out_of_memory_error, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
@@ -467,7 +467,7 @@ TEST(env_requires_mandatory_callbacks)
                      DISQ_INVALID);
 }
 
-TEST(custom_recv_or_wait_disables_recv_until, struct client_fixture *f)
+TEST(custom_io_callbacks_disable_default_recv_until, struct client_fixture *f)
 {
     struct disq_env env;
     struct disq_settings settings;

@@ -46,7 +46,7 @@ static struct exchange *add_exchange_at(struct fixture *f, int64_t now_us, const
     size_t argc = 0;
 
     while (rest.size > 0)
-        argv[argc++] = bytes_cut(&rest, ' ');
+        argv[argc++] = bytes_next_token(&rest, ' ');
     exchange = exchanges_add(&f->all, now_us, sender, argv, argc);
     if (reply[0] != '\0')
         exchanges_complete(&f->all, exchange, bytes_of(reply));
@@ -145,7 +145,7 @@ TEST(two_faults_trigger_in_one_run, struct fixture *f)
 }
 
 /* An `oom` fault counts as a hit only if the server actually rejects a write with -OOM. */
-TEST(oom_hit_requires_rejected_write, struct fixture *f)
+TEST(oom_fault_counts_only_if_write_is_rejected, struct fixture *f)
 {
     start_trial(f, "fault any on GET : oom");
     add_exchange(f, "GET a", "$-1\r\n");
@@ -160,7 +160,7 @@ TEST(oom_hit_requires_rejected_write, struct fixture *f)
 
 /* A `refuse` fault counts as a hit only if a connection is opened after the triggering request. The `before`
  * connection predates the second PING, and the `after` connection follows it. */
-TEST(refuse_hit_requires_later_connection, struct fixture *f)
+TEST(refuse_fault_counts_only_if_client_connects, struct fixture *f)
 {
     static const struct sender before = {.connection = 2, .opened_after = 1},
                                after = {.connection = 3, .opened_after = 2};
@@ -208,7 +208,7 @@ TEST(queued_reply_marks_request_as_queued, struct fixture *f)
     assert_int_equal(value_parse(buffer_bytes(&reply), &arena, &list), reply.size);
     assert_int_equal(list.count, ARRAY_LEN(cases));
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-        assert_int_equal(value_field(&list.items[i], "is-queued")->integer, cases[i].is_queued);
+        assert_int_equal(value_get_field(&list.items[i], "is-queued")->integer, cases[i].is_queued);
     buffer_fini(&reply);
     arena_fini(&arena);
 }

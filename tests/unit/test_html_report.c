@@ -158,7 +158,7 @@ TEST(report_includes_details_for_each_outcome, struct fixture *f)
     assert_has(f, "{\"result\": \"passed\"");
 }
 
-TEST(end_marker_includes_table, struct fixture *f)
+TEST(report_footer_includes_results_table, struct fixture *f)
 {
     html_report_end(f->report.file, "{\"rows\": []}");
     assert_null(output_close(&f->report));

@@ -6,7 +6,7 @@ static const struct node_id creator = {"6b12a1d5aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 static struct job_id new_job_id(int64_t ttl_s, bool at_most_once)
 {
-    struct rng rng = rng_stream(1, "test", 0);
+    struct rng rng = rng_derive_stream(1, "test", 0);
 
     return job_id_new(&rng, &creator, ttl_s, at_most_once);
 }
@@ -52,9 +52,9 @@ static int base64_value(char c)
 }
 
 /* Bits 2-5 of a base64 group's fourth character repeat the low bits of the next group's first byte (S-03). */
-TEST_NO_FIXTURE(fourth_character_repeats_bits_of_next_group)
+TEST_NO_FIXTURE(adjacent_base64_groups_share_four_bits)
 {
-    struct rng rng = rng_stream(9, "test", 0);
+    struct rng rng = rng_derive_stream(9, "test", 0);
 
     for (int n = 0; n < 50; n++) {
         struct job_id id = job_id_new(&rng, &creator, 1000, false);
@@ -108,7 +108,7 @@ TEST_NO_FIXTURE(salt_changes_node_id_except_prefix)
     struct node_id ids[3];
 
     for (uint64_t salt = 0; salt < ARRAY_LEN(ids); salt++) {
-        struct rng rng = rng_stream(1, "test", 0), same = rng;
+        struct rng rng = rng_derive_stream(1, "test", 0), same = rng;
         struct node_id seeded = node_id_new(&same);
 
         ids[salt] = node_id_new_salted(&rng, salt);

@@ -208,22 +208,22 @@ TEST_NO_FIXTURE(report_lists_first_diagnoses_and_last_events)
     cluster = run_lines(&options, lines);
     mockd_send(mockd_connect(cluster, "B.w"), "GETJOB FROM p\r\n", 15);
     assert_int_equal(mockd_advance(cluster, 60 * SECONDS), 0); /* B repeatedly sends NEEDJOBS to A */
-    report_write(cluster, &report);
+    write_diagnostic_report(cluster, &report);
 
     rest = buffer_bytes(&report);
-    line = bytes_cut(&rest, '\n');
+    line = bytes_next_token(&rest, '\n');
     assert_true(bytes_has_prefix(line, "note B.w: GETJOB "));
     assert_non_null(memmem(line.data, line.size, "\"p\", but no node", 16));
-    while ((line = bytes_cut(&rest, '\n')).size > 0) {
+    while ((line = bytes_next_token(&rest, '\n')).size > 0) {
         assert_memory_equal(line.data, "leftover D-", 7);
         diagnoses++;
     }
     assert_int_equal(diagnoses, 7);
     assert_memory_equal(rest.data, "# Recorded by mockd: ", 21);
-    while (bytes_cut(&rest, '\n').size > 0)
+    while (bytes_next_token(&rest, '\n').size > 0)
         ;
     for (; rest.size > 0; events++) {
-        line = bytes_cut(&rest, '\n');
+        line = bytes_next_token(&rest, '\n');
         assert_null(memmem(line.data, line.size, "NEEDJOBS", 8));
     }
     assert_int_equal(events, 20);

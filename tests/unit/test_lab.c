@@ -82,7 +82,7 @@ static void libevent_handle_is_socket_descriptor(void **state)
 }
 
 /* poll reports a closed socket even if no events were requested, but that must not end the wait. */
-static void wait_without_events_ignores_closed_connection(void **state)
+static void wait_reports_only_requested_events(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
@@ -176,7 +176,7 @@ static void fault_can_target_named_environment(void **state)
     assert_int_equal(worker->recv(worker->ctx, handle, &byte, 1), 0);
 }
 
-static void waits_share_one_budget(void **state)
+static void consecutive_waits_share_time_budget(void **state)
 {
     struct lab *lab = *state;
     int handle = connect_to(lab, "A");
@@ -365,8 +365,8 @@ int main(void)
         MEMORY_TEST(wait_advances_clock_to_deadline),
         LIBEVENT_TEST(wait_advances_clock_to_deadline),
         LIBEVENT_TEST(libevent_handle_is_socket_descriptor),
-        MEMORY_TEST(wait_without_events_ignores_closed_connection),
-        LIBEVENT_TEST(wait_without_events_ignores_closed_connection),
+        MEMORY_TEST(wait_reports_only_requested_events),
+        LIBEVENT_TEST(wait_reports_only_requested_events),
         MEMORY_TEST(unknown_address_is_refused),
         LIBEVENT_TEST(unknown_address_is_refused),
         MEMORY_TEST(closed_handle_returns_reset),
@@ -374,7 +374,7 @@ int main(void)
         LIBEVENT_TEST(recv_reports_eof_after_quit),
         MEMORY_TEST(random_numbers_depend_on_seed),
         MEMORY_TEST(fault_can_target_named_environment),
-        MEMORY_TEST(waits_share_one_budget),
+        MEMORY_TEST(consecutive_waits_share_time_budget),
         cmocka_unit_test(new_rejects_invalid_options),
         cmocka_unit_test(clients_can_be_freed_after_lab),
         cmocka_unit_test(blocked_client_times_out_with_diagnosis),

@@ -133,11 +133,11 @@ static void advance(struct net *net, int64_t duration_us)
 {
     int64_t until_us = clock_now_us(net->clock) + duration_us, next_us;
 
-    while ((next_us = clock_next_us(net->clock)) <= until_us) {
-        clock_move(net->clock, next_us);
+    while ((next_us = clock_next_deadline_us(net->clock)) <= until_us) {
+        clock_jump_to(net->clock, next_us);
         clock_fire(net->clock);
     }
-    clock_move(net->clock, until_us);
+    clock_jump_to(net->clock, until_us);
 }
 
 static struct link_rule unconditional_rule(int from, int to, enum link_effect effect)
@@ -172,10 +172,10 @@ static void assert_events(struct net *net, const char *expected)
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(hold_skips_messages_already_due, struct net *net)
+TEST(hold_fault_ignores_messages_already_due, struct net *net)
 {
     send_message(net, A, B, SETACK);
-    clock_move(net->clock, DELAY_US);
+    clock_jump_to(net->clock, DELAY_US);
     add_fault(net, "hold", unconditional_rule(A, B, LINK_HOLD));
     advance(net, 0);
 
@@ -186,10 +186,10 @@ TEST(hold_skips_messages_already_due, struct net *net)
 TEST(remote_links_bypass_faults_and_delay, struct net *net)
 {
     struct channel channel = {0};
-    int other = bus_find_or_add(net->bus, "10.0.0.1", 7711);
+    int other = bus_find_or_add_node(net->bus, "10.0.0.1", 7711);
 
-    assert_int_equal(bus_find_or_add(net->bus, "10.0.0.1", 7711), other);
-    assert_int_equal(bus_find_or_add(net->bus, "10.0.0.1", 7712), other + 1);
+    assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.1", 7711), other);
+    assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.1", 7712), other + 1);
     bus_open(net->bus, &channel, A, other);
     assert_true(bus_has_backlog(&channel));
     assert_false(bus_has_backlog(&net->channels[A][B]));
@@ -204,14 +204,14 @@ TEST(remote_links_bypass_faults_and_delay, struct net *net)
                        "0000 fault 1 begins delay\n"
                        "0000 A=>10.0.0.1:7711 comes #3\n");
 
-    bus_report_lost(channel.connection);
+    bus_report_connection_lost(channel.connection);
     assert_true(bus_is_peer_down(&channel));
     advance(net, 0);
     assert_false(bus_is_open(&channel));
 
     net->bus->remote_count = BUS_REMOTE_MAX - 1;
-    assert_int_equal(bus_find_or_add(net->bus, "10.0.0.2", 7711), NODES + BUS_REMOTE_MAX - 1);
-    assert_int_equal(bus_find_or_add(net->bus, "10.0.0.3", 7711), -1);
+    assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.2", 7711), NODES + BUS_REMOTE_MAX - 1);
+    assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.3", 7711), -1);
 }
 
 TEST(release_clears_matching_holds, struct net *net)

@@ -106,8 +106,8 @@ static struct listener *listen_on(struct fixture *f, const char *hosts, int port
 static void accept_all(struct fixture *f, const struct accepted *accepted, int count)
 {
     while (accepted->count < count)
-        event_base_loop(host_base(f->loop), EVLOOP_ONCE);
-    event_base_loop(host_base(f->loop), EVLOOP_NONBLOCK);
+        event_base_loop(host_get_event_base(f->loop), EVLOOP_ONCE);
+    event_base_loop(host_get_event_base(f->loop), EVLOOP_NONBLOCK);
 }
 
 /* ---- Ports ---- */

@@ -133,7 +133,7 @@ TEST(print_returns_most_recent_events, struct fixture *f)
     log_event(&f->log, EVENT_NODE, .node = "A", .word = "up");
     log_event(&f->log, EVENT_NODE, .node = "B", .word = "up");
     log_event(&f->log, EVENT_NODE, .node = "C", .word = "up");
-    clock_move(f->clock, 2000001);
+    clock_jump_to(f->clock, 2000001);
     log_event(&f->log, EVENT_NODE, .node = "A", .word = "down");
 
     log_print(&f->log, 2, '|', &out);

@@ -97,7 +97,7 @@ TEST(livelock_is_reported_and_clock_advances, struct fixture *f)
     f->loop->on_livelock = count_livelock;
     clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000);
-    loop_serve_at(f->loop, 9000);
+    loop_run_once(f->loop, 9000);
 
     assert_int_equal(livelock_count, 1);
     assert_int_equal(clock_now_us(f->clock), START_US + 9000);
@@ -108,8 +108,8 @@ TEST(short_pause_preserves_timer_deadlines, struct fixture *f)
     clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000000);
 
-    loop_serve_at(f->loop, 1900000);
-    loop_serve_at(f->loop, 2800000);
+    loop_run_once(f->loop, 1900000);
+    loop_run_once(f->loop, 2800000);
     assert_int_equal(f->fired_at_us, 2000000);
 }
 
@@ -119,9 +119,9 @@ TEST(long_pause_serves_input_before_timers, struct fixture *f)
     clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000000);
 
-    assert_int_equal(loop_serve_at(f->loop, 4000000), 4000000);
+    assert_int_equal(loop_run_once(f->loop, 4000000), 4000000);
     assert_int_equal(f->fired, 0);
-    loop_serve_at(f->loop, 4000000);
+    loop_run_once(f->loop, 4000000);
     assert_int_equal(f->fired, 1);
 }
 
@@ -130,10 +130,10 @@ TEST(clock_jumps_after_each_long_pause, struct fixture *f)
     clock_follow_real_time(f->clock, 0, 0, 1);
     for (int64_t us = 2000000, i = 0; i < 3; us += 5000000, i++) {
         clock_arm(f->clock, &f->timer, us + 1000000);
-        loop_serve_at(f->loop, us);
-        assert_int_equal(loop_serve_at(f->loop, us + 3000000), us + 3000000);
+        loop_run_once(f->loop, us);
+        assert_int_equal(loop_run_once(f->loop, us + 3000000), us + 3000000);
         assert_int_equal(f->fired, i);
-        loop_serve_at(f->loop, us + 3000000);
+        loop_run_once(f->loop, us + 3000000);
         assert_int_equal(f->fired, i + 1);
         assert_int_equal(f->fired_at_us, us + 3000000);
     }
@@ -144,11 +144,11 @@ TEST(idle_wait_is_not_treated_as_pause, struct fixture *f)
 {
     clock_follow_real_time(f->clock, 0, 0, 1);
     clock_arm(f->clock, &f->timer, 60000000);
-    loop_serve_at(f->loop, 1000000);
-    loop_serve_at(f->loop, 60900000);
+    loop_run_once(f->loop, 1000000);
+    loop_run_once(f->loop, 60900000);
     assert_int_equal(f->fired_at_us, 60000000);
     clock_arm(f->clock, &f->timer, 90000000);
-    assert_int_equal(loop_serve_at(f->loop, 91100000), 91100000);
+    assert_int_equal(loop_run_once(f->loop, 91100000), 91100000);
     assert_int_equal(f->fired, 1);
 }
 
@@ -161,10 +161,10 @@ TEST(pause_with_remote_nodes_serves_input_first, struct fixture *f)
     clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000000);
 
-    assert_int_equal(loop_serve_at(f->loop, 4000000), 4000000);
+    assert_int_equal(loop_run_once(f->loop, 4000000), 4000000);
     assert_int_equal(f->fired, 0);
 
-    loop_serve_at(f->loop, 4200000); /* a slow read does not count as a second pause */
+    loop_run_once(f->loop, 4200000); /* a slow read does not count as a second pause */
     assert_int_equal(f->fired, 1);
 }
 
@@ -222,7 +222,7 @@ TEST(virtual_clock_stops_at_earliest_task, struct fixture *f)
 
     loop_start_task(f->loop, &first.task);
     loop_start_task(f->loop, &second.task);
-    loop_serve_at(f->loop, 0);
+    loop_run_once(f->loop, 0);
 
     assert_int_equal(clock_now_us(f->clock), first.until_us);
     list_remove(&first.task.in_loop);
@@ -250,7 +250,7 @@ TEST(immediate_timer_armed_by_task_fires, struct fixture *f)
     list_remove(&wait.task.in_loop);
 }
 
-/* ---- loop_serve_at ---- */
+/* ---- loop_run_once ---- */
 
 static void count_instant(void *ctx)
 {
@@ -267,12 +267,12 @@ TEST(virtual_clock_advances_only_when_idle, struct fixture *f)
     f->loop->instant_ctx = &instants;
     loop_start_task(f->loop, &wait.task);
     clock_arm(f->clock, &f->timer, START_US);
-    assert_int_equal(loop_serve_at(f->loop, 7), 7);
+    assert_int_equal(loop_run_once(f->loop, 7), 7);
     assert_int_equal(f->fired, 1);
     assert_int_equal(instants, 0);
     assert_int_equal(clock_now_us(f->clock), START_US);
 
-    assert_int_equal(loop_serve_at(f->loop, 8), 8);
+    assert_int_equal(loop_run_once(f->loop, 8), 8);
     assert_int_equal(instants, 1);
     assert_int_equal(clock_now_us(f->clock), wait.until_us);
     list_remove(&wait.task.in_loop);
@@ -291,26 +291,26 @@ TEST(real_clock_stops_just_before_timer, struct fixture *f)
     loop_sync_clock(f->loop, 20000);
     assert_int_equal(clock_now_us(f->clock), START_US + 4999);
     assert_int_equal(f->fired, 0);
-    loop_serve_at(f->loop, 20000);
+    loop_run_once(f->loop, 20000);
     assert_int_equal(f->fired_at_us, START_US + 5000);
     assert_int_equal(clock_now_us(f->clock), START_US + 11000);
 }
 
-TEST(serve_returns_next_due_time, struct fixture *f)
+TEST(event_loop_reports_next_deadline, struct fixture *f)
 {
     struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 3000};
 
     clock_follow_real_time(f->clock, START_US, 0, 1);
     f->clock->is_exact = true;
-    assert_int_equal(loop_serve_at(f->loop, 0), CLOCK_NEVER);
+    assert_int_equal(loop_run_once(f->loop, 0), CLOCK_NEVER);
     clock_arm(f->clock, &f->timer, START_US + 5000);
-    assert_int_equal(loop_serve_at(f->loop, 1000), 5000);
+    assert_int_equal(loop_run_once(f->loop, 1000), 5000);
     loop_start_task(f->loop, &wait.task);
-    assert_int_equal(loop_serve_at(f->loop, 2000), 3000);
+    assert_int_equal(loop_run_once(f->loop, 2000), 3000);
     list_remove(&wait.task.in_loop);
-    assert_int_equal(loop_serve_at(f->loop, 4999), 5000);
+    assert_int_equal(loop_run_once(f->loop, 4999), 5000);
     assert_int_equal(f->fired, 0);
-    assert_int_equal(loop_serve_at(f->loop, 5000), CLOCK_NEVER);
+    assert_int_equal(loop_run_once(f->loop, 5000), CLOCK_NEVER);
     assert_int_equal(f->fired, 1);
 }
 
@@ -328,8 +328,8 @@ TEST(task_can_request_rerun, struct fixture *f)
     struct wait_task wait = {.task.run = request_rerun, .f = f};
 
     loop_start_task(f->loop, &wait.task);
-    assert_int_equal(loop_serve_at(f->loop, 5000), 6000); /* due again after 1 ms */
-    assert_int_equal(loop_serve_at(f->loop, 6000), CLOCK_NEVER);
+    assert_int_equal(loop_run_once(f->loop, 5000), 6000); /* due again after 1 ms */
+    assert_int_equal(loop_run_once(f->loop, 6000), CLOCK_NEVER);
     assert_int_equal(wait.runs, 3);
     assert_int_equal(clock_now_us(f->clock), START_US);
     list_remove(&wait.task.in_loop);
@@ -348,10 +348,10 @@ TEST_NO_FIXTURE(pipelines_are_not_interleaved)
 
     mockd_send(one, "ADDJOB q 1 0\r\nADDJOB q 2 0\r\nADDJOB q 3 0\r\n", 42);
     mockd_send(two, "ADDJOB q 4 0\r\nADDJOB q 5 0\r\n", 28);
-    loop_serve_at(loop, 0);
+    loop_run_once(loop, 0);
     mockd_recv(one, reply, sizeof(reply));
     mockd_send(one, "QPEEK q 9\r\n", 11);
-    loop_serve_at(loop, 0);
+    loop_run_once(loop, 0);
     reply[mockd_recv(one, reply, sizeof(reply) - 1)] = '\0';
     for (char body[] = "$1\r\n1\r\n"; body[4] <= '5'; body[4]++) {
         at = strstr(at, body);
@@ -392,7 +392,7 @@ TEST_NO_FIXTURE(task_request_runs_before_clock_advances)
 
     loop_start_task(loop, &requester.task);
     while (requester.runs < 5)
-        loop_serve_at(loop, 0);
+        loop_run_once(loop, 0);
     assert_true(mockd_recv(requester.conn, reply, sizeof(reply) - 1) > 0);
     assert_string_equal(reply, "*2\r\n$10\r\n1700000002\r\n$1\r\n0\r\n");
     list_remove(&requester.task.in_loop);
@@ -412,7 +412,7 @@ TEST_NO_FIXTURE(busy_clients_do_not_starve_tasks)
     loop_start_task(loop, &wait.task);
     for (int i = 0; i < CLIENTS; i++)
         mockd_send(mockd_connect(cluster, "A"), "PING\r\n", 6);
-    assert_int_equal(loop_serve_at(loop, 500), 500);
+    assert_int_equal(loop_run_once(loop, 500), 500);
     assert_int_equal(wait.runs, 2);
     list_remove(&wait.task.in_loop);
     mockd_free(cluster);
@@ -440,9 +440,9 @@ TEST_NO_FIXTURE(peers_reply_before_next_request)
         conn = mockd_connect(cluster, "A");
         other = mockd_connect(cluster, "B");
         mockd_send(other, "ADDJOB q body 0 REPLICATE 1\r\n", 29);
-        loop_serve_at(loop, 0);
+        loop_run_once(loop, 0);
         mockd_send(conn, "GETJOB NOHANG FROM q\r\nQLEN q\r\n", 30); /* GETJOB makes node A import the job */
-        loop_serve_at(loop, 0);
+        loop_run_once(loop, 0);
         assert_true(mockd_recv(conn, reply, sizeof(reply) - 1) > 0);
         assert_string_equal(reply, "*-1\r\n:1\r\n");
         mockd_free(cluster);
@@ -463,13 +463,13 @@ TEST_NO_FIXTURE(timers_fire_before_simultaneous_requests)
     char reply[100] = "";
 
     mockd_send(conn, "ADDJOB q body 0 DELAY 1\r\n", 25);
-    loop_serve_at(loop, 0);
+    loop_run_once(loop, 0);
     mockd_recv(conn, reply, sizeof(reply));
-    loop_serve_at(loop, 999999);
+    loop_run_once(loop, 999999);
     mockd_send(conn, "QLEN q\r\n", 8);
-    loop_serve_at(loop, 999999);
+    loop_run_once(loop, 999999);
     mockd_send(conn, "QLEN q\r\n", 8);
-    loop_serve_at(loop, 1000000);
+    loop_run_once(loop, 1000000);
     reply[mockd_recv(conn, reply, sizeof(reply) - 1)] = '\0';
     assert_string_equal(reply, ":0\r\n:1\r\n");
     mockd_free(cluster);

@@ -66,7 +66,7 @@ TEST_NO_FIXTURE(address_parse_validates_and_normalizes)
     }
 }
 
-TEST_NO_FIXTURE(host_rejects_ports_and_separators)
+TEST_NO_FIXTURE(host_validation_rejects_ports_and_separators)
 {
     static const struct {
         struct bytes host;

@@ -221,7 +221,7 @@ TEST(state_transitions_match_specification)
     }
 }
 
-TEST(queued_resets_retry_timer_and_increments_counters)
+TEST(queued_message_updates_retry_timer_and_counters)
 {
     struct fixture *f = *state = fixture_new(LOSES);
     struct message *message = new_message(f, MSG_QUEUED, 0);

@@ -20,7 +20,7 @@ TEST_NO_FIXTURE(names_follow_spreadsheet_column_order)
     }
 }
 
-TEST_NO_FIXTURE(parse_accepts_only_letters_in_either_case)
+TEST_NO_FIXTURE(node_name_must_be_alphabetic)
 {
     static const struct {
         const char *name;
@@ -69,7 +69,7 @@ TEST_NO_FIXTURE(detects_password_arguments)
         size_t count = 0;
 
         while (rest.size > 0)
-            args[count++] = bytes_cut(&rest, ' ');
+            args[count++] = bytes_next_token(&rest, ' ');
         for (size_t i = 0; i < count; i++)
             if (is_password(args, i) != (memmem(args[i].data, args[i].size, "secret", 6) != NULL))
                 fail_msg("%s: argument %zu was misclassified", rows[row], i);

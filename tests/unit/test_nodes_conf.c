@@ -39,7 +39,7 @@ static void assert_saved(const struct nodes *nodes, const char *expected)
     struct bytes text;
 
     assert_int_equal(nodes_conf_save(nodes->at[0]), 0);
-    text = disk_bytes(&nodes->disks[0], DISK_NODES_CONF);
+    text = disk_get_contents(&nodes->disks[0], DISK_NODES_CONF);
     assert_int_equal(text.size, strlen(expected));
     assert_memory_equal(text.data, expected, text.size);
 }
@@ -60,7 +60,7 @@ TEST(load_and_save_round_trip, struct nodes *nodes)
     assert_int_equal(peer_find(nodes->at[0], ID_C)->address.bus_index, -1);
 }
 
-TEST(run_number_is_saved, struct nodes *nodes)
+TEST(nodes_conf_stores_run_number, struct nodes *nodes)
 {
     assert_true(load(nodes, SELF ID_B " 127.0.0.1:7712 noflags 0 0 disconnected\n"));
     nodes->at[0]->run = 3;

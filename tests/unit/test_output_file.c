@@ -152,7 +152,7 @@ TEST(write_errors_are_reported, struct fixture *f)
     assert_non_null(strstr(output_close(&output), "incomplete"));
 }
 
-TEST(output_without_kind_is_appended, struct fixture *f)
+TEST(output_appends_to_existing_file_by_default, struct fixture *f)
 {
     struct output output;
 

@@ -125,7 +125,7 @@ TEST(array_matches_in_order)
     assert_true(matches(*state, "[[1,\n 2],\n [3]]", "*2\r\n*2\r\n:1\r\n:2\r\n*1\r\n:3\r\n"));
 }
 
-TEST(braces_match_in_any_order)
+TEST(unordered_pattern_matches_any_permutation)
 {
     assert_true(matches(*state, "{3, 1, 2}", "*3\r\n:1\r\n:2\r\n:3\r\n"));
     assert_false(matches(*state, "{1, 1, 2}", "*3\r\n:1\r\n:2\r\n:3\r\n"));
@@ -160,7 +160,7 @@ matches_many(struct fixture *f, int count, const char *item, const char *extra_i
     return is_match;
 }
 
-TEST(braces_support_many_items)
+TEST(unordered_pattern_supports_many_items)
 {
     assert_true(matches_many(*state, 1500, "\"q%04d\", ", "nil", "$-1\r\n"));
     assert_false(matches_many(*state, 1500, "\"q%04d\", ", "nil", ":1\r\n"));
@@ -172,7 +172,7 @@ TEST(braces_support_many_items)
 }
 
 /* The variable bindings reveal which reply element each pattern item matched. */
-TEST(braces_use_first_matching_permutation, struct fixture *f)
+TEST(unordered_pattern_binds_first_match, struct fixture *f)
 {
     static const char reply[] = "*3\r\n+x\r\n+y\r\n+x\r\n";
     struct bytes value;

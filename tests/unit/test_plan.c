@@ -48,7 +48,7 @@ static void load_requests(struct fixture *f, const char *sent)
     int64_t opened_after[10] = {0};
 
     for (struct bytes rest = bytes_of(sent); rest.size > 0; reply.count++) {
-        struct bytes request = bytes_cut(&rest, ' '), command = bytes_after(request, 2);
+        struct bytes request = bytes_next_token(&rest, ' '), command = bytes_skip_prefix(request, 2);
         int connection = request.data[0] - '0';
         bool is_queued = request.data[request.size - 1] == '*';
         struct value map = value_array(arena, 12);
@@ -166,14 +166,14 @@ TEST(only_filter_rejects_unknown_name, struct fixture *f)
     buffer_fini(&error);
 }
 
-TEST(only_filter_ignores_case, struct fixture *f)
+TEST(trial_filter_ignores_case, struct fixture *f)
 {
     load_requests(f, "1:AddJob 1:GETJOB");
     assert_plan(f, "CLOSED,addjob", "closed at ADDJOB 1");
     assert_plan(f, "closed,Connect,Refused", "refused at connect 1");
 }
 
-TEST(sample_selects_nth_occurrence, struct fixture *f)
+TEST(sample_option_selects_nth_request, struct fixture *f)
 {
     load_requests(f, "1:ADDJOB 1:ADDJOB 1:ADDJOB 1:GETJOB");
     f->plan.sample = 1;
@@ -208,7 +208,7 @@ TEST(similar_connections_share_one_trial, struct fixture *f)
     assert_plan(f, "refused", "refused at connect 1");
 }
 
-TEST(sample_orders_requests_by_priority, struct fixture *f)
+TEST(sampling_orders_requests_by_priority, struct fixture *f)
 {
     f->plan.is_real = true;
     load_requests(f, "1:SET 1:SET 2:SET/1 3:SET/2 1:GET");
@@ -222,7 +222,7 @@ TEST(sample_orders_requests_by_priority, struct fixture *f)
     assert_plan(f, "closed", "closed at SET 1, closed at GET 1");
 }
 
-TEST(real_server_faults_apply_conditionally, struct fixture *f)
+TEST(real_server_faults_target_only_eligible_requests, struct fixture *f)
 {
     static struct value unsupported[] = {{.text = {"write-lost", 10}}, {.text = {"nothing is saved", 16}}};
 
@@ -260,7 +260,7 @@ TEST(real_disque_skips_redis_only_faults, struct fixture *f)
 
 /* There are five injection points: the first SET, SET after SET, SET after GET, the worker's SET, and GET.
  * Connection setup commands such as PING do not count. */
-TEST(coverage_distinguishes_preceding_command, struct fixture *f)
+TEST(coverage_counts_distinct_command_pairs, struct fixture *f)
 {
     struct coverage coverage;
 
@@ -299,7 +299,7 @@ TEST(coverage_distinguishes_preceding_command, struct fixture *f)
 
 /* ---- Tests that hang ---- */
 
-TEST(hang_skips_equivalent_trials, struct fixture *f)
+TEST(plan_skips_equivalent_trials_after_hang, struct fixture *f)
 {
     struct trial *trials;
 

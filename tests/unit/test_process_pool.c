@@ -76,7 +76,7 @@ TEST(each_task_runs_once_despite_failures, struct tally *tally)
     }
 }
 
-TEST(range_can_end_at_uint64_max, struct tally *tally)
+TEST(task_range_can_end_at_uint64_max, struct tally *tally)
 {
     const struct process_pool pool = make_pool(tally, 1);
 

@@ -16,7 +16,7 @@ struct fixture {
 static void push_jobs(struct fixture *f, uint64_t distinct_ctimes)
 {
     struct node *node = f->nodes->at[0];
-    struct rng rng = rng_stream(4, "test", 0);
+    struct rng rng = rng_derive_stream(4, "test", 0);
 
     for (int i = 0; i < JOBS; i++) {
         struct job_id id = job_id_new(&rng, &node->self->id, 60, false);
@@ -73,7 +73,7 @@ TEST(jobs_can_be_removed_at_any_position, struct fixture *f)
 }
 
 /* Requeuing an old job must be cheap, because the queue may hold a million newer jobs. */
-TEST(requeuing_oldest_job_rarely_moves_others, struct fixture *f)
+TEST(requeuing_old_jobs_rarely_shifts_array, struct fixture *f)
 {
     const struct job_array *jobs = &f->queue->jobs;
     struct job *fetched[JOBS * 3 / 4], *newest;

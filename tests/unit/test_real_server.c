@@ -230,7 +230,7 @@ TEST(failed_maxmemory_setup_is_reported)
                  "CONFIG SET maxmemory 1 failed on the --spawn server: ERR no");
 }
 
-TEST(failover_keeps_server_without_replicaof, struct fixture *f)
+TEST(failover_is_skipped_if_replicaof_is_unsupported, struct fixture *f)
 {
     pid_t process;
 

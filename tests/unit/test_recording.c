@@ -611,7 +611,7 @@ TEST_NO_FIXTURE(transcript_starts_with_cluster_options)
 }
 
 /* The "Hit by" comment must precede the affected request, even if another client sent a later one. */
-TEST_NO_FIXTURE(fault_annotates_request_that_it_hit)
+TEST_NO_FIXTURE(transcript_marks_request_hit_by_fault)
 {
     static const struct test_input inputs[] = {
         {0, "A.w", "GETJOB FROM mail"},

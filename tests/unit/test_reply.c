@@ -70,9 +70,9 @@ TEST_NO_FIXTURE(encodes_named_fields_and_lines)
 {
     struct buffer out = {0};
 
-    reply_named_text(&out, "id", "D-7");
-    reply_named_bytes(&out, "body", (struct bytes){"\0", 1});
-    reply_named_integer(&out, "ttl", 10);
+    reply_add_text_field(&out, "id", "D-7");
+    reply_add_bytes_field(&out, "body", (struct bytes){"\0", 1});
+    reply_add_integer_field(&out, "ttl", 10);
     reply_lines(&out, bytes_of("one\n\ntwo\n"));
     reply_lines(&out, bytes_of("one\n2"));
     reply_lines(&out, bytes_of(""));

@@ -271,7 +271,7 @@ static ssize_t send_one_request(void *ctx, int handle, const void *bytes, size_t
                                         : send_handshake_only(ctx, handle, bytes, size);
 }
 
-TEST(maybe_sent_error_survives_failed_retries, struct client_fixture *f)
+TEST(failed_retries_preserve_original_error, struct client_fixture *f)
 {
     struct disq_env env = *scripted_env(f->net);
     struct disq *client;

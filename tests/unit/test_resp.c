@@ -263,7 +263,7 @@ TEST_NO_FIXTURE(large_request_buffers_are_freed)
 
 /* For a quoting error, resp_get_invalid_input returns substitute input, because unquoting overwrites the
  * original. */
-TEST_NO_FIXTURE(bad_input_reproduces_same_error)
+TEST_NO_FIXTURE(saved_invalid_input_reproduces_parse_error)
 {
     static const char *const inputs[] = {"PING\r\n*x\r\nmore", "*1\r\nPING\r\n", "*2\r\n$1\r\na\r\n$-1\r\n",
                                          "PING\r\nPING \"a\\x41\"b\r\n"};

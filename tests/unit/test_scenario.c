@@ -144,7 +144,7 @@ TEST_NO_FIXTURE(rejects_invalid_durations)
                   {"cluster 1\nwithin x\nA> PING\n", "2:8", "duration"});
 }
 
-TEST_NO_FIXTURE(within_requires_command_with_matchable_reply)
+TEST_NO_FIXTURE(within_step_requires_command_that_replies)
 {
     struct scenario *s = parse("cluster 1\nwithin 2s\n\n# comment\nA> PING\n  +PONG\n");
 

@@ -58,7 +58,7 @@ TEST_NO_FIXTURE(detects_commands_with_lasting_effects)
         assert_change(harmless[i], false);
 }
 
-TEST_NO_FIXTURE(ambiguous_step_counts_as_change)
+TEST_NO_FIXTURE(ambiguous_step_is_assumed_to_modify_server)
 {
     assert_change("A>> \"SHUTDOWN\\r\\n\"", true);
     assert_change("A>> \"PING\\r\\nSHUTDOWN\\r\\n\"", true);

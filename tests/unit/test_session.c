@@ -274,7 +274,7 @@ TEST_NO_FIXTURE(detects_clients_waiting_on_clock)
     }
 }
 
-TEST(unsent_output_on_frozen_node_counts_as_waiting, struct fixture *f)
+TEST(session_with_unsent_output_waits_for_frozen_node, struct fixture *f)
 {
     f->peer->send_limit = 0;
     send_input(f, "PING\r\n");
@@ -367,13 +367,13 @@ TEST(log_records_unread_requests_and_disconnects, struct fixture *f)
     run_until_idle(f);
     send_input(f, "PING three\r\n"); /* queued behind GETJOB, so not logged as waiting */
     run_until_idle(f);
-    session_report_lost(&f->peer->session);
+    session_report_disconnect(&f->peer->session);
     run_until_idle(f);
     assert_true(f->is_freed);
     f->is_freed = false;
     f->peer = connect_peer(f->cluster, &f->is_freed);
     session_reset(&f->peer->session);
-    session_report_lost(&f->peer->session); /* must not override the reset */
+    session_report_disconnect(&f->peer->session); /* must not override the reset */
     run_until_idle(f);
     buffer_add(&f->log, "", 1);
 

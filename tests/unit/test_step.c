@@ -267,7 +267,7 @@ TEST(reply_value_uses_scenario_syntax)
 /* Each row contains a step, followed by the expected and actual request counts that it reports on failure
  * (NULL if it passes). A passing step consumes the requests that it matches, so later steps do not count them
  * again. Only steps that match on arguments require recording. */
-TEST_NO_FIXTURE(expect_compares_request_count)
+TEST_NO_FIXTURE(expect_step_checks_request_count)
 {
     static const char *const rows[][3] = {
         {"expect A PING within 5s", "ping x1 on A", "x2"},
@@ -409,7 +409,7 @@ TEST_NO_FIXTURE(check_delivery_reports_first_violation)
 
 /* A step is unfinished if its fault was never triggered, its background client is still running, or it still
  * needs a `settle`. */
-TEST_NO_FIXTURE(unfinished_returns_first_incomplete_step)
+TEST_NO_FIXTURE(first_unfinished_step_is_reported)
 {
     static const struct {
         const char *steps[3], *unfinished, *message; /* both NULL if all steps finish */

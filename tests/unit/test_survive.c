@@ -81,7 +81,7 @@ static enum job_outcome outcome_with_killed_client(const struct fixture *f, int 
     return attempt_run(&f->subject, &injection, 1, NULL, NULL);
 }
 
-TEST(attempt_returns_worst_observed_outcome)
+TEST(fault_run_reports_worst_job_outcome)
 {
     struct fixture *f = *state;
 
@@ -117,7 +117,7 @@ TEST(unconfirmed_job_is_not_counted_as_lost)
     assert_int_equal(attempt_run(&f->subject, injections, 2, NULL, NULL), JOB_OUTCOME_NOT_ADDED);
 }
 
-TEST(transcript_is_passing_scenario)
+TEST(generated_transcript_replays_successfully)
 {
     struct injection injection = {.step = 2, .client = -1, .duration_us = INT64_MAX, .line = "crash A"};
     struct fixture *f = *state;
@@ -526,7 +526,7 @@ TEST(injection_points_depend_on_fault_kind)
 }
 
 /* Nothing changes between events, so ending the fault at other times would be redundant. */
-TEST_NO_FIXTURE(durations_end_just_before_and_after_events)
+TEST_NO_FIXTURE(fault_durations_straddle_event_times)
 {
     static const int64_t events_us[] = {900, 1100, 1102, 1300, 2001, 2100};
     static const int64_t expected_us[] = {99, 101, 103, 299, 301, 1000};

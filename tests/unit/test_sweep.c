@@ -103,7 +103,7 @@ TEST_NO_FIXTURE(job_comparison_requires_stable_baseline)
 
 /* ---- Scheduling ---- */
 
-TEST_NO_FIXTURE(free_slot_starts_next_trial)
+TEST_NO_FIXTURE(next_trial_starts_when_slot_is_free)
 {
     static const struct behavior script[] = {{.fault = "reply-lost at ADDJOB", DISQUE, .duration_ms = 120},
                                              {DISQUE}};
@@ -119,7 +119,7 @@ TEST_NO_FIXTURE(free_slot_starts_next_trial)
 
 /* An idle run is probably hung, so it does not count toward --jobs. The exception is --jobs 1 with a real
  * server, which always means one run at a time. */
-TEST_NO_FIXTURE(idle_run_does_not_count_toward_jobs)
+TEST_NO_FIXTURE(concurrency_limit_excludes_idle_runs)
 {
     static const struct behavior script[] = {{.fault = "closed at ADDJOB", DISQUE, .duration_ms = 4000},
                                              {DISQUE}};
@@ -136,7 +136,7 @@ TEST_NO_FIXTURE(idle_run_does_not_count_toward_jobs)
 }
 
 /* The first `hang` trial for a command runs early. If the test hangs, later `hang` trials are skipped. */
-TEST_NO_FIXTURE(first_hang_trial_runs_first)
+TEST_NO_FIXTURE(sweep_schedules_hang_trial_first)
 {
     static const struct behavior hangs[] = {
         {.fault = "hang", .sends = "1:ADDJOB 1:ADDJOB", .duration_ms = -1}, {.sends = "1:ADDJOB 1:ADDJOB"}};
@@ -442,7 +442,7 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
 }
 
 /* A hang at the first SET skips the trials for the second SET. They must still run if the hang is flaky. */
-TEST_NO_FIXTURE(skipped_trials_run_after_flaky_hang)
+TEST_NO_FIXTURE(sweep_resumes_trials_if_hang_is_not_reproducible)
 {
     static const struct behavior script[] = {
         {.fault = "hang at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .duration_ms = -1},
@@ -458,7 +458,7 @@ TEST_NO_FIXTURE(skipped_trials_run_after_flaky_hang)
 }
 
 /* On a busy machine, the test may exit before the replacement worker starts. */
-TEST_NO_FIXTURE(unreplaced_worker_is_not_counted_as_failure)
+TEST_NO_FIXTURE(sweep_tolerates_missing_worker_restart)
 {
 #define NO_REPLACEMENT .fault = "worker-killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
 #define EARLIER_WORKER .fault = "worker-killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
@@ -491,7 +491,7 @@ TEST_NO_FIXTURE(unreplaced_worker_is_not_counted_as_failure)
 
 /* A test fixture cannot distinguish the test process from its workers, so a regression test is generated
  * only for commands that the test process does not send. */
-TEST_NO_FIXTURE(kill_regression_test_requires_worker_only_command)
+TEST_NO_FIXTURE(regression_test_targets_only_worker_commands)
 {
     static const struct behavior script[] = {
         {.fault = "worker-killed", .sends = "1:SET 2:SET/1 2:GET/1 3:GET/1", .status = FAILS},
@@ -505,7 +505,7 @@ TEST_NO_FIXTURE(kill_regression_test_requires_worker_only_command)
     sweep_fixture_fini(&f);
 }
 
-TEST_NO_FIXTURE(only_one_unreplaced_worker_trial_is_rerun)
+TEST_NO_FIXTURE(sweep_rechecks_missing_worker_restart_once)
 {
     static const struct behavior script[] = {
         {.fault = "worker-killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},
@@ -738,7 +738,7 @@ TEST_NO_FIXTURE(report_describes_failure)
 #undef AFTER
 }
 
-TEST_NO_FIXTURE(environment_describes_cluster)
+TEST_NO_FIXTURE(sweep_exports_cluster_environment_variables)
 {
     static const struct behavior behavior = {DISQUE};
     struct sweep_fixture f = {0};
@@ -788,7 +788,7 @@ static void assert_update(const char *before, const char *arguments, const char 
 }
 
 /* Only a complete sweep can prove that an entry is obsolete, so a partial sweep must not remove entries. */
-TEST_NO_FIXTURE(update_keeps_untested_entries)
+TEST_NO_FIXTURE(partial_sweep_keeps_untested_known_failures)
 {
 #define NEW_ENTRIES                                                                                          \
     "failed closed at ADDJOB\nadded-twice reply-lost at ADDJOB\nlost reply-truncated at ADDJOB\n"            \
@@ -997,7 +997,7 @@ TEST_NO_FIXTURE(rejects_invalid_option_combinations)
     }
 }
 
-TEST_NO_FIXTURE(unknown_only_name_lists_available_faults_and_commands)
+TEST_NO_FIXTURE(invalid_filter_error_lists_valid_names)
 {
     static const struct behavior behavior = {DISQUE};
     struct sweep_fixture f = {0};

@@ -461,7 +461,7 @@ static bool entry_allows(struct fixture *f, const char *entry, enum trial_result
     return f->sweep.plan.trials[0].is_allowed;
 }
 
-TEST(entry_matches_result_fault_and_command, struct fixture *f)
+TEST(allowlist_matches_on_result_fault_and_command, struct fixture *f)
 {
     assert_true(entry_allows(f, "added-twice reply-lost at ADDJOB", TRIAL_ADDED_TWICE));
     assert_true(entry_allows(f, "added-twice", TRIAL_ADDED_TWICE));
@@ -484,7 +484,7 @@ TEST(job_loss_must_be_allowed_explicitly, struct fixture *f)
 }
 
 /* A race is an intermittent failure, so an entry that allows failures also allows races. */
-TEST(allowing_failed_also_allows_race, struct fixture *f)
+TEST(allowing_failures_also_allows_races, struct fixture *f)
 {
     assert_true(entry_allows(f, "failed", TRIAL_RACE));
     assert_true(entry_allows(f, "race", TRIAL_RACE));

@@ -257,7 +257,7 @@ TEST(termination_signal_interrupts_run, struct fixture *f)
 }
 
 /* A long wait returns early so that the runner can check for signals. */
-TEST(long_wait_returns_early)
+TEST(long_wait_returns_early_for_signal_check)
 {
     struct target *target = open_target(*state);
     const struct disq_env *env = &target->env;
@@ -429,7 +429,7 @@ TEST_NO_FIXTURE(addresses_require_host_and_port)
 static void spawn_and_run(const char *command, const char *steps)
 {
     struct buffer error = {0};
-    struct target *target = target_spawn_new(command, 2, &error);
+    struct target *target = target_spawn_cluster(command, 2, &error);
 
     if (target == NULL)
         fail_msg("%s", error.data);
@@ -478,7 +478,7 @@ TEST_NO_FIXTURE(spawn_fails_if_command_exits)
 {
     struct buffer error = {0};
 
-    assert_null(target_spawn_new("false", 2, &error));
+    assert_null(target_spawn_cluster("false", 2, &error));
     assert_non_null(strstr(error.data, "exited"));
     buffer_fini(&error);
 }

@@ -147,7 +147,7 @@ TEST(unrepresentable_status_prints_as_wildcard)
     }
 }
 
-TEST(wildcard_keys_hide_their_values)
+TEST(masked_fields_print_as_wildcards)
 {
     static const char *const wildcard_keys[] = {"id", "age", NULL};
     static const char *const replies[][2] = {
@@ -176,10 +176,10 @@ TEST(field_lookup_matches_only_keys)
     assert_int_equal(
         parse_value(*state, "*5\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nb\r\n:2\r\n$1\r\nc\r\n", 36, &map), 36);
 
-    assert_printed(value_field(&map, "a"), "\"b\"");
-    assert_printed(value_field(&map, "b"), "2");
-    assert_printed(value_field(&map, "c"), "nil");
-    assert_printed(value_field(&map, ""), "nil");
+    assert_printed(value_get_field(&map, "a"), "\"b\"");
+    assert_printed(value_get_field(&map, "b"), "2");
+    assert_printed(value_get_field(&map, "c"), "nil");
+    assert_printed(value_get_field(&map, ""), "nil");
 }
 
 RUN_TESTS

@@ -91,7 +91,7 @@ static struct value split_lines(struct fixture *f, const char *text)
 
     for (struct bytes rest = bytes_of(text); rest.size > 0;) {
         list.items = arena_grow(&f->arena, list.items, list.count, sizeof(*list.items));
-        list.items[list.count++] = value_string(&f->arena, VALUE_BULK, bytes_cut(&rest, '\n'));
+        list.items[list.count++] = value_string(&f->arena, VALUE_BULK, bytes_next_token(&rest, '\n'));
     }
     return list;
 }
@@ -131,7 +131,7 @@ static void assert_resent(struct fixture *f, const char *trial, const char *base
     assert_int_equal(verdict_has_resent_request(&a, &b, STEP), expected);
 }
 
-TEST(duplicate_in_baseline_is_not_resend, struct fixture *f)
+TEST(resend_detection_ignores_baseline_duplicates, struct fixture *f)
 {
     const char *twice = HEAD "A.1> PING\n  +PONG\n" HIT "A.1> ADDJOB q a\n  closed\nB.1> ADDJOB q a\n  $job";
 
@@ -181,7 +181,7 @@ TEST(unanswered_request_shows_no_reply, struct fixture *f)
                         HIT "A.1> GETJOB FROM q\n  no reply\nA.10<\n  closed\n");
 }
 
-TEST(untriggered_fault_transcript_starts_at_step, struct fixture *f)
+TEST(transcript_starts_with_untriggered_fault, struct fixture *f)
 {
     assert_string_equal(format_transcript(f, HEAD "A.1> PING\n  +PONG", STEP, true),
                         STEP "\nA.1> PING\n  +PONG\n");

@@ -205,7 +205,7 @@ TEST_WITH(diagnosis_cites_its_events, setup, teardown, struct fixture *f)
     buffer_fini(&address);
 }
 
-TEST_WITH(check_why_requires_exact_diagnosis, setup, teardown, struct fixture *f)
+TEST_WITH(diagnosis_check_requires_exact_match, setup, teardown, struct fixture *f)
 {
     static const struct {
         const char *kind, *diagnosis;
@@ -356,7 +356,7 @@ TEST_NO_FIXTURE(resent_addjob_reports_lost_reply)
     }
 }
 
-TEST_NO_FIXTURE(shared_body_prefix_is_not_resend)
+TEST_NO_FIXTURE(resend_detection_compares_entire_job_body)
 {
     const char *requests[] = {
         "ADDJOB mail '{\"class\":\"App.Jobs.SendMail\",\"queue\":\"mail\",\"attempts\":30,\"to\":\"Ada\"}' "
@@ -493,7 +493,7 @@ static void count_lines(void *ctx, const char *line)
     ++*(int *)ctx;
 }
 
-TEST_NO_FIXTURE(end_log_suppresses_later_events)
+TEST_NO_FIXTURE(ending_log_suppresses_later_events)
 {
     int lines = 0, lines_before;
     struct mockd *cluster = mockd_new(&(struct mockd_options){.on_event = count_lines, .event_ctx = &lines});

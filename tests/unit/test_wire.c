@@ -287,7 +287,7 @@ TEST_NO_FIXTURE(unknown_holders_are_skipped)
 
 /* ---- Malformed messages ---- */
 
-TEST_NO_FIXTURE(size_requires_valid_header)
+TEST_NO_FIXTURE(message_size_is_zero_for_invalid_header)
 {
     static const struct {
         char start[WIRE_START_SIZE + 1];

@@ -256,7 +256,7 @@ TEST_WITH(poison_job_moves_to_dead_queue, setup, teardown, struct fixture *f)
 }
 
 /* The delay in options.add must not apply to jobs that are moved to the dead-letter queue. */
-TEST_WITH(dead_job_moves_to_dead_queue_immediately, setup, teardown, struct fixture *f)
+TEST_WITH(dead_letter_queue_ignores_delay_option, setup, teardown, struct fixture *f)
 {
     int64_t length;
 
@@ -351,7 +351,7 @@ TEST_WITH(pending_job_can_be_requeued_immediately, setup, teardown, struct fixtu
 }
 
 /* An event loop calls the worker only at its deadline, so releasing the job must make the deadline due. */
-TEST_WITH(releasing_only_job_triggers_immediate_fetch, setup, teardown, struct fixture *f)
+TEST_WITH(releasing_last_job_triggers_immediate_fetch, setup, teardown, struct fixture *f)
 {
     add_job(f, "one", (struct disq_addjob_options){0});
     f->handler = (struct handler){.outcomes = {DISQ_JOB_PENDING}};
@@ -1056,7 +1056,7 @@ TEST_WITH(max_pending_does_not_delay_heartbeats, setup, teardown, struct fixture
     assert_int_equal(registered_jobs(f), 0);
 }
 
-TEST_WITH(max_pending_still_limits_application_calls, setup, teardown, struct fixture *f)
+TEST_WITH(pending_limit_applies_to_application_calls, setup, teardown, struct fixture *f)
 {
     disq_free(f->client);
     f->client = disq_new(&(struct disq_options){.nodes = "A", .env = &f->lab->env, .max_pending = 1});

@@ -52,7 +52,7 @@ static int print_help(void)
     return EXIT_PASSED;
 }
 
-static double ratio(int64_t a, int64_t b)
+static double compute_ratio(int64_t a, int64_t b)
 {
     return (double)a / (double)b;
 }
@@ -64,10 +64,11 @@ static void print_counts(int64_t hits, int64_t count, const int64_t *after, int6
     if (count == 0 && (after == NULL || *after == 0))
         printf("%*s", after == NULL ? 30 : 42, "");
     else if (after == NULL)
-        printf(" %12" PRId64 " %9.1f %6.1f", count, ratio(count, hits), 100 * ratio(count, total));
+        printf(" %12" PRId64 " %9.1f %6.1f", count, compute_ratio(count, hits),
+               100 * compute_ratio(count, total));
     else
         printf(" %10" PRId64 " %10" PRId64 " %+10" PRId64 " %+8.1f", count, *after, *after - count,
-               ratio(*after - count, hits));
+               compute_ratio(*after - count, hits));
 }
 
 static void print_table(const struct scenario *scenario, const struct measurement *base,
@@ -79,7 +80,7 @@ static void print_table(const struct scenario *scenario, const struct measuremen
     printf("Line   Hits %s  Line contents\n",
            compared == NULL ? "Instructions   Per hit      %" : "       Off         On Difference  Per hit");
     for (int line = 1; source.size > 0; line++) {
-        struct bytes text = bytes_cut(&source, '\n');
+        struct bytes text = bytes_next_token(&source, '\n');
 
         printf("%4d", line);
         if (line <= last_line && base->lines[line].hits > 0)
@@ -100,12 +101,13 @@ static void print_totals(const struct measurement *base, const struct measuremen
 
     printf("\nTotal:   %" PRId64 " instructions", off);
     if (compared != NULL)
-        printf(" off, %" PRId64 " on, %+" PRId64 " (%+.2f %%)", on, on - off, 100 * ratio(on - off, off));
+        printf(" off, %" PRId64 " on, %+" PRId64 " (%+.2f %%)", on, on - off,
+               100 * compute_ratio(on - off, off));
     if (base->jobs > 0)
-        printf("\nPer job: %.1f instructions", ratio(off, base->jobs));
+        printf("\nPer job: %.1f instructions", compute_ratio(off, base->jobs));
     if (base->jobs > 0 && compared != NULL && compared->jobs > 0)
-        printf(" off, %.1f on, %+.1f", ratio(on, compared->jobs),
-               ratio(on, compared->jobs) - ratio(off, base->jobs));
+        printf(" off, %.1f on, %+.1f", compute_ratio(on, compared->jobs),
+               compute_ratio(on, compared->jobs) - compute_ratio(off, base->jobs));
     if (base->jobs > 0)
         printf(" (%" PRId64 " job%s)", base->jobs, base->jobs == 1 ? "" : "s");
     text_add_duration(&time, base->cluster_us);
@@ -119,16 +121,16 @@ static void print_totals(const struct measurement *base, const struct measuremen
     buffer_fini(&time);
 }
 
-static int bench_file(const struct bench_options *options, const char *path)
+static int benchmark_scenario_file(const struct bench_options *options, const char *path)
 {
     struct scenario *scenario = load_scenario(path);
     struct measurement base = {0}, second = {0}, *compared = options->compare != NULL ? &second : NULL;
     struct measure_options compare_options = options->measure;
-    int code = measure(&base, scenario, &options->measure);
+    int code = measure_scenario(&base, scenario, &options->measure);
 
     compare_options.client_option = options->compare;
     if (code == EXIT_PASSED && compared != NULL)
-        code = measure(compared, scenario, &compare_options);
+        code = measure_scenario(compared, scenario, &compare_options);
     if (code == EXIT_PASSED) {
         printf("File: %s\nUnit: instructions in the client library\n", path);
         if (compared != NULL)
@@ -150,7 +152,7 @@ int bench(char **argv)
     int count, code = EXIT_PASSED;
 
     if (argv[1] != NULL && strcmp(argv[1], MEASURE_CHILD) == 0 && argv[2] != NULL && argv[3] != NULL)
-        return measure_child(argv[2], argv[3]);
+        return measure_child_main(argv[2], argv[3]);
     if ((count = cli_parse(&cli, &options, argv + 1, stderr)) < 0)
         return EXIT_INVALID;
     if (options.show_help)
@@ -160,6 +162,6 @@ int bench(char **argv)
         return EXIT_INVALID;
     }
     for (int i = 0; i < count && code == EXIT_PASSED; i++)
-        code = bench_file(&options, argv[i + 1]);
+        code = benchmark_scenario_file(&options, argv[i + 1]);
     return code;
 }

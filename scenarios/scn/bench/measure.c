@@ -34,8 +34,8 @@ static void on_step(struct run *run, const struct step *step)
 }
 
 /* Runs the scenario and fills in `result`, except for the instruction counts. Prints a report on failure. */
-static bool run_once(struct measurement *result, const struct scenario *scenario,
-                     const struct measure_options *options)
+static bool run_scenario_once(struct measurement *result, const struct scenario *scenario,
+                              const struct measure_options *options)
 {
     struct bench_run bench = {.run = {.on_step = on_step, .client_option = options->client_option}};
     struct report report = {.out = stdout, .is_quiet = true, .uses_libevent = options->uses_libevent};
@@ -69,7 +69,7 @@ static bool run_once(struct measurement *result, const struct scenario *scenario
     return passed;
 }
 
-int measure_child(const char *transport, const char *option)
+int measure_child_main(const char *transport, const char *option)
 {
     alignas(4096) char aligned_option[4096]; /* also aligns the stack frames of all callees */
     struct measure_options options = {.client_option = aligned_option,
@@ -79,7 +79,7 @@ int measure_child(const char *transport, const char *option)
     COUNTED((void)0); /* calibrate: report the cost of an empty COUNTED() as line 0 */
     meter_report(0);
     snprintf(aligned_option, sizeof(aligned_option), "%s", option);
-    return run_once(&unused, load_scenario("/dev/stdin"), &options) ? EXIT_PASSED : EXIT_FAILED;
+    return run_scenario_once(&unused, load_scenario("/dev/stdin"), &options) ? EXIT_PASSED : EXIT_FAILED;
 }
 
 /* Spawns this program under callgrind, redirecting its output to `log_fd`. Returns 0 or an errno value. */
@@ -178,13 +178,13 @@ done:
 static bool has_client_step(const struct scenario *scenario)
 {
     for (size_t i = 0; i < scenario->step_count; i++)
-        if (scenario->steps[i].kind->run == client_run)
+        if (scenario->steps[i].kind->run == run_client_step)
             return true;
     return false;
 }
 
-int measure(struct measurement *result, const struct scenario *scenario,
-            const struct measure_options *options)
+int measure_scenario(struct measurement *result, const struct scenario *scenario,
+                     const struct measure_options *options)
 {
     struct buffer error = {0};
     int code = EXIT_INVALID;
@@ -193,9 +193,9 @@ int measure(struct measurement *result, const struct scenario *scenario,
         buffer_add_text(
             &error, "the scenario has no `client` step, and only calls into the client library are counted");
     } else if (scenario->error.size > 0) {
-        run_once(result, scenario, options); /* only prints the error */
+        run_scenario_once(result, scenario, options); /* only prints the error */
         buffer_add_text(&error, "the file cannot be read or parsed");
-    } else if (!run_once(result, scenario, options)) {
+    } else if (!run_scenario_once(result, scenario, options)) {
         buffer_printf(&error, "the scenario failed%s%s", options->client_option[0] != '\0' ? " with " : "",
                       options->client_option);
         code = EXIT_FAILED;

@@ -26,12 +26,12 @@ struct measure_options {
 
 /* Runs the scenario natively to verify it, then again under callgrind. Prints any error and returns an
  * exit_code. `result` must be zero-initialized; the caller frees result->lines, even on failure. */
-int measure(struct measurement *result, const struct scenario *scenario,
-            const struct measure_options *options);
+int measure_scenario(struct measurement *result, const struct scenario *scenario,
+                     const struct measure_options *options);
 
 /* Entry point of the child process that measure() runs under callgrind. The child is invoked as `scn bench
  * MEASURE_CHILD TRANSPORT OPTION` and reads the scenario from standard input. */
 #define MEASURE_CHILD "--under-callgrind"
-int measure_child(const char *transport, const char *option);
+int measure_child_main(const char *transport, const char *option);
 
 #endif

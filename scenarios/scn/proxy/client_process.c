@@ -40,7 +40,7 @@ static bool visit_children(pid_t parent, bool (*visit)(void *context, pid_t chil
     return done;
 }
 
-bool client_processes_supported(void)
+bool can_identify_client_processes(void)
 {
     return access("/proc/net/tcp", R_OK) == 0 && access("/proc/self/task", R_OK) == 0;
 }
@@ -105,7 +105,7 @@ struct search {
     size_t depth;
 };
 
-static bool search_child(void *context, pid_t child)
+static bool search_process_subtree(void *context, pid_t child)
 {
     struct search *search = context;
 
@@ -116,7 +116,7 @@ static bool search_child(void *context, pid_t child)
     if (search->depth == PARENTS_MAX)
         return false;
     search->path[search->depth++] = child;
-    if (visit_children(child, search_child, search))
+    if (visit_children(child, search_process_subtree, search))
         return true;
     search->depth--;
     return false;
@@ -130,7 +130,7 @@ int client_processes_find(struct client_processes *processes, int fd, pid_t root
     for (size_t i = 0; i < processes->count && search.socket > 0; i++) /* try known clients first */
         if (has_socket(processes->list[i].pid, search.socket))
             return (int)i;
-    if (search.socket == 0 || !visit_children(root, search_child, &search))
+    if (search.socket == 0 || !visit_children(root, search_process_subtree, &search))
         return -1;
     process.pid = search.found;
     process.handle = (int)syscall(SYS_pidfd_open, process.pid, 0);

@@ -23,7 +23,7 @@ struct client_processes {
 };
 
 /* Returns true if /proc is available to determine which process owns a connection. */
-bool client_processes_supported(void);
+bool can_identify_client_processes(void);
 
 /* Returns the index of the process at the other end of the loopback connection `fd`, adding the process to
  * the list if necessary. Returns -1 if the process has exited or is not a descendant of `root`. If a process

@@ -15,7 +15,7 @@ enum {
 
 /* ---- Scripts ---- */
 
-static struct bytes skip_license(struct bytes text)
+static struct bytes skip_license_header(struct bytes text)
 {
     static const char *const words[] = {"copyright", "Copyright", "License", "Licence", "license", "licence"};
 
@@ -28,7 +28,7 @@ static struct bytes skip_license(struct bytes text)
             is_license |= memmem(paragraph.data, paragraph.size, words[i], strlen(words[i])) != NULL;
         if (!is_license || end == NULL)
             break;
-        text = bytes_after(text, paragraph.size + 2);
+        text = bytes_skip_prefix(text, paragraph.size + 2);
     }
     return text;
 }
@@ -36,7 +36,7 @@ static struct bytes skip_license(struct bytes text)
 /* Appends a title such as "adds-a-job", built from the script's first words (usually a comment). */
 static void append_title(struct buffer *out, struct bytes script)
 {
-    struct bytes text = skip_license(script);
+    struct bytes text = skip_license_header(script);
     const char *dash; /* last dash in the title */
 
     for (size_t i = 0; i < text.size && out->size <= TITLE_MAX; i++) {
@@ -152,7 +152,7 @@ static void append_key(struct buffer *out, struct bytes key)
     }
 }
 
-static bool is_less_than(struct bytes a, struct bytes b)
+static bool bytes_less_than(struct bytes a, struct bytes b)
 {
     int order = memcmp(a.data, b.data, a.size < b.size ? a.size : b.size);
 
@@ -170,7 +170,7 @@ static struct bytes find_key(const struct bytes *argv, size_t argc)
 
         for (size_t i = (size_t)pops[k].first;
              bytes_equal_text_nocase(argv[0], pops[k].name) && i <= last && i < argc; i++)
-            if (found.size == 0 || is_less_than(argv[i], found))
+            if (found.size == 0 || bytes_less_than(argv[i], found))
                 found = argv[i];
     }
     return found;
@@ -179,7 +179,7 @@ static struct bytes find_key(const struct bytes *argv, size_t argc)
 bool command_is_pop(struct bytes name)
 {
     for (size_t i = 0; i < ARRAY_LEN(pops); i++)
-        if (bytes_equal_text(command_title(name), pops[i].name))
+        if (bytes_equal_text(command_get_title(name), pops[i].name))
             return true;
     return false;
 }
@@ -195,7 +195,8 @@ struct bytes command_uppercase(struct arena *arena, struct bytes word)
     return (struct bytes){copy, word.size};
 }
 
-struct bytes command_name(struct scripts *scripts, struct arena *arena, const struct bytes *argv, size_t argc)
+struct bytes command_derive_name(struct scripts *scripts, struct arena *arena, const struct bytes *argv,
+                                 size_t argc)
 {
     const struct script *script = NULL;
     struct buffer name = {0};
@@ -232,9 +233,9 @@ static struct name_parts split_name(struct bytes name)
 {
     struct name_parts parts;
 
-    parts.hash = bytes_cut(&name, ':');
+    parts.hash = bytes_next_token(&name, ':');
     parts.word = name;
-    parts.title = bytes_cut(&parts.hash, '#');
+    parts.title = bytes_next_token(&parts.hash, '#');
     return parts;
 }
 
@@ -243,12 +244,12 @@ bool command_is_script(struct bytes name)
     return split_name(name).hash.size > 0;
 }
 
-struct bytes command_title(struct bytes name)
+struct bytes command_get_title(struct bytes name)
 {
     return split_name(name).title;
 }
 
-static bool part_matches(struct bytes wanted, struct bytes part)
+static bool name_part_matches(struct bytes wanted, struct bytes part)
 {
     return wanted.size == 0 || bytes_equal(wanted, part);
 }
@@ -257,8 +258,8 @@ bool command_matches(struct bytes name, struct bytes wanted)
 {
     struct name_parts all = split_name(name), pattern = split_name(wanted);
 
-    return bytes_equal(pattern.title, all.title) && part_matches(pattern.hash, all.hash) &&
-           part_matches(pattern.word, all.word);
+    return bytes_equal(pattern.title, all.title) && name_part_matches(pattern.hash, all.hash) &&
+           name_part_matches(pattern.word, all.word);
 }
 
 struct bytes command_shorten(struct arena *arena, struct bytes name, const struct bytes *names, size_t count)

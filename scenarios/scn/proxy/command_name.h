@@ -30,15 +30,15 @@ struct scripts {
 struct bytes command_uppercase(struct arena *arena, struct bytes word);
 
 /* Returns the request's command name, allocated in `arena`. Adds any script in the request to `scripts`. */
-struct bytes command_name(struct scripts *scripts, struct arena *arena, const struct bytes *argv,
-                          size_t argc);
+struct bytes command_derive_name(struct scripts *scripts, struct arena *arena, const struct bytes *argv,
+                                 size_t argc);
 
 bool command_is_pop(struct bytes name);
 
 bool command_is_script(struct bytes name);
 
 /* Returns `name` without its #HASH, :WORD or :KEY suffixes. */
-struct bytes command_title(struct bytes name);
+struct bytes command_get_title(struct bytes name);
 
 /* Returns true if `name` matches `wanted`, which may omit the #HASH, :WORD or :KEY suffixes. */
 bool command_matches(struct bytes name, struct bytes wanted);

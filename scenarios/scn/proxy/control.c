@@ -32,7 +32,7 @@ static void handle_write_commands(struct proxy *proxy, struct buffer *out)
         while (earlier > 0 && !bytes_equal(all->list[earlier - 1]->name, name))
             earlier--;
         if (earlier > 0 || (!command_is_script(name) && !bytes_equal_text(name, "EXEC") &&
-                            !real_server_can_write(&proxy->server, command_title(name))))
+                            !real_server_can_write(&proxy->server, command_get_title(name))))
             continue;
         reply_bulk(out, name);
         count++;
@@ -40,11 +40,11 @@ static void handle_write_commands(struct proxy *proxy, struct buffer *out)
     reply_insert_array_header(out, begin, count);
 }
 
-static void handle_unsupported(struct proxy *proxy, struct buffer *out)
+static void handle_unsupported_query(struct proxy *proxy, struct buffer *out)
 {
     size_t begin = out->size, count = 0;
 
-    if (!client_processes_supported()) {
+    if (!can_identify_client_processes()) {
         reply_text(out, "worker-killed");
         reply_text(out, "worker processes cannot be identified without /proc");
         count += 2;
@@ -57,22 +57,23 @@ static void handle_unsupported(struct proxy *proxy, struct buffer *out)
     reply_insert_array_header(out, begin, count);
 }
 
-static void handle_nodes(struct proxy *proxy, struct buffer *out)
+static void handle_nodes_query(struct proxy *proxy, struct buffer *out)
 {
     reply_array(out, 1);
     reply_array(out, 8);
-    reply_named_text(out, "name", "A");
-    reply_named_text(out, "id", "A");
-    reply_named_text(out, "host", "127.0.0.1");
-    reply_named_integer(out, "port", atoi(strchr(proxy->address, ':') + 1));
+    reply_add_text_field(out, "name", "A");
+    reply_add_text_field(out, "id", "A");
+    reply_add_text_field(out, "host", "127.0.0.1");
+    reply_add_integer_field(out, "port", atoi(strchr(proxy->address, ':') + 1));
 }
 
 /* Handles `new 3 [then STEP]` and `new fresh-ports 3`. Fixtures use the second form. */
-static void handle_new(struct proxy *proxy, struct bytes line, struct buffer *out)
+static void handle_new_cluster(struct proxy *proxy, struct bytes line, struct buffer *out)
 {
-    if (bytes_equal_text(bytes_cut(&line, ' '), "fresh-ports")) /* otherwise the token is the node count */
+    if (bytes_equal_text(bytes_next_token(&line, ' '),
+                         "fresh-ports")) /* otherwise the token is the node count */
         proxy_change_port(proxy);
-    bytes_cut(&line, ' '); /* skip `then` or the node count */
+    bytes_next_token(&line, ' '); /* skip `then` or the node count */
     if (!exchanges_reset(&proxy->exchanges, line, out))
         return;
     proxy_start_trial(proxy);
@@ -82,11 +83,11 @@ static void handle_new(struct proxy *proxy, struct bytes line, struct buffer *ou
 /* Handles `fault [NAME =] any on LPUSH : close`. */
 static void handle_fault(struct proxy *proxy, struct bytes line, struct buffer *out)
 {
-    struct bytes rest = line, name = bytes_cut(&rest, ' ');
+    struct bytes rest = line, name = bytes_next_token(&rest, ' ');
     struct buffer step = {0}, reason = {0};
 
     if (bytes_has_prefix(rest, "= "))
-        line = bytes_after(rest, 2);
+        line = bytes_skip_prefix(rest, 2);
     else
         name = bytes_of("");
     buffer_printf(&step, "fault %.*s", BYTES_ARG(line));
@@ -99,14 +100,15 @@ static void handle_fault(struct proxy *proxy, struct bytes line, struct buffer *
 }
 
 /* Handles `hits NAME [3 within 10s]`. Returns false if the reply must wait for more hits. */
-static bool handle_hits(struct proxy *proxy, struct bytes line, int64_t received_at_us, struct buffer *out)
+static bool handle_hits_query(struct proxy *proxy, struct bytes line, int64_t received_at_us,
+                              struct buffer *out)
 {
-    struct bytes name = bytes_cut(&line, ' '), wanted = bytes_cut(&line, ' ');
+    struct bytes name = bytes_next_token(&line, ' '), wanted = bytes_next_token(&line, ' ');
     const struct active_step *step = exchanges_find_step(&proxy->exchanges, name);
     int64_t hits = step != NULL ? (int64_t)exchanges_count_hits(&proxy->exchanges, step) : 0;
     int64_t count = 0, within_us = 0;
 
-    bytes_cut(&line, ' '); /* skip `within` */
+    bytes_next_token(&line, ' '); /* skip `within` */
     if (step == NULL)
         reply_error(out, "ERR no fault named %.*s", BYTES_ARG(name));
     else if (wanted.size == 0)
@@ -166,17 +168,17 @@ static void crash_or_restart(struct proxy *proxy, bool is_crash, struct buffer *
 static bool execute_command(struct proxy *proxy, struct bytes command, int64_t received_at_us,
                             struct buffer *out)
 {
-    struct bytes line = command, word = bytes_cut(&line, ' ');
+    struct bytes line = command, word = bytes_next_token(&line, ' ');
     int64_t duration_us, count = INT64_MAX;
 
     if (bytes_equal_text(word, "new")) {
-        handle_new(proxy, line, out);
+        handle_new_cluster(proxy, line, out);
     } else if (bytes_equal_text(word, "advance") && duration_parse(line, &duration_us)) {
         proxy->refused_us -= duration_us;
         proxy_update_listener(proxy);
         reply_status(out, "OK");
     } else if (bytes_equal_text(word, "nodes")) {
-        handle_nodes(proxy, out);
+        handle_nodes_query(proxy, out);
     } else if (bytes_equal_text(word, "requests")) {
         exchanges_list(&proxy->exchanges, out);
     } else if (bytes_equal_text(word, "transcript") && (line.size == 0 || bytes_to_integer(line, &count))) {
@@ -184,13 +186,13 @@ static bool execute_command(struct proxy *proxy, struct bytes command, int64_t r
     } else if (bytes_equal_text(word, "write-commands")) {
         handle_write_commands(proxy, out);
     } else if (bytes_equal_text(word, "unsupported")) {
-        handle_unsupported(proxy, out);
+        handle_unsupported_query(proxy, out);
     } else if (bytes_equal_text(word, "fault")) {
         handle_fault(proxy, line, out);
     } else if (bytes_equal_text(word, "cancel")) {
         handle_cancel(proxy, line, out);
     } else if (bytes_equal_text(word, "hits")) {
-        return handle_hits(proxy, line, received_at_us, out);
+        return handle_hits_query(proxy, line, received_at_us, out);
     } else if (bytes_equal_text(command, "crash") || bytes_equal_text(command, "restart")) {
         crash_or_restart(proxy, bytes_equal_text(command, "crash"), out);
     } else if (bytes_equal_text(word, "announce") || bytes_equal_text(word, "jobs") ||

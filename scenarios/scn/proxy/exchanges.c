@@ -82,14 +82,14 @@ static bool depends_on_reply(const struct exchanges *all, const struct active_st
 
 /* Returns true if the reply is nil or an array containing only nils, zeros and empty strings. Scripts
  * typically return such an array when no job is available. */
-static bool is_empty(const struct value *reply)
+static bool is_reply_empty(const struct value *reply)
 {
     if (reply->kind != VALUE_ARRAY)
         return reply->kind == VALUE_NIL || reply->kind == VALUE_NIL_ARRAY;
     for (size_t i = 0; i < reply->count; i++) {
         const struct value *item = &reply->items[i];
 
-        if (!is_empty(item) && !(item->kind == VALUE_INTEGER && item->integer == 0) &&
+        if (!is_reply_empty(item) && !(item->kind == VALUE_INTEGER && item->integer == 0) &&
             !(item->kind == VALUE_BULK && item->text.size == 0))
             return false;
     }
@@ -122,7 +122,7 @@ static void find_action(struct exchanges *all, struct exchange *exchange)
 static void find_action_on_reply(struct exchanges *all, struct exchange *exchange, struct bytes reply)
 {
     struct value value;
-    bool is_empty_reply = value_parse(reply, &all->arena, &value) <= 0 || is_empty(&value);
+    bool is_empty_reply = value_parse(reply, &all->arena, &value) <= 0 || is_reply_empty(&value);
 
     for (struct active_step *step = all->steps; step != NULL && exchange->action == NULL; step = step->next) {
         if (!depends_on_reply(all, step, exchange) || !step_matches(step, exchange))
@@ -172,7 +172,7 @@ static void print_request(struct buffer *out, struct bytes name, const struct by
         if (is_password(argv, i))
             password_print_placeholder(passwords, argv[i], out);
         else
-            print_argument(out, is_script && i == 1 ? command_title(name) : argv[i]);
+            print_argument(out, is_script && i == 1 ? command_get_title(name) : argv[i]);
     }
 }
 
@@ -198,7 +198,7 @@ struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const stru
 
     exchange->sender = *sender;
     exchange->at_us = now_us;
-    exchange->name = command_name(&all->scripts, &all->arena, argv, argc);
+    exchange->name = command_derive_name(&all->scripts, &all->arena, argv, argc);
     print_request(&text, exchange->name, argv, argc, &all->passwords);
     truncate_request(&text);
     exchange->request = arena_move_buffer(&all->arena, &text);
@@ -260,20 +260,20 @@ void exchanges_list(const struct exchanges *all, struct buffer *out)
         const struct exchange *exchange = all->list[i];
 
         reply_array(out, 18);
-        reply_named_integer(out, "conn", (int64_t)exchange->sender.connection);
-        reply_named_integer(out, "opened-after", (int64_t)exchange->sender.opened_after);
-        reply_named_integer(out, "process", exchange->sender.process);
-        reply_named_integer(out, "depth", exchange->sender.depth);
-        reply_named_text(out, "node", "A");
-        reply_named_bytes(out, "command", exchange->name);
-        reply_named_bytes(out, "fault", was_fault_applied(all, i) ? exchange->cause->text : bytes_of(""));
-        reply_named_integer(out, "is-queued", bytes_equal_text(exchange->reply, "+QUEUED"));
-        reply_named_integer(out, "is-chosen", exchange->action != NULL);
+        reply_add_integer_field(out, "conn", (int64_t)exchange->sender.connection);
+        reply_add_integer_field(out, "opened-after", (int64_t)exchange->sender.opened_after);
+        reply_add_integer_field(out, "process", exchange->sender.process);
+        reply_add_integer_field(out, "depth", exchange->sender.depth);
+        reply_add_text_field(out, "node", "A");
+        reply_add_bytes_field(out, "command", exchange->name);
+        reply_add_bytes_field(out, "fault", was_fault_applied(all, i) ? exchange->cause->text : bytes_of(""));
+        reply_add_integer_field(out, "is-queued", bytes_equal_text(exchange->reply, "+QUEUED"));
+        reply_add_integer_field(out, "is-chosen", exchange->action != NULL);
     }
 }
 
 /* Returns true for optional setup commands that client libraries send on every connection. */
-static bool is_library_setup(const struct exchange *exchange)
+static bool is_optional_setup_command(const struct exchange *exchange)
 {
     const char *request = exchange->request.data;
 
@@ -306,7 +306,7 @@ void exchanges_print(const struct exchanges *all, uint64_t count, struct buffer 
         const struct action *action = exchange->action;
 
         if (!was_fault_applied(all, i) &&
-            (is_library_setup(exchange) || (all->is_for_fixture && is_repeated_exchange(all, i))))
+            (is_optional_setup_command(exchange) || (all->is_for_fixture && is_repeated_exchange(all, i))))
             continue;
         if (exchange->at_us - last_us > GAP_US) {
             buffer_add_text(&text, "# after ");

@@ -31,7 +31,7 @@ struct active_step {
 struct exchange {
     struct sender sender;
     int64_t at_us;
-    struct bytes name;           /* command name, as returned by command_name */
+    struct bytes name;           /* command name, as returned by command_derive_name */
     struct bytes request;        /* human-readable request; if long, a prefix and a hash */
     struct bytes reply;          /* human-readable reply, possibly truncated; empty if there is none */
     const struct action *action; /* fault action to apply, or NULL to forward the request unchanged */

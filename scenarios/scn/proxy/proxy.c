@@ -144,7 +144,7 @@ static struct exchange *find_oldest_pending(const struct proxy *proxy, struct li
     return NULL;
 }
 
-void link_reply(struct link *link, struct bytes reply)
+void link_send_reply(struct link *link, struct bytes reply)
 {
     if (link->late_at_us > 0)
         buffer_add_bytes(&link->late, reply);
@@ -249,7 +249,7 @@ static void handle_reply(struct proxy *proxy, struct link *link, struct bytes re
 
     resp3_convert(reply, REPLY_STRING_MAX, &resp2);
     if (exchange == NULL || !is_matching_reply(exchange, reply, buffer_bytes(&resp2))) {
-        link_reply(link, reply);
+        link_send_reply(link, reply);
     } else {
         exchanges_complete(&proxy->exchanges, exchange, buffer_bytes(&resp2));
         if (exchange->is_undecided)
@@ -259,7 +259,7 @@ static void handle_reply(struct proxy *proxy, struct link *link, struct bytes re
             proxy->injected_at_us = real_now_us();
             exchange->action->on_reply(proxy, link, exchange, reply);
         } else {
-            link_reply(link, reply);
+            link_send_reply(link, reply);
         }
         complete_dropped_request(proxy, link);
     }
@@ -276,7 +276,7 @@ static void forward_replies(struct proxy *proxy, struct link *link)
     while (link->state == LINK_OPEN && proxy->restart != RESTART_FROM_SAVED &&
            (size = resp3_scan_reply(&link->reader, replies)) > 0) {
         handle_reply(proxy, link, (struct bytes){replies.data, size});
-        replies = bytes_after(replies, size);
+        replies = bytes_skip_prefix(replies, size);
     }
     buffer_consume(&link->server.in, link->server.in.size - replies.size);
     flush_late_replies(link, LATE_MAX_US);
@@ -324,7 +324,7 @@ static void forward_requests(struct proxy *proxy, struct link *link)
             await_held_replies(proxy);
         if (proxy->restart == RESTART_FROM_SAVED)
             break;
-        rest = bytes_after(rest, request.size);
+        rest = bytes_skip_prefix(rest, request.size);
         if (proxy->request.argc > 0)
             handle_request(proxy, link, request);
     }

@@ -119,7 +119,7 @@ void proxy_update_listener(struct proxy *proxy);
 
 /* Queues a reply for the client, after any delayed replies. A reply that is not delayed is sent in the
  * current loop iteration, even if the fault handler then closes the link. */
-void link_reply(struct link *link, struct bytes reply);
+void link_send_reply(struct link *link, struct bytes reply);
 
 void link_release(struct proxy *proxy, struct link *link);
 

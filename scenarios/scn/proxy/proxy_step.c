@@ -67,7 +67,7 @@ static void truncate_reply(struct proxy *proxy, struct link *link, struct exchan
                            struct bytes reply)
 {
     reply.size = reply.size > 3 ? 3 : reply.size - 1; /* a RESP3 null is only three bytes long */
-    link_reply(link, reply);
+    link_send_reply(link, reply);
     link->state = LINK_CLOSING;
 }
 
@@ -75,7 +75,7 @@ static void hold_reply(struct proxy *proxy, struct link *link, struct exchange *
 {
     if (link->late_at_us == 0)
         link->late_at_us = real_now_us();
-    link_reply(link, reply);
+    link_send_reply(link, reply);
 }
 
 static void delay_reply(struct proxy *proxy, struct link *link, struct exchange *exchange, struct bytes reply)
@@ -99,7 +99,7 @@ static void roll_back_write(struct proxy *proxy, struct link *link, struct excha
     proxy_await_last_reply(proxy);
     proxy->saves_before_requests = false;
     link_release(proxy, link);
-    link_reply(link, reply);
+    link_send_reply(link, reply);
     if (!bytes_has_prefix(reply, "+QUEUED") && real_server_has_unsaved_changes(&proxy->server))
         proxy->restart = RESTART_FROM_SAVED;
     else
@@ -120,7 +120,7 @@ static void inject_error(struct proxy *proxy, struct link *link, struct exchange
 
     buffer_printf(&error, "%.*s\r\n", BYTES_ARG(exchange->cause->step.error));
     exchanges_complete(&proxy->exchanges, exchange, buffer_bytes(&error));
-    link_reply(link, buffer_bytes(&error));
+    link_send_reply(link, buffer_bytes(&error));
     buffer_fini(&error);
 }
 
@@ -156,7 +156,7 @@ static bool consume_prefix(struct bytes *rest, const char *text)
 {
     if (!bytes_has_prefix(*rest, text))
         return false;
-    *rest = bytes_after(*rest, strlen(text));
+    *rest = bytes_skip_prefix(*rest, strlen(text));
     return true;
 }
 
@@ -167,23 +167,23 @@ static bool parse_conditions(struct bytes *rest, struct proxy_step *step, struct
     struct bytes words = {rest->data, colon != NULL ? (size_t)(colon - rest->data) : rest->size};
     int64_t number;
 
-    *rest = bytes_after(*rest, colon != NULL ? words.size + 3 : words.size);
+    *rest = bytes_skip_prefix(*rest, colon != NULL ? words.size + 3 : words.size);
     while (words.size > 0) {
-        struct bytes word = bytes_cut(&words, ' ');
+        struct bytes word = bytes_next_token(&words, ' ');
 
         if (bytes_equal_text(word, "on")) {
-            step->command = bytes_cut(&words, ' ');
+            step->command = bytes_next_token(&words, ' ');
         } else if (bytes_equal_text(word, "always")) {
             step->count = UINT64_MAX;
         } else if (bytes_equal_text(word, "after")) {
-            word = bytes_cut(&words, ' ');
+            word = bytes_next_token(&words, ' ');
             if (word.size == 0 || !bytes_to_integer(word, &number) || number < 0) {
                 buffer_printf(error, "after: expected a non-negative integer, got '%.*s'", BYTES_ARG(word));
                 return false;
             }
             step->after = (uint64_t)number;
-        } else if (word.size > 1 && word.data[0] == 'x' && bytes_to_integer(bytes_after(word, 1), &number) &&
-                   number > 0) {
+        } else if (word.size > 1 && word.data[0] == 'x' &&
+                   bytes_to_integer(bytes_skip_prefix(word, 1), &number) && number > 0) {
             step->count = (uint64_t)number;
         } else if (word.size > 0 && !bytes_equal_text(word, "optional")) { /* fixtures handle `optional` */
             buffer_printf(error,
@@ -201,7 +201,7 @@ static bool match_action_name(struct bytes text, const char *name, int64_t *dura
 
     if (name[size - 1] != ' ')
         return bytes_equal_text(text, name);
-    return bytes_has_prefix(text, name) && duration_parse(bytes_after(text, size), duration_us);
+    return bytes_has_prefix(text, name) && duration_parse(bytes_skip_prefix(text, size), duration_us);
 }
 
 static const struct action *find_action(struct bytes text, struct proxy_step *step)
@@ -222,7 +222,7 @@ struct bytes proxy_step_next(struct bytes *steps)
 
     for (; steps->size > 0 && (is_quoted || !consume_prefix(steps, " then ")); step.size++) {
         is_quoted ^= steps->data[0] == '"' && (step.size == 0 || steps->data[-1] != '\\');
-        *steps = bytes_after(*steps, 1);
+        *steps = bytes_skip_prefix(*steps, 1);
     }
     return step;
 }

@@ -75,7 +75,7 @@ struct value real_server_query(struct real_server *server, const char *command, 
     size_t count = 0;
 
     for (; words.size > 0; count++)
-        reply_bulk(&request, bytes_cut(&words, ' '));
+        reply_bulk(&request, bytes_next_token(&words, ' '));
     if (last != NULL)
         reply_bulk(&request, *last);
     reply_insert_array_header(&request, 0, count + (last != NULL));

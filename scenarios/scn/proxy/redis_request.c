@@ -28,7 +28,7 @@ static int parse_length(struct bytes *rest, char type, int64_t *number)
     if (end == NULL)
         return rest->size > LINE_MAX_BYTES ? -1 : 0;
     digits = (struct bytes){rest->data + 1, (size_t)(end - rest->data) - 1};
-    *rest = bytes_after(*rest, digits.size + 3);
+    *rest = bytes_skip_prefix(*rest, digits.size + 3);
     return digits.size > 0 && bytes_to_integer(digits, number) ? 1 : -1;
 }
 
@@ -47,7 +47,7 @@ static ssize_t parse_multibulk(struct redis_request *request, struct bytes bytes
         if (rest.size < 2 || rest.size - 2 < (size_t)size)
             return 0;
         add_argument(request, (struct bytes){rest.data, (size_t)size});
-        rest = bytes_after(rest, (size_t)size + 2);
+        rest = bytes_skip_prefix(rest, (size_t)size + 2);
     }
     return (ssize_t)(bytes.size - rest.size);
 }

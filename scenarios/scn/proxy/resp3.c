@@ -13,7 +13,7 @@ struct element {
     int64_t count;     /* number of child elements that follow */
 };
 
-static char resp2_type(char type)
+static char resp3_type_to_resp2(char type)
 {
     static const char types[] = "~>%|=!,(", resp2_types[] = "****$$++";
     const char *at = type != '\0' ? strchr(types, type) : NULL;
@@ -30,16 +30,16 @@ static bool parse_element(struct bytes *bytes, struct element *element)
     if (end == NULL)
         return false;
     *element = (struct element){.type = bytes->data[0],
-                                .resp2 = resp2_type(bytes->data[0]),
+                                .resp2 = resp3_type_to_resp2(bytes->data[0]),
                                 .text = {bytes->data + 1, (size_t)(end - bytes->data) - 1}};
-    rest = bytes_after(*bytes, element->text.size + 3);
+    rest = bytes_skip_prefix(*bytes, element->text.size + 3);
     if (element->resp2 == '*' || element->resp2 == '$')
         bytes_to_integer(element->text, &size);
     if (element->resp2 == '$' && size >= 0) {
         if (rest.size < (size_t)size + 2)
             return false;
         element->text = (struct bytes){rest.data, (size_t)size};
-        rest = bytes_after(rest, (size_t)size + 2);
+        rest = bytes_skip_prefix(rest, (size_t)size + 2);
     } else if (element->resp2 == '$') {
         element->resp2 = '_';
     } else if (element->resp2 == '*') {
@@ -53,7 +53,7 @@ static bool parse_element(struct bytes *bytes, struct element *element)
 
 size_t resp3_scan_reply(struct resp3_reader *reader, struct bytes bytes)
 {
-    struct bytes rest = bytes_after(bytes, reader->at);
+    struct bytes rest = bytes_skip_prefix(bytes, reader->at);
     struct element element;
     size_t size;
 

@@ -109,7 +109,7 @@ static const struct call_option getjob_options[] = {
 
 static const struct call_option work_options[] = {{"takes", 0, TEXT_US}};
 
-static int addjob_start(struct disq *client, struct call_args *args)
+static int start_addjob_call(struct disq *client, struct call_args *args)
 {
     args->options.addjob.queue_size = args->list[0].size;
     return disq_addjob_start(client, args->list[0].data, args->list[1].data, args->list[1].size,
@@ -123,7 +123,7 @@ static const struct disq_bytes *copy_args(const struct call_args *args, struct d
     return copies;
 }
 
-static int getjob_start(struct disq *client, struct call_args *args)
+static int start_getjob_call(struct disq *client, struct call_args *args)
 {
     struct disq_bytes queues[ARGS_MAX];
 
@@ -132,12 +132,12 @@ static int getjob_start(struct disq *client, struct call_args *args)
     return disq_getjob_start(client, NULL, &args->options.getjob);
 }
 
-static int qpeek_start(struct disq *client, struct call_args *args)
+static int start_qpeek_call(struct disq *client, struct call_args *args)
 {
     return disq_qpeek_start(client, args->list[0].data, args->list[0].size, args->number);
 }
 
-static int pause_start(struct disq *client, struct call_args *args)
+static int start_pause_call(struct disq *client, struct call_args *args)
 {
     return disq_pause_start(client, args->list[0].data, args->list[0].size, (unsigned)args->number, false);
 }
@@ -151,7 +151,7 @@ static int command_start(struct disq *client, struct call_args *args)
 
 /* ---- Converting results to Disque's reply format ---- */
 
-static int finish_id(struct disq *client, struct arena *arena, struct value *result)
+static int finish_id_call(struct disq *client, struct arena *arena, struct value *result)
 {
     char id[DISQ_ID_SIZE + 1];
     int rc = COUNTED(disq_finish_id(client, id));
@@ -171,7 +171,7 @@ static struct value job_to_value(struct arena *arena, const struct disq_job *job
     return value;
 }
 
-static int finish_jobs(struct disq *client, struct arena *arena, struct value *result)
+static int finish_jobs_call(struct disq *client, struct arena *arena, struct value *result)
 {
     struct disq_job *jobs = NULL;
     int rc = COUNTED(disq_finish_jobs(client, &jobs));
@@ -185,26 +185,26 @@ static int finish_jobs(struct disq *client, struct arena *arena, struct value *r
     return rc;
 }
 
-static int finish_number(struct disq *client, struct arena *arena, struct value *result)
+static int finish_number_call(struct disq *client, struct arena *arena, struct value *result)
 {
     *result = value_integer(0);
     return COUNTED(disq_finish_number(client, &result->integer));
 }
 
-static int finish_ok(struct disq *client, struct arena *arena, struct value *result)
+static int finish_ok_call(struct disq *client, struct arena *arena, struct value *result)
 {
     *result = value_string(arena, VALUE_STATUS, bytes_of("OK"));
     return COUNTED(disq_finish(client));
 }
 
-static int finish_pong(struct disq *client, struct arena *arena, struct value *result)
+static int finish_ping_call(struct disq *client, struct arena *arena, struct value *result)
 {
     *result = value_string(arena, VALUE_STATUS, bytes_of("PONG"));
     return COUNTED(disq_finish(client));
 }
 
 /* Converts a HELLO result to [version, "id", ["id", "address", priority], ...]. */
-static int finish_hello(struct disq *client, struct arena *arena, struct value *result)
+static int finish_hello_call(struct disq *client, struct arena *arena, struct value *result)
 {
     struct disq_hello hello = {0};
     int rc = COUNTED(disq_finish_hello(client, &hello));
@@ -244,7 +244,7 @@ static struct value reply_to_value(struct arena *arena, const struct disq_reply 
     return value;
 }
 
-static int finish_reply(struct disq *client, struct arena *arena, struct value *result)
+static int finish_reply_call(struct disq *client, struct arena *arena, struct value *result)
 {
     const struct disq_reply *reply = NULL;
     int rc = COUNTED(disq_finish_reply(client, &reply));
@@ -261,27 +261,27 @@ static int finish_reply(struct disq *client, struct arena *arena, struct value *
 
 /* clang-format off */
 static const struct call calls[] = {
-    {"addjob",             2, 2,        .start_args = addjob_start,           .finish = finish_id, OPTIONS(addjob_options)},
-    {"getjob",             1, ARGS_MAX, .start_args = getjob_start,           .finish = finish_jobs, OPTIONS(getjob_options)},
+    {"addjob",             2, 2,        .start_args = start_addjob_call,           .finish = finish_id_call, OPTIONS(addjob_options)},
+    {"getjob",             1, ARGS_MAX, .start_args = start_getjob_call,           .finish = finish_jobs_call, OPTIONS(getjob_options)},
     {"work",               1, 1,        OPTIONS(work_options)},
-    {"ackjob",             1, ARGS_MAX, .start_ids = disq_ackjob_start,       .finish = finish_number},
-    {"fastack",            1, ARGS_MAX, .start_ids = disq_fastack_start,      .finish = finish_number},
-    {"nack",               1, ARGS_MAX, .start_ids = disq_nack_start,         .finish = finish_number},
-    {"enqueue",            1, ARGS_MAX, .start_ids = disq_enqueue_start,      .finish = finish_number},
-    {"dequeue",            1, ARGS_MAX, .start_ids = disq_dequeue_start,      .finish = finish_number},
-    {"deljob",             1, ARGS_MAX, .start_ids = disq_deljob_start,       .finish = finish_number},
-    {"working",            1, 1,        .start_text = disq_working_start,     .finish = finish_number},
-    {"show",               1, 1,        .start_text = disq_show_start,        .finish = finish_reply},
-    {"qlen",               1, 1,        .start_queue = disq_qlen_start,       .finish = finish_number},
-    {"qpeek",              2, 2,        .start_args = qpeek_start,            .finish = finish_jobs, ARGUMENT(1, TEXT_NUMBER)},
-    {"qstat",              1, 1,        .start_queue = disq_qstat_start,      .finish = finish_reply},
-    {"pause",              1, 2,        .start_args = pause_start,            .finish = finish_number, ARGUMENT(1, TEXT_PAUSE)},
-    {"hello",              0, 0,        .start = disq_hello_start,            .finish = finish_hello},
-    {"ping",               0, 0,        .start = disq_ping_start,             .finish = finish_pong},
-    {"time",               0, 0,        .start = disq_time_start,             .finish = finish_number},
-    {"info",               0, 1,        .start_text = disq_info_start,        .finish = finish_reply},
-    {"auth",               1, 1,        .start_text = disq_auth_start,        .finish = finish_ok},
-    {"command",            1, ARGS_MAX, .start_args = command_start,          .finish = finish_reply},
+    {"ackjob",             1, ARGS_MAX, .start_ids = disq_ackjob_start,       .finish = finish_number_call},
+    {"fastack",            1, ARGS_MAX, .start_ids = disq_fastack_start,      .finish = finish_number_call},
+    {"nack",               1, ARGS_MAX, .start_ids = disq_nack_start,         .finish = finish_number_call},
+    {"enqueue",            1, ARGS_MAX, .start_ids = disq_enqueue_start,      .finish = finish_number_call},
+    {"dequeue",            1, ARGS_MAX, .start_ids = disq_dequeue_start,      .finish = finish_number_call},
+    {"deljob",             1, ARGS_MAX, .start_ids = disq_deljob_start,       .finish = finish_number_call},
+    {"working",            1, 1,        .start_text = disq_working_start,     .finish = finish_number_call},
+    {"show",               1, 1,        .start_text = disq_show_start,        .finish = finish_reply_call},
+    {"qlen",               1, 1,        .start_queue = disq_qlen_start,       .finish = finish_number_call},
+    {"qpeek",              2, 2,        .start_args = start_qpeek_call,            .finish = finish_jobs_call, ARGUMENT(1, TEXT_NUMBER)},
+    {"qstat",              1, 1,        .start_queue = disq_qstat_start,      .finish = finish_reply_call},
+    {"pause",              1, 2,        .start_args = start_pause_call,            .finish = finish_number_call, ARGUMENT(1, TEXT_PAUSE)},
+    {"hello",              0, 0,        .start = disq_hello_start,            .finish = finish_hello_call},
+    {"ping",               0, 0,        .start = disq_ping_start,             .finish = finish_ping_call},
+    {"time",               0, 0,        .start = disq_time_start,             .finish = finish_number_call},
+    {"info",               0, 1,        .start_text = disq_info_start,        .finish = finish_reply_call},
+    {"auth",               1, 1,        .start_text = disq_auth_start,        .finish = finish_ok_call},
+    {"command",            1, ARGS_MAX, .start_args = command_start,          .finish = finish_reply_call},
 };
 /* clang-format on */
 
@@ -373,7 +373,8 @@ static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const
     return DISQ_JOB_PENDING;
 }
 
-static struct work *work_new(struct run *run, struct disq *client, struct bytes queue, int64_t duration_us)
+static struct work *work_session_new(struct run *run, struct disq *client, struct bytes queue,
+                                     int64_t duration_us)
 {
     struct work *work = xcalloc(1, sizeof(*work));
     struct disq_worker_options options = {
@@ -386,7 +387,7 @@ static struct work *work_new(struct run *run, struct disq *client, struct bytes 
     return work;
 }
 
-void work_free(struct work *work)
+void work_session_free(struct work *work)
 {
     if (work == NULL)
         return;
@@ -398,31 +399,31 @@ void work_free(struct work *work)
 int call_start(struct run *run, const struct step *step, struct run_client *client)
 {
     struct buffer error = {0};
-    const struct call *call = find_call(word_literal(&step->words.list[0]), &error);
+    const struct call *call = find_call(word_get_literal_prefix(&step->words.list[0]), &error);
     struct call_args args = {.number = DISQ_PAUSE_ASK};
     int rc = 0;
 
     if (call == NULL)
-        return run_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
+        return run_set_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
     for (size_t i = 1; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
 
         if (!parse_argument(call, &args, word, run_expand_word(run, word), &error))
-            return run_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
+            return run_set_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
     }
     if (args.count < call->min)
-        return run_error(run, step, "too few arguments: %s takes at least %zu", call->name, call->min);
-    work_free(client->work);
+        return run_set_error(run, step, "too few arguments: %s takes at least %zu", call->name, call->min);
+    work_session_free(client->work);
     client->work = NULL;
     if (call->finish != NULL)
         rc = COUNTED(dispatch_call(call, client->handle, &args));
     else
-        client->work = work_new(run, client->handle, args.list[0], args.options.duration_us);
+        client->work = work_session_new(run, client->handle, args.list[0], args.options.duration_us);
     client->call = rc == 0 ? call : NULL;
     return rc;
 }
 
-void call_process(struct run_client *client)
+void call_process_events(struct run_client *client)
 {
     struct work *work = client->work;
 
@@ -461,8 +462,8 @@ struct value call_finish(struct run *run, struct run_client *client)
         result = work->result;
         rc = work->rc;
     }
-    run->jobs_added += rc == 0 && client->call->start_args == addjob_start;
-    if (rc == 0 && (work != NULL || client->call->start_args == getjob_start))
+    run->jobs_added += rc == 0 && client->call->start_args == start_addjob_call;
+    if (rc == 0 && (work != NULL || client->call->start_args == start_getjob_call))
         run->jobs_received += (int64_t)result.count;
     client->call = NULL;
     client->blocked = NULL;

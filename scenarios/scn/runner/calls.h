@@ -24,13 +24,13 @@ struct work {
  * are invalid, marks the run as failed and returns 0. */
 int call_start(struct run *run, const struct step *step, struct run_client *client);
 
-void call_process(struct run_client *client);
+void call_process_events(struct run_client *client);
 
-/* Returns the cluster time, in microseconds, by which call_process must be called again. */
+/* Returns the cluster time, in microseconds, by which call_process_events must be called again. */
 int64_t call_next_deadline(const struct run_client *client);
 
 /* Frees `work` and its worker. Does nothing if `work` is NULL. */
-void work_free(struct work *work);
+void work_session_free(struct work *work);
 
 /* Completes the client's call and returns its result or error. The value is valid until the next step. */
 struct value call_finish(struct run *run, struct run_client *client);

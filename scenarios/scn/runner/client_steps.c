@@ -22,12 +22,12 @@ static bool parse_client_name(struct parser *parser)
     return true;
 }
 
-bool client_parse(struct parser *parser)
+bool parse_client_step(struct parser *parser)
 {
     return parse_client_name(parser) && words_parse(&parser->step->words, &parser->cursor, true);
 }
 
-bool call_parse(struct parser *parser)
+bool parse_call_step(struct parser *parser)
 {
     return words_parse(&parser->step->words, &parser->cursor, true) &&
            (parser->step->words.count > 0 ||
@@ -40,7 +40,7 @@ static struct bytes resolve_node_names(struct run *run, struct bytes names)
     struct buffer addresses = {0};
 
     while (names.size > 0) {
-        struct bytes name = bytes_cut(&names, ',');
+        struct bytes name = bytes_next_token(&names, ',');
         int node = node_name_parse(name);
 
         buffer_add_text(&addresses, addresses.size > 0 ? "," : "");
@@ -52,12 +52,12 @@ static struct bytes resolve_node_names(struct run *run, struct bytes names)
     return arena_move_buffer(&run->arena, &addresses);
 }
 
-bool client_run(struct run *run, const struct step *step)
+bool run_client_step(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];
     const char *name = run->scenario->clients[step->client].name.data;
     struct disq_options options = {.env = target_client_env(run->target, name)};
-    struct disq_env metered = meter_env(options.env);
+    struct disq_env metered = meter_wrap_env(options.env);
 
     /* Inside a `repeat` loop, this step replaces the client from the previous iteration. */
     if (!client_check_not_blocked(run, step->client))
@@ -70,9 +70,9 @@ bool client_run(struct run *run, const struct step *step)
         if (run->target->mock == NULL && bytes_equal_text(word->key, "nodes"))
             text = resolve_node_names(run, text);
         if ((rc = disq_options_set(&options, arena_copy(&run->arena, word->key).data, text.data)) != 0)
-            return run_error(run, step, "%s client option: %.*s=%s (docs/scenarios.md lists the options)",
-                             rc == DISQ_UNKNOWN ? "unknown" : "invalid value for", BYTES_ARG(word->key),
-                             text.data);
+            return run_set_error(run, step, "%s client option: %.*s=%s (docs/scenarios.md lists the options)",
+                                 rc == DISQ_UNKNOWN ? "unknown" : "invalid value for", BYTES_ARG(word->key),
+                                 text.data);
     }
     if (run->client_option != NULL) {
         run_set_client_option(&options, run->client_option);
@@ -81,7 +81,7 @@ bool client_run(struct run *run, const struct step *step)
     client_close(client);
     client->handle = COUNTED(disq_new(&options));
     return disq_error_text(client->handle)[0] == '\0' ||
-           run_error(run, step, "%s", disq_error_text(client->handle));
+           run_set_error(run, step, "%s", disq_error_text(client->handle));
 }
 
 static bool collect_result(struct run *run, const struct step *step)
@@ -92,38 +92,39 @@ static bool collect_result(struct run *run, const struct step *step)
     if (!run_wait(run, run->reply_timeout_us, client_is_done, client)) {
         COUNTED(disq_cancel(client->handle));
         call_finish(run, client);
-        return step->expect.kind == EXPECT_NOTHING || run_error(run, step, "the call timed out");
+        return step->expect.kind == EXPECT_NOTHING || run_set_error(run, step, "the call timed out");
     }
     result = call_finish(run, client);
-    return run_expect(run, step, &result);
+    return run_check_expectation(run, step, &result);
 }
 
-bool call_run(struct run *run, const struct step *step)
+bool run_call_step(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];
     struct value result;
     int rc;
 
     if (client->handle == NULL) /* the `client` step failed, but the run continued (see tests/torture) */
-        return run_error(run, step, "this client was not created");
+        return run_set_error(run, step, "this client was not created");
     if (client->call != NULL)
-        return run_error(run, step, "this client is blocked by the call on line %d", client->blocked->line);
+        return run_set_error(run, step, "this client is blocked by the call on line %d",
+                             client->blocked->line);
     rc = call_start(run, step, client);
     if (run->has_failed)
         return false;
     if (rc != 0) {
         result = value_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
-        return run_expect(run, step, &result);
+        return run_check_expectation(run, step, &result);
     }
     return step->expect.kind == EXPECT_BLOCKED ? client_expect_blocked(run, step) : collect_result(run, step);
 }
 
-bool collect_run(struct run *run, const struct step *step)
+bool run_collect_step(struct run *run, const struct step *step)
 {
     struct run_client *client = &run->clients[step->client];
 
     if (client->call == NULL)
-        return run_error(run, step, "this client has no blocked call");
+        return run_set_error(run, step, "this client has no blocked call");
     client->blocked = NULL;
     return collect_result(run, step);
 }
@@ -179,12 +180,12 @@ bool client_query_run(struct run *run, const struct step *step)
     struct value value;
 
     if (handle == NULL)
-        return run_error(run, step, "this client was not created");
+        return run_set_error(run, step, "this client was not created");
     if (word_equals(query, "origins"))
         value = origins_to_value(run, handle);
     else if (word_equals(query, "error"))
         value = value_string(&run->arena, VALUE_BULK, bytes_of(disq_error_text(handle)));
     else
         value = node_to_value(run, word_equals(query, "home") ? disq_home(handle) : disq_node(handle));
-    return run_expect(run, step, &value);
+    return run_check_expectation(run, step, &value);
 }

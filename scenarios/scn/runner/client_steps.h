@@ -7,7 +7,7 @@
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
 
-line_parse_fn client_parse, call_parse, client_query_parse;
-line_run_fn client_run, call_run, client_query_run, collect_run;
+line_parse_fn parse_client_step, parse_call_step, client_query_parse;
+line_run_fn run_client_step, run_call_step, client_query_run, run_collect_step;
 
 #endif

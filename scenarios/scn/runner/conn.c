@@ -45,7 +45,7 @@ static enum conn_state state_from_error(ssize_t error)
     return error == DISQ_REFUSED ? CONN_REFUSED : CONN_RESET;
 }
 
-static void receive(struct conn *conn)
+static void read_available_input(struct conn *conn)
 {
     for (int i = 0; i < CHUNKS_MAX && conn->state == CONN_OPEN && !conn->is_paused && !conn->received_eof;
          i++) {
@@ -79,7 +79,7 @@ void conn_send(struct conn *conn)
             continue;
         }
         if (size != DISQ_REFUSED)
-            receive(conn);
+            read_available_input(conn);
         if (conn->state == CONN_OPEN)
             disconnect(conn, state_from_error(size));
         return;
@@ -93,7 +93,7 @@ void conn_send(struct conn *conn)
 void conn_process(struct conn *conn)
 {
     conn_send(conn);
-    receive(conn);
+    read_available_input(conn);
 }
 
 struct disq_ready conn_poll_events(const struct conn *conn)

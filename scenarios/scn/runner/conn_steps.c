@@ -6,7 +6,7 @@
 
 #define RETRY_US 50000 /* retry interval for a command that follows a `within` step */
 
-bool send_parse(struct parser *parser)
+bool parse_send_step(struct parser *parser)
 {
     if (!words_parse(&parser->step->words, &parser->cursor, false))
         return false;
@@ -14,7 +14,7 @@ bool send_parse(struct parser *parser)
            cursor_fail(&parser->cursor, parser->cursor.end, "expected a command");
 }
 
-bool raw_parse(struct parser *parser)
+bool parse_raw_step(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
 
@@ -66,8 +66,8 @@ static bool check_result(struct run *run, const struct step *step)
         return true;
     }
     return conn_read(&client->conn, &run->arena, &value)
-               ? run_expect(run, step, &value)
-               : client_fail(run, client, step, run_format_expectation(run, step));
+               ? run_check_expectation(run, step, &value)
+               : client_fail_expectation(run, client, step, run_format_expectation(run, step));
 }
 
 static bool check_expectation(struct run *run, const struct step *step)
@@ -87,7 +87,7 @@ static bool check_expectation(struct run *run, const struct step *step)
             return !run->has_failed;
         /* Wait for the rest of the unexpected reply so that it can be reported in full. */
         run_wait(run, probe_us, client_is_done, client);
-        return client_fail(run, client, step, "nothing");
+        return client_fail_expectation(run, client, step, "nothing");
     default:
         run_wait(run, run->reply_timeout_us, client_is_done, client);
         return !run->has_failed && check_result(run, step);
@@ -134,19 +134,20 @@ static bool send_with_retry(struct run *run, const struct step *step)
     }
 }
 
-bool send_run(struct run *run, const struct step *step)
+bool run_send_step(struct run *run, const struct step *step)
 {
     const struct step *blocked = run->clients[step->client].blocked;
 
     if (blocked != NULL)
-        return run_error(run, step, "this connection is blocked by the command on line %d", blocked->line);
+        return run_set_error(run, step, "this connection is blocked by the command on line %d",
+                             blocked->line);
     if (step->duration_us > 0)
         return send_with_retry(run, step);
     write_command(run, step, get_connection(run, step));
     return check_expectation(run, step);
 }
 
-bool raw_run(struct run *run, const struct step *step)
+bool run_raw_step(struct run *run, const struct step *step)
 {
     struct conn *conn = get_connection(run, step);
 
@@ -156,17 +157,17 @@ bool raw_run(struct run *run, const struct step *step)
     return true;
 }
 
-bool recv_run(struct run *run, const struct step *step)
+bool run_recv_step(struct run *run, const struct step *step)
 {
     get_connection(run, step);
     run->clients[step->client].blocked = NULL;
     return check_expectation(run, step);
 }
 
-bool close_run(struct run *run, const struct step *step)
+bool run_close_step(struct run *run, const struct step *step)
 {
     if (step->kind->subject == STEP_NODE && run->clients[step->client].conn.state == CONN_NONE)
-        return run_error(run, step, "this connection is not open");
+        return run_set_error(run, step, "this connection is not open");
     client_close(&run->clients[step->client]);
     return true;
 }

@@ -8,7 +8,7 @@
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
 
-line_parse_fn send_parse, raw_parse;
-line_run_fn send_run, raw_run, recv_run, close_run;
+line_parse_fn parse_send_step, parse_raw_step;
+line_run_fn run_send_step, run_raw_step, run_recv_step, run_close_step;
 
 #endif

@@ -20,7 +20,7 @@ const char *html_report_open(struct output *out, const char *path, const unsigne
     return error;
 }
 
-static void html_report_string(FILE *out, struct bytes bytes)
+static void write_json_string(FILE *out, struct bytes bytes)
 {
     struct buffer text = {0}, json = {0};
 
@@ -31,12 +31,12 @@ static void html_report_string(FILE *out, struct bytes bytes)
     buffer_fini(&json);
 }
 
-void html_report_member(FILE *out, const char *name, struct bytes value)
+void html_report_write_field(FILE *out, const char *name, struct bytes value)
 {
     if (value.size == 0)
         return;
     fprintf(out, ", \"%s\": ", name);
-    html_report_string(out, value);
+    write_json_string(out, value);
 }
 
 static void write_run(FILE *out, const struct run *run, const struct result *result)
@@ -47,12 +47,12 @@ static void write_run(FILE *out, const struct run *run, const struct result *res
         fprintf(out, ", \"seed\": \"%" PRIu64 "\"", result->seed);
     fprintf(out, ", \"cluster_us\": %" PRId64 ", \"real_us\": %" PRId64, run_now_us(run) - run->start_us,
             result->real_us);
-    html_report_member(out, "notes", buffer_bytes(&run->notes));
+    html_report_write_field(out, "notes", buffer_bytes(&run->notes));
     for (size_t i = 0; i < run->vars.count; i++) {
         struct buffer name = {0};
 
         buffer_printf(&name, "$%s", run->vars.entries[i].name.data);
-        html_report_member(out, name.data, buffer_bytes(&run->vars.entries[i].value));
+        html_report_write_field(out, name.data, buffer_bytes(&run->vars.entries[i].value));
         buffer_fini(&name);
     }
     if (!run->has_failed)
@@ -60,10 +60,10 @@ static void write_run(FILE *out, const struct run *run, const struct result *res
     fprintf(out, ", \"line\": %d", failure->step->line);
     if (failure->detected_at != NULL)
         fprintf(out, ", \"noticed\": %d", failure->detected_at->line);
-    html_report_member(out, "why", bytes_of(failure->error));
-    html_report_member(out, "expected", bytes_of(failure->expected));
-    html_report_member(out, "got", bytes_of(failure->got));
-    html_report_member(out, "difference", bytes_of(failure->difference));
+    html_report_write_field(out, "why", bytes_of(failure->error));
+    html_report_write_field(out, "expected", bytes_of(failure->expected));
+    html_report_write_field(out, "got", bytes_of(failure->got));
+    html_report_write_field(out, "difference", bytes_of(failure->difference));
 }
 
 /* Writes the simulated cluster's event log as the JSON member "log", one event per line. */
@@ -75,7 +75,7 @@ static void write_log(FILE *out, const struct run *run)
     buffer_add(&log, events.data, events.size);
     for (size_t i = 0; i < log.size; i++)
         log.data[i] = log.data[i] == '\0' ? '\n' : log.data[i];
-    html_report_member(out, "log", buffer_bytes(&log));
+    html_report_write_field(out, "log", buffer_bytes(&log));
     buffer_fini(&log);
 }
 
@@ -86,14 +86,14 @@ void html_report_add(FILE *out, const struct result *result)
 
     fprintf(out, "<script type=\"application/json\" class=\"run-data\">{\"result\": \"%s\"",
             names[result->outcome]);
-    html_report_member(out, "path", bytes_of(scenario->path));
-    html_report_member(out, "title", scenario->title);
-    html_report_member(out, "source", scenario->source);
-    html_report_member(out, "command", bytes_of(result->command));
+    html_report_write_field(out, "path", bytes_of(scenario->path));
+    html_report_write_field(out, "title", scenario->title);
+    html_report_write_field(out, "source", scenario->source);
+    html_report_write_field(out, "command", bytes_of(result->command));
     if (result->run != NULL)
         write_run(out, result->run, result);
     else
-        html_report_member(out, "why", bytes_of(result->explanation));
+        html_report_write_field(out, "why", bytes_of(result->explanation));
     if (result->run != NULL && result->run->target->mock != NULL)
         write_log(out, result->run);
     fputs("}</script>\n", out);

@@ -15,7 +15,7 @@ const char *html_report_check(const char *path);
 const char *html_report_open(struct output *out, const char *path, const unsigned char *page, size_t size);
 
 /* Writes a comma followed by a JSON object member. Writes nothing if `value` is empty. */
-void html_report_member(FILE *out, const char *name, struct bytes value);
+void html_report_write_field(FILE *out, const char *name, struct bytes value);
 
 void html_report_add(FILE *out, const struct result *result);
 

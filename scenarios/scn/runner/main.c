@@ -22,7 +22,7 @@ struct suite {
 };
 
 /* Returns the reason why the scenario must be skipped on a real cluster, or "" if it can run. */
-static const char *skip_reason(const struct options *options, struct scenario *scenario)
+static const char *get_skip_reason(const struct options *options, struct scenario *scenario)
 {
     const struct mockd_options *cluster = &scenario->cluster;
     const char *option = cluster->no_jitter            ? "jitter=off"
@@ -55,7 +55,7 @@ static void add_scenario(struct suite *suite, struct scenario *scenario)
 {
     suite->scenarios = xrealloc(suite->scenarios, (suite->count + 1) * sizeof(*suite->scenarios));
     suite->scenarios[suite->count++] = scenario;
-    suite->can_run |= scenario->error.size == 0 && skip_reason(suite->options, scenario)[0] == '\0';
+    suite->can_run |= scenario->error.size == 0 && get_skip_reason(suite->options, scenario)[0] == '\0';
 }
 
 static void load_path(struct suite *suite, const char *path)
@@ -81,17 +81,17 @@ static struct target *open_target(struct suite *suite, const struct scenario *sc
     if (options->target != NULL)
         return target_real_new(options->target, error);
     if (options->spawn != NULL)
-        return target_spawn_new(options->spawn, cluster.nodes, error);
+        return target_spawn_cluster(options->spawn, cluster.nodes, error);
     cluster.seed = seed;
     cluster.on_event = report_event;
     cluster.event_ctx = &suite->report;
     return target_mock_new(&cluster, options->uses_libevent, error);
 }
 
-static void run_or_skip(struct suite *suite, struct scenario *scenario)
+static void run_or_skip_scenario(struct suite *suite, struct scenario *scenario)
 {
     const struct options *options = suite->options;
-    const char *skip = scenario->error.size == 0 ? skip_reason(options, scenario) : "";
+    const char *skip = scenario->error.size == 0 ? get_skip_reason(options, scenario) : "";
     uint64_t seed = options->seed > 0            ? options->seed
                     : scenario->cluster.seed > 0 ? scenario->cluster.seed
                                                  : 1;
@@ -146,7 +146,7 @@ static bool prepare_target(struct suite *suite)
     return false;
 }
 
-static int run_all(struct suite *suite)
+static int run_suite(struct suite *suite)
 {
     const struct options *options = suite->options;
     int64_t start_us = real_now_us();
@@ -164,7 +164,7 @@ static int run_all(struct suite *suite)
     report->html = html.file;
     if (prepare_target(suite))
         for (size_t i = 0; i < suite->count; i++)
-            run_or_skip(suite, suite->scenarios[i]);
+            run_or_skip_scenario(suite, suite->scenarios[i]);
     report_end(report, real_now_us() - start_us);
     code =
         report->counts[RESULT_FAILED] > 0 || report->counts[RESULT_PASSED] == 0 ? EXIT_FAILED : EXIT_PASSED;
@@ -200,7 +200,7 @@ static int run_files(const struct options *options)
 
     for (int i = 0; i < options->file_count; i++)
         load_path(&suite, options->files[i]);
-    code = run_all(&suite);
+    code = run_suite(&suite);
     for (size_t i = 0; i < suite.count; i++)
         scenario_free(suite.scenarios[i]);
     free(suite.scenarios);

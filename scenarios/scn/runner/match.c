@@ -63,7 +63,7 @@ static bool match_variable(struct vars *vars, struct bytes name, const struct va
 static bool match_set_items(struct match_state *m, const struct pattern *pattern, size_t i,
                             const struct value *value, bool *is_used)
 {
-    size_t mark = vars_mark(m->vars);
+    size_t mark = vars_checkpoint(m->vars);
 
     if (i == pattern->count)
         return true;
@@ -150,7 +150,7 @@ static bool match_value(struct match_state *m, const struct pattern *pattern, co
     case PATTERN_ERROR:
         return kind == VALUE_ERROR && bytes_equal(pattern->text, value->text);
     case PATTERN_ERROR_CODE:
-        return kind == VALUE_ERROR && bytes_equal(pattern->text, bytes_cut(&line, ' '));
+        return kind == VALUE_ERROR && bytes_equal(pattern->text, bytes_next_token(&line, ' '));
     case PATTERN_FAILURE:
         return kind == VALUE_FAILURE && bytes_equal(pattern->text, value->text);
     case PATTERN_ARRAY:
@@ -164,7 +164,7 @@ static bool match_value(struct match_state *m, const struct pattern *pattern, co
 bool pattern_matches(const struct pattern *pattern, const struct value *value, struct vars *vars)
 {
     struct match_state m = {.vars = vars};
-    size_t mark = vars_mark(vars);
+    size_t mark = vars_checkpoint(vars);
     bool is_match = match_value(&m, pattern, value);
 
     if (!is_match)
@@ -179,7 +179,7 @@ struct position {
     struct buffer path;
 };
 
-static void add_truncated(struct buffer *out, struct bytes text)
+static void append_truncated_text(struct buffer *out, struct bytes text)
 {
     size_t size = text.size;
 
@@ -201,9 +201,9 @@ static void explain_value(const struct position *position, const struct vars *va
         return;
     value_print(position->value, &got);
     buffer_printf(out, "at %s: expected ", position->path.data);
-    add_truncated(out, position->pattern->source);
+    append_truncated_text(out, position->pattern->source);
     buffer_add_text(out, ", got ");
-    add_truncated(out, buffer_bytes(&got));
+    append_truncated_text(out, buffer_bytes(&got));
     if (name != NULL)
         buffer_printf(out, ", which is $%s", name);
     buffer_fini(&got);
@@ -226,7 +226,7 @@ static bool descend_to_mismatch(struct position *position, struct vars *vars)
             continue;
         if (is_map) {
             buffer_add_char(&position->path, '[');
-            add_truncated(&position->path, pattern->items[i].source);
+            append_truncated_text(&position->path, pattern->items[i].source);
             buffer_add_char(&position->path, ']');
         } else {
             buffer_printf(&position->path, "[%zu]", i);
@@ -239,13 +239,13 @@ static bool descend_to_mismatch(struct position *position, struct vars *vars)
 }
 
 /* Returns the first set item or map key in `pattern` that matches no element of `value`, or NULL. */
-static const struct pattern *find_missing(const struct pattern *pattern, const struct value *value,
-                                          struct vars *vars)
+static const struct pattern *find_unmatched_item(const struct pattern *pattern, const struct value *value,
+                                                 struct vars *vars)
 {
     size_t step = pattern->kind == PATTERN_MAP ? 2 : 1;
 
     for (size_t i = 0; pattern->kind != PATTERN_ARRAY && i < pattern->count; i += step) {
-        size_t mark = vars_mark(vars), j = 0;
+        size_t mark = vars_checkpoint(vars), j = 0;
 
         while (j < value->count && !pattern_matches(&pattern->items[i], &value->items[j], vars))
             j += step;
@@ -259,13 +259,13 @@ static const struct pattern *find_missing(const struct pattern *pattern, const s
 static void explain_array(const struct position *position, struct vars *vars, struct buffer *out)
 {
     const struct pattern *pattern = position->pattern;
-    const struct pattern *missing = find_missing(pattern, position->value, vars);
+    const struct pattern *missing = find_unmatched_item(pattern, position->value, vars);
 
     if (position->path.size > 0)
         buffer_printf(out, "at %s: ", position->path.data);
     if (missing != NULL) {
         buffer_add_text(out, "missing ");
-        add_truncated(out, missing->source);
+        append_truncated_text(out, missing->source);
     } else {
         buffer_printf(out, "expected %zu element%s%s, got %zu", pattern->count,
                       pattern->count == 1 ? "" : "s", pattern->has_more ? " or more" : "",
@@ -277,7 +277,7 @@ void pattern_explain(const struct pattern *pattern, const struct value *value, s
                      struct buffer *out)
 {
     struct position position = {.pattern = pattern, .value = value};
-    size_t mark = vars_mark(vars);
+    size_t mark = vars_checkpoint(vars);
 
     while (descend_to_mismatch(&position, vars))
         continue;

@@ -36,7 +36,7 @@ bool meter_set_enabled(bool is_on)
     return !is_on;
 }
 
-void meter_restore(const bool *was_on)
+void meter_restore_state(const bool *was_on)
 {
     meter_set_enabled(*was_on);
 }
@@ -90,7 +90,7 @@ static int env_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t d
     return FORWARD(wait, ready, count, deadline_us);
 }
 
-struct disq_env meter_env(const struct disq_env *inner)
+struct disq_env meter_wrap_env(const struct disq_env *inner)
 {
     return (struct disq_env){.ctx = (void *)(uintptr_t)inner,
                              .now_us = env_now_us,

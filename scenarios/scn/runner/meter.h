@@ -13,12 +13,12 @@
 #define UNCOUNTED(call) METERED(false, call)
 #define METERED(is_on, call)                                                                                 \
     __extension__({                                                                                          \
-        __attribute__((cleanup(meter_restore), unused)) bool was_on = meter_set_enabled(is_on);              \
+        __attribute__((cleanup(meter_restore_state), unused)) bool was_on = meter_set_enabled(is_on);        \
         call;                                                                                                \
     })
 
 bool meter_set_enabled(bool is_on); /* returns the previous state */
-void meter_restore(const bool *was_on);
+void meter_restore_state(const bool *was_on);
 
 /* Returns an error message if this build cannot measure, otherwise NULL. */
 const char *meter_check(void);
@@ -29,6 +29,6 @@ const char *meter_check(void);
 void meter_report(int line);
 
 /* Returns an environment that forwards each call to `inner` with instruction counting disabled. */
-struct disq_env meter_env(const struct disq_env *inner);
+struct disq_env meter_wrap_env(const struct disq_env *inner);
 
 #endif

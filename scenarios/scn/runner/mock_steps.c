@@ -24,7 +24,7 @@ bool mock_step_parse(struct parser *parser)
 
     if (!words_parse_step(words, &parser->cursor))
         return false;
-    if (bytes_equal_text_nocase(word_literal(&words->list[0]), "expect"))
+    if (bytes_equal_text_nocase(word_get_literal_prefix(&words->list[0]), "expect"))
         parser->scenario->cluster.record = true; /* `expect` matches against recorded requests */
     for (size_t i = 0; i < words->count; i++)
         if (!word_is_literal(&words->list[i]))
@@ -58,7 +58,7 @@ bool mock_step_run(struct run *run, const struct step *step)
     int rc;
 
     if (parsed == NULL)
-        return run_error(run, step, "%s", outcome.text);
+        return run_set_error(run, step, "%s", outcome.text);
     while ((rc = mockd_step_run(run->target->mock, parsed, &outcome)) == MOCKD_AGAIN) {
         run_wait(run, outcome.again_at_us - run_now_us(run), NULL, NULL);
         if (run->has_failed)
@@ -86,9 +86,9 @@ bool faults_check_finished(struct run *run)
         const char *reason = mockd_fault_unfinished(cluster, run->faults[i].fault);
 
         if (reason != NULL)
-            return run_error(run, run->faults[i].step, "%s", reason);
+            return run_set_error(run, run->faults[i].step, "%s", reason);
     }
     /* Steps scheduled by `after` or by a fault have no source line, so report the error at the last step. */
-    return run_error(run, &scenario->steps[scenario->step_count - 1], "unfinished step: %s: %s", unfinished,
-                     mockd_last_message(cluster));
+    return run_set_error(run, &scenario->steps[scenario->step_count - 1], "unfinished step: %s: %s",
+                         unfinished, mockd_last_message(cluster));
 }

@@ -143,7 +143,7 @@ static void print_usage(const char *usage, FILE *out)
     struct buffer text = {0};
 
     buffer_add_text(&text, "  ");
-    buffer_add_wrapped(&text, usage, 6, TEXT_WIDTH);
+    buffer_add_wrapped_text(&text, usage, 6, TEXT_WIDTH);
     fprintf(out, "%s\n", text.data);
     buffer_fini(&text);
 }
@@ -193,7 +193,7 @@ void options_help(FILE *out)
           out);
     cli_print_options(&cli, out);
     fputs("\nScenario steps:\n\n", out);
-    for (int i = 0; line_usage(i) != NULL; i++)
-        print_usage(line_usage(i), out);
+    for (int i = 0; get_step_usage(i) != NULL; i++)
+        print_usage(get_step_usage(i), out);
     options_print_docs_dir(out);
 }

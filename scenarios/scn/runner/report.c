@@ -44,7 +44,7 @@ static void print_lines(const struct report *report, const char *margin, struct 
 {
     while (lines.size > 0) {
         fputs(margin, report->out);
-        text_print(bytes_cut(&lines, '\n'), report->out);
+        text_print(bytes_next_token(&lines, '\n'), report->out);
         fputc('\n', report->out);
     }
 }
@@ -122,7 +122,7 @@ static void add_labeled_text(struct buffer *out, const char *label, const char *
     struct bytes rest = bytes_of(text);
 
     while (rest.size > 0) {
-        struct bytes line = bytes_cut(&rest, '\n');
+        struct bytes line = bytes_next_token(&rest, '\n');
 
         buffer_printf(out, "%-10s%.*s\n", label, BYTES_ARG(line));
         label = "";
@@ -187,13 +187,13 @@ static void add_diagnoses(struct buffer *out, const struct run *run)
         struct bytes diagnosis = bytes_of(line), kind, job;
         const char *what;
 
-        bytes_cut(&diagnosis, ' '); /* skip the timestamp */
-        if (!bytes_equal_text(bytes_cut(&diagnosis, ' '), "why"))
+        bytes_next_token(&diagnosis, ' '); /* skip the timestamp */
+        if (!bytes_equal_text(bytes_next_token(&diagnosis, ' '), "why"))
             continue;
-        kind = bytes_cut(&diagnosis, ' ');
+        kind = bytes_next_token(&diagnosis, ' ');
         if (bytes_equal_text(kind, "events"))
             continue;
-        job = bytes_cut(&diagnosis, ':');
+        job = bytes_next_token(&diagnosis, ':');
         what = bytes_equal_text(kind, "duplicate")  ? " was delivered twice"
                : bytes_equal_text(kind, "lost")     ? " was lost"
                : bytes_equal_text(kind, "leftover") ? " is left over"
@@ -201,7 +201,7 @@ static void add_diagnoses(struct buffer *out, const struct run *run)
         buffer_printf(&text, "%.*s%s:%.*s", BYTES_ARG(job), what, BYTES_ARG(diagnosis));
         add_symbolized_text(&named, run, count < DIAGNOSES_MAX ? text.data : "...");
         buffer_printf(out, "%-10s", count++ == 0 ? "why:" : "");
-        buffer_add_wrapped(out, named.data, 10, LINE_WIDTH);
+        buffer_add_wrapped_text(out, named.data, 10, LINE_WIDTH);
         buffer_add_char(out, '\n');
         buffer_fini(&text);
         buffer_fini(&named);
@@ -222,14 +222,14 @@ static void add_event(struct buffer *out, const struct run *run, const char *lin
         buffer_add_text(&event, "...");
     }
     buffer_printf(out, "%10.3f s ", (double)(at_us - run->start_us) / 1e6);
-    buffer_add_wrapped(out, event.data, INDENT, LINE_WIDTH);
+    buffer_add_wrapped_text(out, event.data, INDENT, LINE_WIDTH);
     buffer_add_char(out, '\n');
     buffer_fini(&event);
 }
 
 /* Returns true for a routine NEEDJOBS, which a node sends repeatedly while a client is blocked. A NEEDJOBS is
  * worth showing only if the next event reports a fault on it, such as "B->A held #1 by fault 1". */
-static bool is_idle_needjobs(const char *event, const char *next)
+static bool is_routine_needjobs_event(const char *event, const char *next)
 {
     size_t link_size = strcspn(event, " ") + 1;
 
@@ -247,7 +247,7 @@ static void add_last_events(struct buffer *out, const struct run *run)
         const char *event = line + strcspn(line, " ") + 1, *next = line + strlen(line) + 1;
 
         next = next < end ? next + strcspn(next, " ") + 1 : "";
-        if (line[0] != '#' && !is_gossip_event(event) && !is_idle_needjobs(event, next) &&
+        if (line[0] != '#' && !is_gossip_event(event) && !is_routine_needjobs_event(event, next) &&
             strncmp(event, "why ", 4) != 0)
             last[count++ % EVENTS_MAX] = line;
     }

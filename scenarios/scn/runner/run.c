@@ -41,8 +41,8 @@ static const char *copy_truncated(struct run *run, const char *text)
     return arena_move_buffer(&run->arena, &copy).data;
 }
 
-static bool fail(struct run *run, const struct step *step, const char *error, const char *expected,
-                 const char *got)
+static bool record_failure(struct run *run, const struct step *step, const char *error, const char *expected,
+                           const char *got)
 {
     if (run->has_failed)
         return false;
@@ -59,7 +59,7 @@ static bool fail(struct run *run, const struct step *step, const char *error, co
 
 bool run_fail(struct run *run, const struct step *step, const char *expected, const char *got)
 {
-    return fail(run, step, "", expected, got);
+    return record_failure(run, step, "", expected, got);
 }
 
 static const char *format_value(struct run *run, const struct value *value)
@@ -70,7 +70,7 @@ static const char *format_value(struct run *run, const struct value *value)
     return arena_move_buffer(&run->arena, &text).data;
 }
 
-bool run_error(struct run *run, const struct step *step, const char *format, ...)
+bool run_set_error(struct run *run, const struct step *step, const char *format, ...)
 {
     struct buffer text = {0};
     va_list args;
@@ -78,7 +78,7 @@ bool run_error(struct run *run, const struct step *step, const char *format, ...
     va_start(args, format);
     buffer_vprintf(&text, format, args);
     va_end(args);
-    return fail(run, step, arena_move_buffer(&run->arena, &text).data, "", "");
+    return record_failure(run, step, arena_move_buffer(&run->arena, &text).data, "", "");
 }
 
 /* Implements --steps: prints the step and any comment lines directly above it. */
@@ -131,12 +131,12 @@ const char *run_format_expectation(struct run *run, const struct step *step)
         return "no error";
     while (rest.size > 0) {
         buffer_add_text(&text, text.size > 0 ? "\n" : "");
-        buffer_add_bytes(&text, bytes_trim(bytes_cut(&rest, '\n')));
+        buffer_add_bytes(&text, bytes_trim(bytes_next_token(&rest, '\n')));
     }
     return arena_move_buffer(&run->arena, &text).data;
 }
 
-bool run_expect(struct run *run, const struct step *step, const struct value *value)
+bool run_check_expectation(struct run *run, const struct step *step, const struct value *value)
 {
     struct buffer difference = {0};
 
@@ -171,7 +171,7 @@ static void process_clients(struct run *run)
         struct run_client *client = &run->clients[i];
 
         if (client->call != NULL)
-            call_process(client);
+            call_process_events(client);
         else if (client->conn.state == CONN_OPEN)
             conn_process(&client->conn);
     }
@@ -179,7 +179,7 @@ static void process_clients(struct run *run)
 
 /* Waits until a client is ready for I/O. Returns the number of ready handles, 0 on timeout, or a negative
  * error code. */
-static int wait_for_any(struct run *run, int64_t deadline_us)
+static int wait_for_client_io(struct run *run, int64_t deadline_us)
 {
     const struct disq_env *env = &run->target->env;
     size_t clients = run->scenario->client_count, count = 0;
@@ -212,11 +212,11 @@ static const struct step *current_step(const struct run *run)
 bool run_check_timeout(struct run *run)
 {
     if (run->target->is_interrupted != NULL && run->target->is_interrupted(run->target))
-        return run_error(run, current_step(run), "interrupted by a signal");
+        return run_set_error(run, current_step(run), "interrupted by a signal");
     return run->timeout_us == 0 || real_now_us() - run->real_start_us < run->timeout_us ||
-           run_error(run, current_step(run),
-                     "the scenario timed out after %.3f s of real time (see --timeout)",
-                     (double)run->timeout_us / 1e6);
+           run_set_error(run, current_step(run),
+                         "the scenario timed out after %.3f s of real time (see --timeout)",
+                         (double)run->timeout_us / 1e6);
 }
 
 bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), void *ctx)
@@ -231,18 +231,18 @@ bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), voi
             return true;
         if ((rc == 0 && run_now_us(run) >= deadline_us) || !run_check_timeout(run))
             return false;
-        rc = wait_for_any(run, min_time_us(deadline_us, run_now_us(run) + slice_us));
+        rc = wait_for_client_io(run, min_time_us(deadline_us, run_now_us(run) + slice_us));
         if (slice_us < duration_us)
             slice_us += slice_us / 4;
         if (rc < 0) {
             run->is_livelocked = true;
-            return run_error(run, current_step(run), "livelock: the cluster never becomes idle");
+            return run_set_error(run, current_step(run), "livelock: the cluster never becomes idle");
         }
     }
 }
 
 /* Runs the cluster until it is idle, then checks that no blocked client has received a reply. */
-static bool check_blocked(struct run *run)
+static bool check_clients_still_blocked(struct run *run)
 {
     char expected[40] = "blocked until the end of the scenario";
 
@@ -260,7 +260,7 @@ static bool run_step(struct run *run, const struct step *step)
     run->step = step;
     if (!run_check_timeout(run))
         return false;
-    if (!(step->kind->flags & STEP_COLLECTS) && !check_blocked(run))
+    if (!(step->kind->flags & STEP_COLLECTS) && !check_clients_still_blocked(run))
         return false;
     trace_step(run, step);
     if (run->on_step != NULL)
@@ -294,7 +294,7 @@ void run_init(struct run *run, const struct scenario *scenario, struct target *t
     run->start_us = run_now_us(run);
     run->real_start_us = real_now_us();
     run->clients = xcalloc(scenario->client_count, sizeof(*run->clients));
-    bind_nodes(&run->vars, target->nodes, scenario->cluster.nodes);
+    bind_node_variables(&run->vars, target->nodes, scenario->cluster.nodes);
 }
 
 bool run_scenario(struct run *run, const struct scenario *scenario, struct target *target)
@@ -303,7 +303,7 @@ bool run_scenario(struct run *run, const struct scenario *scenario, struct targe
     if (!run_steps(run, 0, scenario->step_count))
         return false;
     run->step = NULL;
-    return check_blocked(run) && clients_check_finished(run) && faults_check_finished(run);
+    return check_clients_still_blocked(run) && clients_check_finished(run) && faults_check_finished(run);
 }
 
 void run_fini(struct run *run)

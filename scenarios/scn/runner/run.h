@@ -105,14 +105,14 @@ bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), voi
 bool run_fail(struct run *run, const struct step *step, const char *expected, const char *got);
 
 /* Fails the run with an error message, unless it has already failed. Always returns false. */
-bool run_error(struct run *run, const struct step *step, const char *format, ...)
+bool run_set_error(struct run *run, const struct step *step, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Returns true if `value` matches the step's expectation. A match binds the pattern's new variables. */
 bool run_match_value(struct run *run, const struct step *step, const struct value *value);
 
 /* Like run_match_value, but also fails the run if `value` does not match. */
-bool run_expect(struct run *run, const struct step *step, const struct value *value);
+bool run_check_expectation(struct run *run, const struct step *step, const struct value *value);
 
 /* Returns the step's expected reply without indentation, or "no error". Valid until the next step. */
 const char *run_format_expectation(struct run *run, const struct step *step);

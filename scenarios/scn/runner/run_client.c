@@ -8,7 +8,7 @@
 void client_close(struct run_client *client)
 {
     conn_close(&client->conn);
-    work_free(client->work);
+    work_session_free(client->work);
     if (client->handle != NULL)
         disq_cancel(client->handle);
     disq_free(client->handle);
@@ -69,7 +69,8 @@ static const char *describe_missing_reply(struct run *run, const struct run_clie
     return arena_move_buffer(&run->arena, &text).data;
 }
 
-bool client_fail(struct run *run, struct run_client *client, const struct step *step, const char *expected)
+bool client_fail_expectation(struct run *run, struct run_client *client, const struct step *step,
+                             const char *expected)
 {
     struct buffer text = {0};
     struct value value;
@@ -89,7 +90,7 @@ bool client_expect_blocked(struct run *run, const struct step *step)
     struct run_client *client = &run->clients[step->client];
 
     if (run_wait(run, run->target->probe_us, client_is_done, client))
-        return client_fail(run, client, step, "blocked");
+        return client_fail_expectation(run, client, step, "blocked");
     client->blocked = step;
     return !run->has_failed;
 }
@@ -100,7 +101,7 @@ bool clients_check_blocked(struct run *run, const char *expected)
         struct run_client *client = &run->clients[i];
 
         if (client->blocked != NULL && client_is_done(client))
-            return client_fail(run, client, client->blocked, expected);
+            return client_fail_expectation(run, client, client->blocked, expected);
     }
     return true;
 }
@@ -109,9 +110,9 @@ bool client_check_not_blocked(struct run *run, int index)
 {
     const struct step *blocked = run->clients[index].blocked;
 
-    return blocked == NULL || run_error(run, blocked, "no later step reads the %s: add `%s<`",
-                                        blocked->kind->subject == STEP_NODE ? "reply" : "result",
-                                        run->scenario->clients[index].name.data);
+    return blocked == NULL || run_set_error(run, blocked, "no later step reads the %s: add `%s<`",
+                                            blocked->kind->subject == STEP_NODE ? "reply" : "result",
+                                            run->scenario->clients[index].name.data);
 }
 
 /* Unread replies are reported as a failure of the scenario's last step. */
@@ -135,7 +136,7 @@ bool clients_check_finished(struct run *run)
         if (conn->in.size == 0)
             continue;
         buffer_printf(&expected, "no more replies on %s", run->scenario->clients[i].name.data);
-        return client_fail(run, client, last, arena_move_buffer(&run->arena, &expected).data);
+        return client_fail_expectation(run, client, last, arena_move_buffer(&run->arena, &expected).data);
     }
     return true;
 }

@@ -21,7 +21,8 @@ bool client_is_readable(void *client);
 int64_t client_reply_timeout_us(const struct run *run, const struct step *step);
 
 /* Fails the run at `step`, reporting the client's reply or the reason it has none. Always returns false. */
-bool client_fail(struct run *run, struct run_client *client, const struct step *step, const char *expected);
+bool client_fail_expectation(struct run *run, struct run_client *client, const struct step *step,
+                             const char *expected);
 
 /* Checks that the command sent by `step` blocks. Otherwise, fails the run and returns false. */
 bool client_expect_blocked(struct run *run, const struct step *step);

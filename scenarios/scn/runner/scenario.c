@@ -74,7 +74,7 @@ static bool fail_unknown_step(struct parser *parser)
                 : islower((unsigned char)*word.data) && memchr(word.data, '>', word.size) != NULL
                     ? "; node names must be uppercase"
                     : "");
-    error_add_suggestion(cursor->error, sizeof(cursor->error), word, line_usage);
+    error_add_suggestion(cursor->error, sizeof(cursor->error), word, get_step_usage);
     return false;
 }
 
@@ -117,7 +117,7 @@ static bool parse_subject(struct parser *parser)
 
     if (parser->scenario->cluster.nodes == 0 && !bytes_equal_text(word, "cluster")) {
         cursor_fail(cursor, word.data, "the first step must be `cluster N`");
-        error_add_suggestion(cursor->error, sizeof(cursor->error), word, line_usage);
+        error_add_suggestion(cursor->error, sizeof(cursor->error), word, get_step_usage);
         return false;
     }
     parser->step->kind = line_kind_find(STEP_BARE, word);
@@ -207,7 +207,7 @@ static bool check_new_variables(struct parser *parser, size_t known)
             if (!bytes_are_similar(name, buffer_bytes(&names[j].name)))
                 continue;
             at = variable_find(source, name);
-            if (variable_find(bytes_after(source, (size_t)(at + 1 - source.data)), name) == NULL)
+            if (variable_find(bytes_skip_prefix(source, (size_t)(at + 1 - source.data)), name) == NULL)
                 return cursor_fail(&parser->cursor, at,
                                    "$%s is used only once; did you mean $%s? Use _ to match any value",
                                    name.data, names[j].name.data);
@@ -216,7 +216,7 @@ static bool check_new_variables(struct parser *parser, size_t known)
 }
 
 /* Checks that this kind of step accepts the expectation, and applies any pending `within`. */
-static bool check_expect(struct parser *parser)
+static bool validate_step_expectation(struct parser *parser)
 {
     const struct line_kind *kind = parser->step->kind;
     const struct expect *expect = &parser->step->expect;
@@ -250,8 +250,8 @@ static bool finish_step(struct parser *parser)
 
     if (parser->step == NULL)
         return true;
-    known = vars_mark(parser->cursor.names);
-    if (!parse_expect(parser) || !check_expect(parser) || !check_new_variables(parser, known))
+    known = vars_checkpoint(parser->cursor.names);
+    if (!parse_expect(parser) || !validate_step_expectation(parser) || !check_new_variables(parser, known))
         return false;
     if (parser->scenario->mock_only_line == 0 && (parser->step->kind->flags & STEP_MOCK_ONLY))
         parser->scenario->mock_only_line = parser->step->line;
@@ -289,7 +289,7 @@ static bool parse_line(struct parser *parser, struct bytes raw_line, int line)
 }
 
 /* Checks at end of file that there is a `cluster` step and no unfinished `within` or `repeat`. */
-static bool check_end(struct parser *parser)
+static bool check_scenario_complete(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor;
 
@@ -321,8 +321,8 @@ struct scenario *parse_scenario(const char *path, const void *bytes, size_t size
     scenario->reply_timeout_us = -1;
     rest = scenario->source;
     for (int line = 1; rest.size > 0 && ok; line++)
-        ok = parse_line(&parser, bytes_cut(&rest, '\n'), line);
-    if (!ok || !check_end(&parser))
+        ok = parse_line(&parser, bytes_next_token(&rest, '\n'), line);
+    if (!ok || !check_scenario_complete(&parser))
         add_error(&parser);
     vars_fini(&names);
     return scenario;

@@ -22,7 +22,7 @@ static int compare_names(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static int is_visible(const struct dirent *entry)
+static int is_visible_dirent(const struct dirent *entry)
 {
     return entry->d_name[0] != '.';
 }
@@ -45,7 +45,7 @@ static int add_path(struct files *files, const char *path, bool is_nested)
         files->paths[files->count++] = xmemdup(path, strlen(path) + 1);
         return 0;
     }
-    count = scandir(path, &entries, is_visible, compare_names);
+    count = scandir(path, &entries, is_visible_dirent, compare_names);
     if (count < 0)
         return errno;
     for (int i = 0; i < count; i++) {

@@ -30,11 +30,11 @@ static struct bytes next_word(struct bytes *text)
     struct bytes letters;
 
     while (text->size > 0 && !isalpha((unsigned char)text->data[0]))
-        *text = bytes_after(*text, 1);
+        *text = bytes_skip_prefix(*text, 1);
     letters = (struct bytes){text->data, 0};
     while (letters.size < text->size && isalpha((unsigned char)letters.data[letters.size]))
         letters.size++;
-    *text = bytes_after(*text, letters.size);
+    *text = bytes_skip_prefix(*text, letters.size);
     return letters;
 }
 
@@ -67,7 +67,7 @@ static bool has_mutating_command(struct bytes lines)
 
         if (is_mutating_command(name, lines))
             return true;
-        bytes_cut(&lines, '\n');
+        bytes_next_token(&lines, '\n');
     }
     return false;
 }
@@ -77,16 +77,16 @@ static bool is_mutating_step(const struct step *step)
     const struct words *words = &step->words;
     const struct vars no_vars = {0};
     struct buffer text = {0};
-    bool is_call = step->kind->run == call_run, is_mutating;
+    bool is_call = step->kind->run == run_call_step, is_mutating;
     size_t first = is_call && words->count > 1 && word_equals(&words->list[0], "command");
 
-    if (step->kind->run != send_run && step->kind->run != raw_run && !is_call)
+    if (step->kind->run != run_send_step && step->kind->run != run_raw_step && !is_call)
         return false;
     for (size_t i = first; i < words->count; i++) {
         word_expand(&words->list[i], &no_vars, &text);
         buffer_add_text(&text, i + 1 < words->count ? " " : "");
     }
-    is_mutating = (step->kind->run != raw_run && !word_is_literal(&words->list[first])) ||
+    is_mutating = (step->kind->run != run_raw_step && !word_is_literal(&words->list[first])) ||
                   has_mutating_command(buffer_bytes(&text));
     buffer_fini(&text);
     return is_mutating;

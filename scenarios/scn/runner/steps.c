@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-void bind_nodes(struct vars *vars, const struct target_node *nodes, int count)
+void bind_node_variables(struct vars *vars, const struct target_node *nodes, int count)
 {
     const struct target_node unknown = {.address = ":"};
     char name[NODE_NAME_SIZE], variable[16];
@@ -43,7 +43,7 @@ static bool parse_runner_options(struct parser *parser)
     size_t count = 0;
 
     for (size_t i = 0; i < words->count; i++) {
-        struct bytes text = word_literal(&words->list[i]), name = bytes_cut(&text, '=');
+        struct bytes text = word_get_literal_prefix(&words->list[i]), name = bytes_next_token(&text, '=');
 
         if (bytes_equal_text(name, "reply_timeout")) {
             if (!cursor_parse_duration(&parser->cursor, text, &scenario->reply_timeout_us))
@@ -87,7 +87,7 @@ static bool parse_cluster_step(struct parser *parser)
     if (!words_parse(&parser->step->words, &parser->cursor, false) || !parse_runner_options(parser) ||
         !parse_cluster_options(parser))
         return false;
-    bind_nodes(parser->cursor.names, NULL, options->nodes);
+    bind_node_variables(parser->cursor.names, NULL, options->nodes);
     return true;
 }
 
@@ -165,7 +165,7 @@ static bool parse_repeat_step(struct parser *parser)
         return cursor_fail(cursor, parser->step->source.data, "repeat is nested more than %d levels deep",
                            REPEATS_MAX);
     parser->repeats[parser->depth].step = parser->scenario->step_count - 1;
-    parser->repeats[parser->depth++].mark = vars_mark(cursor->names);
+    parser->repeats[parser->depth++].mark = vars_checkpoint(cursor->names);
     return cursor_parse_bounded_integer(cursor, cursor_next_word(cursor), "the number of repetitions", 1,
                                         1000000000, &parser->step->iterations) &&
            parse_loop_variable(parser);
@@ -183,7 +183,7 @@ static bool parse_end_step(struct parser *parser)
 
 static bool run_repeat_step(struct run *run, const struct step *step)
 {
-    size_t index = (size_t)(step - run->scenario->steps), mark = vars_mark(&run->vars);
+    size_t index = (size_t)(step - run->scenario->steps), mark = vars_checkpoint(&run->vars);
     char number[24];
 
     for (int64_t iteration = 1; iteration <= step->iterations; iteration++) {
@@ -213,13 +213,13 @@ static bool run_repeat_step(struct run *run, const struct step *step)
 static const struct line_kind kinds[] = {
     {STEP_BARE,   "cluster", 0,               0,       parse_cluster_step, NULL,
      "cluster " MOCKD_OPTIONS_USAGE " [reply_timeout=DURATION] [allow_unfinished=yes|no]"},
-    {STEP_NODE,   ">",       STEP_CAN_REPEAT, COMMAND, send_parse, send_run,
+    {STEP_NODE,   ">",       STEP_CAN_REPEAT, COMMAND, parse_send_step, run_send_step,
      "NODE[.CONN]> COMMAND ARG ..."},
-    {STEP_NODE,   "<",       STEP_COLLECTS,   REPLY,   parse_end_of_line, recv_run,
+    {STEP_NODE,   "<",       STEP_COLLECTS,   REPLY,   parse_end_of_line, run_recv_step,
      "NODE[.CONN]<"},
-    {STEP_NODE,   ">>",      0,               0,       raw_parse, raw_run,
+    {STEP_NODE,   ">>",      0,               0,       parse_raw_step, run_raw_step,
      "NODE[.CONN]>> \"bytes\""},
-    {STEP_NODE,   "close",   0,               0,       parse_end_of_line, close_run,
+    {STEP_NODE,   "close",   0,               0,       parse_end_of_line, run_close_step,
      "NODE[.CONN] close"},
     {STEP_BARE,   "wait",    0,               0,       parse_wait_step, run_wait_step,
      NULL}, /* mockd_step_usage already lists `wait` */
@@ -231,15 +231,15 @@ static const struct line_kind kinds[] = {
      "repeat N [as NAME]"},
     {STEP_BARE,   "end",     0,               0,       parse_end_step, NULL,
      "end"},
-    {STEP_BARE,   "client",  0,               0,       client_parse, client_run,
+    {STEP_BARE,   "client",  0,               0,       parse_client_step, run_client_step,
      "client NAME [OPTION=VALUE ...]"},
-    {STEP_CLIENT, ":",       STEP_CAN_FAIL,   CALL,    call_parse, call_run,
+    {STEP_CLIENT, ":",       STEP_CAN_FAIL,   CALL,    parse_call_step, run_call_step,
      "NAME: CALL ARG ... [OPTION=VALUE ...]"},
     {STEP_CLIENT, "?",       0,               RESULT,  client_query_parse, client_query_run,
      "NAME? node|home|error|origins"},
-    {STEP_CLIENT, "<",       STEP_CAN_FAIL | STEP_COLLECTS, RESULT | EXPECTS(NOTHING), parse_end_of_line, collect_run,
+    {STEP_CLIENT, "<",       STEP_CAN_FAIL | STEP_COLLECTS, RESULT | EXPECTS(NOTHING), parse_end_of_line, run_collect_step,
      "NAME<"},
-    {STEP_CLIENT, "close",   0,               0,       parse_end_of_line, close_run,
+    {STEP_CLIENT, "close",   0,               0,       parse_end_of_line, run_close_step,
      "NAME close"},
     {STEP_BARE,   MOCK_STEP, STEP_MOCK_ONLY,  0,       mock_step_parse, mock_step_run,
      NULL},
@@ -254,7 +254,7 @@ const struct line_kind *line_kind_find(enum line_subject subject, struct bytes w
     return subject == STEP_BARE && is_mock_step(word) ? line_kind_find(subject, bytes_of(MOCK_STEP)) : NULL;
 }
 
-const char *line_usage(int index)
+const char *get_step_usage(int index)
 {
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (kinds[i].usage != NULL && index-- == 0)

@@ -29,7 +29,7 @@ struct parser {
 };
 
 /* Binds each node's variables, such as $A.id and $A.port. If `nodes` is NULL, the values are empty. */
-void bind_nodes(struct vars *vars, const struct target_node *nodes, int count);
+void bind_node_variables(struct vars *vars, const struct target_node *nodes, int count);
 
 /* Reports a parse error and returns false if any text remains on the line. */
 bool parse_end_of_line(struct parser *parser);
@@ -71,6 +71,6 @@ struct line_kind {
 const struct line_kind *line_kind_find(enum line_subject subject, struct bytes word);
 
 /* Returns the usage string of the step kind at `index` (including mockd's), or NULL if out of range. */
-const char *line_usage(int index);
+const char *get_step_usage(int index);
 
 #endif

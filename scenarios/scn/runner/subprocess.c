@@ -102,7 +102,7 @@ int subprocess_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
 
 /* Runs the program until it exits or the supervisor receives SIGTERM. The supervisor blocks all signals, so
  * SIGINT, SIGHUP and SIGQUIT from the terminal kill only scn, whose exit then delivers the SIGTERM. */
-static struct exit_info supervise(char *const *argv, int output_fd, pid_t parent)
+static struct exit_info supervise_program(char *const *argv, int output_fd, pid_t parent)
 {
     struct exit_info result = {0};
     bool is_killed = false;
@@ -165,7 +165,7 @@ int subprocess_start(struct subprocess *program, char *const *argv, bool show_ou
         return errno;
     if (program->supervisor == 0) {
         close_inherited(outputs[1]);
-        *program->exit_info = supervise(argv, outputs[1], parent);
+        *program->exit_info = supervise_program(argv, outputs[1], parent);
         program->exit_info->done = true;
         exit(0);
     }

@@ -46,7 +46,7 @@ struct target *target_real_new(const char *addresses, struct buffer *error);
 /* Starts a real cluster with a shell command, replacing {n} with the node count and {port} with the first of
  * n consecutive ports. Freeing the target stops the command. Returns NULL and sets `error` if the nodes do
  * not form a cluster in time. */
-struct target *target_spawn_new(const char *command, int nodes, struct buffer *error);
+struct target *target_spawn_cluster(const char *command, int nodes, struct buffer *error);
 
 /* Blocks termination signals such as SIGINT and stores them in `held`, for the caller to unblock with
  * sigprocmask. Ignored signals, such as SIGHUP under nohup, remain ignored. */

@@ -274,7 +274,7 @@ static struct target *new_target(const char *addresses)
     target->node_count = target_count_addresses(addresses);
     target->nodes = xcalloc((size_t)target->node_count, sizeof(*target->nodes));
     for (int i = 0; i < target->node_count; i++) {
-        struct bytes address = bytes_cut(&rest, ',');
+        struct bytes address = bytes_next_token(&rest, ',');
 
         snprintf(target->nodes[i].address, sizeof(target->nodes[i].address), "%.*s", BYTES_ARG(address));
     }
@@ -388,7 +388,7 @@ static void check_paused_queues(const struct disq_env *env, const char *address,
             reject_reply(address, "sent an invalid reply to QSTAT", &stat, error);
             break;
         }
-        pause = value_field(&stat, "pause")->text;
+        pause = value_get_field(&stat, "pause")->text;
         if (pause.size > 0 && !bytes_equal_text(pause, "none"))
             buffer_printf(error, "queue %.*s is paused on %s; resume it with PAUSE %.*s none",
                           BYTES_ARG(queue), address, BYTES_ARG(queue));
@@ -571,7 +571,7 @@ static void wait_until_joined(const struct target *target, struct buffer *error)
     }
 }
 
-struct target *target_spawn_new(const char *command, int nodes, struct buffer *error)
+struct target *target_spawn_cluster(const char *command, int nodes, struct buffer *error)
 {
     int port = find_ports(nodes);
     pid_t pid = port > 0 ? start_command(command, nodes, port) : -1;

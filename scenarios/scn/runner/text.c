@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 /* Returns the size of the UTF-8 character at `p`, or 0 if it is invalid, unprintable or illegal in XML. */
-static size_t printable_size(const unsigned char *p, size_t size)
+static size_t printable_char_size(const unsigned char *p, size_t size)
 {
     size_t length = p[0] < 0x80 ? 1 : p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
     uint32_t code = length == 1 ? p[0] : p[0] & (0x7fu >> length);
@@ -30,7 +30,7 @@ void text_add_printable(struct buffer *text, struct bytes bytes)
     size_t begin = 0, length;
 
     for (size_t i = 0; i < bytes.size; i += length) {
-        length = printable_size((const unsigned char *)bytes.data + i, bytes.size - i);
+        length = printable_char_size((const unsigned char *)bytes.data + i, bytes.size - i);
         if (length > 0)
             continue;
         buffer_add_bytes(text, (struct bytes){bytes.data + begin, i - begin});
@@ -79,11 +79,11 @@ void text_add_lines(struct buffer *out, struct bytes text, size_t max, const cha
     size_t count = 0;
 
     for (struct bytes rest = text; rest.size > 0; count++)
-        bytes_cut(&rest, '\n');
+        bytes_next_token(&rest, '\n');
     if (count > max)
         buffer_printf(out, "%s... (%zu line%s omitted)", margin, count - max, count - max == 1 ? "" : "s");
     for (; count > 0; count--) {
-        struct bytes line = bytes_cut(&text, '\n');
+        struct bytes line = bytes_next_token(&text, '\n');
 
         if (count <= max)
             buffer_printf(out, "%s%.*s", margin, BYTES_ARG(line));

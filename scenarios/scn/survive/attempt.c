@@ -20,7 +20,7 @@ struct seen_job {
     char id[DISQ_ID_SIZE + 1];
     bool is_added; /* a client received the reply to ADDJOB */
     bool is_acked; /* a client received the reply to ACKJOB or FASTACK */
-    bool is_done;  /* a client finished processing the job; see record_done */
+    bool is_done;  /* a client finished processing the job; see record_processed_jobs */
     bool is_after_ack;
     unsigned deliveries;
     uint32_t recipients; /* bit mask of the clients that received the job */
@@ -50,7 +50,7 @@ static int step_client(const struct step *step)
     return step->kind->subject == STEP_BARE ? -1 : step->client;
 }
 
-static uint32_t client_bit(int client)
+static uint32_t client_index_to_mask(int client)
 {
     return client >= 0 && client < INJECTION_CLIENTS_MAX ? UINT32_C(1) << client : 0;
 }
@@ -117,7 +117,7 @@ static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
     return job;
 }
 
-static void record_added(struct attempt *attempt, const struct step *command, const struct value *value)
+static void record_added_job(struct attempt *attempt, const struct step *command, const struct value *value)
 {
     int64_t *retry_us = &attempt->subject->baseline->retry_us;
     struct mockd_job seen;
@@ -132,7 +132,8 @@ static void record_added(struct attempt *attempt, const struct step *command, co
             *retry_us = seen.retry_s * INT64_C(1000000);
 }
 
-static void record_delivered(struct attempt *attempt, const struct step *command, const struct value *value)
+static void record_delivered_jobs(struct attempt *attempt, const struct step *command,
+                                  const struct value *value)
 {
     for (size_t i = 0; i < value->count; i++) {
         struct seen_job *job;
@@ -143,7 +144,7 @@ static void record_delivered(struct attempt *attempt, const struct step *command
         job->deliveries++;
         attempt->deliveries++;
         job->is_after_ack |= job->is_acked;
-        job->recipients |= client_bit(step_client(command));
+        job->recipients |= client_index_to_mask(step_client(command));
         job->is_done |= command >= attempt->subject->scenario->steps + attempt->subject->end;
     }
 }
@@ -151,7 +152,7 @@ static void record_delivered(struct attempt *attempt, const struct step *command
 /* Records the job that a `work` call processed. The worker's individual replies are not visible. */
 static void record_work(struct attempt *attempt, const struct step *command, const struct value *value)
 {
-    record_delivered(attempt, command, value);
+    record_delivered_jobs(attempt, command, value);
     if (value->count > 0)
         track_job(attempt, value->items[0].items[1].text)->is_done = true;
 }
@@ -162,16 +163,17 @@ static void record_aborted_work(struct attempt *attempt, int client)
     const struct work *work = attempt->run.clients[client].work;
 
     if (work != NULL)
-        (work->is_done ? record_work : record_delivered)(attempt, attempt->commands[client], &work->result);
+        (work->is_done ? record_work : record_delivered_jobs)(attempt, attempt->commands[client],
+                                                              &work->result);
 }
 
 /* Marks jobs as acknowledged. The baseline run also records which clients received these jobs, so that later
  * runs can skip the acknowledgment if none of those clients receives them (see filter_arguments). */
-static void record_acked(struct attempt *attempt, const struct step *command, const struct value *value)
+static void record_acked_jobs(struct attempt *attempt, const struct step *command, const struct value *value)
 {
     uint32_t *recipients =
         &attempt->subject->baseline->recipients[command - attempt->subject->scenario->steps];
-    uint32_t client = client_bit(step_client(command));
+    uint32_t client = client_index_to_mask(step_client(command));
 
     if (value->kind != VALUE_INTEGER)
         return;
@@ -191,15 +193,16 @@ static void record_acked(struct attempt *attempt, const struct step *command, co
 static const struct {
     const char *name;
     void (*record)(struct attempt *attempt, const struct step *command, const struct value *value);
-} recorders[] = {{"ADDJOB", record_added},
-                 {"GETJOB", record_delivered},
+} recorders[] = {{"ADDJOB", record_added_job},
+                 {"GETJOB", record_delivered_jobs},
                  {"work", record_work},
-                 {"ACKJOB", record_acked},
-                 {"FASTACK", record_acked}};
+                 {"ACKJOB", record_acked_jobs},
+                 {"FASTACK", record_acked_jobs}};
 
 bool is_command(const struct step *step, const char *name)
 {
-    return step->words.count > 0 && bytes_equal_text_nocase(word_literal(&step->words.list[0]), name);
+    return step->words.count > 0 &&
+           bytes_equal_text_nocase(word_get_literal_prefix(&step->words.list[0]), name);
 }
 
 static bool is_ack_or_delete(const struct step *step)
@@ -228,14 +231,14 @@ static bool filter_arguments(struct attempt *attempt, const struct step *step, s
 }
 
 /* Returns true if at least one client that received the job is still alive. */
-static bool is_held(const struct attempt *attempt, const struct seen_job *job)
+static bool is_job_held(const struct attempt *attempt, const struct seen_job *job)
 {
     return job->deliveries > 0 && (job->recipients == 0 || (job->recipients & ~attempt->dead) != 0);
 }
 
 /* Marks the jobs named by a `done` step as processed, provided that a client that received them is still
  * alive. If the scenario has no `done` step, ACKJOB, FASTACK and DELJOB have the same effect. */
-static void record_done(struct attempt *attempt, const struct step *step)
+static void record_processed_jobs(struct attempt *attempt, const struct step *step)
 {
     bool is_done_step = strcmp(step->kind->word, "done") == 0;
 
@@ -244,13 +247,13 @@ static void record_done(struct attempt *attempt, const struct step *step)
     for (size_t i = is_done_step ? 0 : 1; i < step->words.count; i++) {
         struct seen_job *job = track_job(attempt, run_expand_word(&attempt->run, &step->words.list[i]));
 
-        job->is_done |= is_held(attempt, job);
+        job->is_done |= is_job_held(attempt, job);
     }
 }
 
 /* ---- Steps ---- */
 
-static bool on_value(struct run *run, const struct step *step, const struct value *value)
+static bool on_step_result(struct run *run, const struct step *step, const struct value *value)
 {
     struct attempt *attempt = (struct attempt *)run;
     const struct step *command = attempt->commands[step_client(step)], *expecting = step;
@@ -281,8 +284,8 @@ static void send_step(struct attempt *attempt, const struct step *step)
 
     if (client >= 0 && !(step->kind->flags & STEP_COLLECTS))
         attempt->commands[client] = step;
-    attempt->started |= client_bit(client);
-    record_done(attempt, step);
+    attempt->started |= client_index_to_mask(client);
+    record_processed_jobs(attempt, step);
     attempt->has_value = false;
     step->kind->run(run, step);
     if (run->has_failed && !attempt->has_value) { /* the connection was lost or the reply timed out */
@@ -326,7 +329,7 @@ static void kill_client(struct attempt *attempt, const struct injection *injecti
 {
     struct run_client *client = &attempt->run.clients[injection->client];
 
-    attempt->dead |= client_bit(injection->client);
+    attempt->dead |= client_index_to_mask(injection->client);
     if (client->call != NULL)
         record_aborted_work(attempt, injection->client);
     client_close(client);
@@ -411,7 +414,7 @@ static bool run_step(struct run *run, const struct step *step)
         collect_early_replies(attempt);
     if (collects && run->clients[step->client].blocked == NULL && !run->clients[step->client].is_raw)
         return true; /* the reply was already read, or the command was never sent */
-    if ((attempt->dead & client_bit(step_client(step))) == 0)
+    if ((attempt->dead & client_index_to_mask(step_client(step))) == 0)
         try_send_step(attempt, step);
     return !run->has_failed;
 }
@@ -423,7 +426,7 @@ static enum job_outcome worst_outcome(const struct attempt *attempt)
 
     for (size_t i = 0; i < attempt->job_count; i++) {
         const struct seen_job *job = &attempt->jobs[i];
-        bool is_done = job->is_done || (!attempt->subject->has_done && is_held(attempt, job));
+        bool is_done = job->is_done || (!attempt->subject->has_done && is_job_held(attempt, job));
         enum job_outcome outcome = job->is_added && !is_done ? JOB_OUTCOME_LOST
                                    : job->is_after_ack       ? JOB_OUTCOME_AFTER_ACK
                                    : job->deliveries > 1     ? JOB_OUTCOME_DUPLICATE
@@ -525,7 +528,7 @@ static void save_transcript(struct attempt *attempt)
 }
 
 /* Runs the scenario plus an empty step for late faults, then drains jobs before and after recovery. */
-static void run_all(struct attempt *attempt)
+static void run_and_drain_scenario(struct attempt *attempt)
 {
     struct run *run = &attempt->run;
     enum job_outcome outcome;
@@ -567,7 +570,7 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
                              size_t count, struct injection_points *points, char **script)
 {
     const struct scenario *scenario = subject->scenario;
-    struct attempt attempt = {.run = {.run_step = run_step, .on_value = on_value},
+    struct attempt attempt = {.run = {.run_step = run_step, .on_value = on_step_result},
                               .subject = subject,
                               .injections = injections,
                               .fault_count = count,
@@ -584,7 +587,7 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
     target = target_mock_new(&options, false, &(struct buffer){0});
     attempt.commands = xcalloc(scenario->client_count, sizeof(*attempt.commands));
     run_init(&attempt.run, scenario, target);
-    run_all(&attempt);
+    run_and_drain_scenario(&attempt);
     run_fini(&attempt.run);
     attempt.run.scenario = NULL;
     target_free(target);

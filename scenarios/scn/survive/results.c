@@ -24,12 +24,12 @@ const char *job_outcome_name(int index)
     return index < JOB_OUTCOME_COUNT ? outcomes[index].name : NULL;
 }
 
-const char *kind_name(int index)
+const char *injection_kind_name(int index)
 {
     return index < INJECTION_KIND_COUNT ? injection_kinds[index].name : NULL;
 }
 
-static void add_kinds(struct buffer *out, int row, bool use_titles, const char *separator)
+static void append_fault_kinds(struct buffer *out, int row, bool use_titles, const char *separator)
 {
     int kinds[2] = {row < PAIRS ? row : (row - PAIRS) / INJECTION_KIND_COUNT,
                     (row - PAIRS) % INJECTION_KIND_COUNT};
@@ -75,7 +75,7 @@ static void print_table(const struct search *search)
     for (int i = 0; i < ROW_COUNT; i++) {
         struct buffer title = {0};
 
-        add_kinds(&title, i, false, " and ");
+        append_fault_kinds(&title, i, false, " and ");
         if (i < PAIRS)
             buffer_printf(&title, "%*s%s", 14 - (int)title.size, "", injection_kinds[i].title);
         print_row(title.data, &search->rows[i]);
@@ -102,7 +102,7 @@ static void add_case_name(struct buffer *out, const struct search *search, int o
     buffer_printf(out, "%.*s-%s%s", (int)strcspn(base, "."), base, outcomes[outcome].name,
                   row >= 0 ? "-" : "");
     if (row >= 0)
-        add_kinds(out, row, false, "-");
+        append_fault_kinds(out, row, false, "-");
     buffer_add_text(out, ".scn");
 }
 
@@ -146,7 +146,7 @@ static void add_table_json(const struct search *search, struct buffer *out)
     for (int i = 0; i < ROW_COUNT; i++) {
         struct buffer title = {0};
 
-        add_kinds(&title, i, true, ", and ");
+        append_fault_kinds(&title, i, true, ", and ");
         add_row_json(out, search, i, title.data, &search->rows[i]);
         buffer_fini(&title);
     }
@@ -165,7 +165,7 @@ struct shrinker {
 
 /* Reruns the case with the current steps and durations. If the new transcript is shorter, replays
  * successfully and has the same outcome, and every fault is still required, keeps it and returns true. */
-static bool try_shrink(struct shrinker *shrinker)
+static bool try_smaller_case(struct shrinker *shrinker)
 {
     const struct test_scenario *subject = &shrinker->subject;
     const struct injection *injections = shrinker->injections;
@@ -191,13 +191,14 @@ static void round_durations(struct shrinker *shrinker)
 
         for (int64_t unit_us = 1000000; unit_us >= 1000 && !is_round; unit_us /= 10) {
             *duration_us = (exact_us + unit_us - 1) / unit_us * unit_us;
-            is_round = *duration_us == exact_us || try_shrink(shrinker);
+            is_round = *duration_us == exact_us || try_smaller_case(shrinker);
         }
         *duration_us = is_round ? *duration_us : exact_us;
     }
 }
 
-static void write_minimized(const struct search *search, int row, enum job_outcome outcome, FILE *file)
+static void write_minimized_scenario(const struct search *search, int row, enum job_outcome outcome,
+                                     FILE *file)
 {
     struct shrinker shrinker = {.subject = search->subject, .outcome = outcome};
     size_t count = search->subject.end;
@@ -212,7 +213,7 @@ static void write_minimized(const struct search *search, int row, enum job_outco
         if (!kept[i])
             continue;
         kept[i] = false;
-        kept[i] = !try_shrink(&shrinker);
+        kept[i] = !try_smaller_case(&shrinker);
         if (!kept[i])
             tried = 0;
     }
@@ -233,14 +234,14 @@ static void write_case(const struct search *search, struct files *found, int out
     buffer_printf(&path, "%s/", search->options.output_dir);
     add_case_name(&path, search, outcome, row);
     if (row >= 0)
-        add_kinds(&kinds, row, true, ", and ");
+        append_fault_kinds(&kinds, row, true, ", and ");
     buffer_printf(&heading, "^# %s: ", outcomes[outcome].title);
     kind.header_pattern = heading.data;
     error = output_open(&output, path.data, &kind);
     if (error == NULL) {
         fprintf(output.file, "# %s: %s.\n", outcomes[outcome].title,
                 row >= 0 ? kinds.data : "no fault is injected");
-        write_minimized(search, row, (enum job_outcome)outcome, output.file);
+        write_minimized_scenario(search, row, (enum job_outcome)outcome, output.file);
         error = output_close(&output);
     }
     if (error != NULL)

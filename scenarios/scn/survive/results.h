@@ -8,7 +8,7 @@
 
 /* These functions return the name at `index`, or NULL if `index` is past the last name. */
 const char *job_outcome_name(int index);
-const char *kind_name(int index);
+const char *injection_kind_name(int index);
 
 /* Prints the results table, and writes the reproducers and the HTML report if they were requested. Returns
  * false if the simulation crashed or any run had a failure that --allow does not permit. */

@@ -19,7 +19,7 @@ static bool parse_names(const char *value, const char *(*name_of)(int index), un
 
     *mask = 0;
     while (rest.size > 0) {
-        struct bytes name = bytes_cut(&rest, ',');
+        struct bytes name = bytes_next_token(&rest, ',');
         int i = 0;
 
         while (name_of(i) != NULL && !bytes_equal_text(name, name_of(i)))
@@ -31,9 +31,9 @@ static bool parse_names(const char *value, const char *(*name_of)(int index), un
     return *mask != 0;
 }
 
-static bool parse_kinds(const char *value, void *field)
+static bool parse_injection_kinds(const char *value, void *field)
 {
-    return parse_names(value, kind_name, field);
+    return parse_names(value, injection_kind_name, field);
 }
 
 static bool parse_outcomes(const char *value, void *field)
@@ -47,7 +47,7 @@ static bool parse_durations(const char *value, void *field)
     struct bytes rest = bytes_of(value);
     int64_t duration_us;
 
-    while (rest.size > 0 && duration_parse(bytes_cut(&rest, ','), &duration_us) && duration_us > 0)
+    while (rest.size > 0 && duration_parse(bytes_next_token(&rest, ','), &duration_us) && duration_us > 0)
         durations_add(durations, duration_us);
     return rest.size == 0 && durations->count > 0;
 }
@@ -55,7 +55,7 @@ static bool parse_durations(const char *value, void *field)
 /* clang-format off */
 static const struct cli_option table[] = {
     {"--max-faults", "1|2",          "1 or 2",                              "maximum number of faults per run (default 1)", option_parse_max_faults, offsetof(struct survive_options, max_faults)},
-    {"--only",       "KIND,...",     "faults such as crash-restart,freeze", "inject only these kinds of faults", parse_kinds, offsetof(struct survive_options, kinds)},
+    {"--only",       "KIND,...",     "faults such as crash-restart,freeze", "inject only these kinds of faults", parse_injection_kinds, offsetof(struct survive_options, kinds)},
     {"--allow",      "RESULT,...",   "results such as duplicate,after-ack", "do not treat these results as failures", parse_outcomes, offsetof(struct survive_options, allowed)},
     {"--durations",  "DURATION,...", "durations such as 500ms,3s",          "durations of timed faults (default: every duration that can affect the result)", parse_durations, offsetof(struct survive_options, durations)},
     {"--budget",     "DURATION",     "a duration such as 5m",               "stop after this much real time", option_parse_duration, offsetof(struct survive_options, budget_us)},
@@ -190,7 +190,7 @@ static struct cases find_cases(const struct search *search, uint64_t index, bool
     return cases;
 }
 
-static int row_index(const struct injection pair[2], bool is_pair)
+static int get_result_row_index(const struct injection pair[2], bool is_pair)
 {
     int kind = pair[0].kind, other = pair[1].kind;
     int low = other < kind ? other : kind; /* both orders of a pair share one row */
@@ -198,14 +198,14 @@ static int row_index(const struct injection pair[2], bool is_pair)
     return is_pair ? PAIRS + low * INJECTION_KIND_COUNT + other + kind - low : kind;
 }
 
-static bool test_fault(void *ctx, uint64_t index)
+static bool run_fault_cases(void *ctx, uint64_t index)
 {
     const struct search *search = ctx;
     struct cases cases = find_cases(search, index, search->has_pairs);
 
     for (size_t i = 0; i < cases.count; i++) {
         process_pool_arm_watchdog();
-        count_outcome(&search->rows[row_index(cases.list[i], search->has_pairs)],
+        count_outcome(&search->rows[get_result_row_index(cases.list[i], search->has_pairs)],
                       attempt_run(&search->subject, cases.list[i], search->has_pairs ? 2 : 1, NULL, NULL),
                       (index + 1) << 32 | i);
     }
@@ -254,7 +254,7 @@ static bool search_run(struct search *search)
     struct process_pool processes = {.count = search->options.jobs,
                                      .deadline_us = duration_us > 0 ? search->start_us + duration_us : 0,
                                      .ctx = search,
-                                     .run_task = test_fault,
+                                     .run_task = run_fault_cases,
                                      .on_failure = on_crash,
                                      .on_progress = show_progress};
     int64_t tried = 0;
@@ -294,7 +294,7 @@ size_t search_get_case(const struct search *search, int row, enum job_outcome ou
 
 /* ---- Entry point ---- */
 
-static int search_all(struct search *search)
+static int search_all_faults(struct search *search)
 {
     struct durations longest = {0};
     bool ok;
@@ -319,14 +319,14 @@ static int search_all(struct search *search)
     return results_report(search) ? 0 : 1;
 }
 
-static int survive_file(struct search *search)
+static int search_scenario_file(struct search *search)
 {
     struct buffer error = {0};
     int code = EXIT_INVALID;
 
     search->rows = shared_memory_new(ROW_COUNT * sizeof(*search->rows));
     if (test_scenario_init(&search->subject, search->options.file, &error))
-        code = search_all(search);
+        code = search_all_faults(search);
     else {
         text_print(buffer_bytes(&error), stderr);
         fputs(error.data[error.size - 1] == '\n' ? "" : "\n", stderr);
@@ -348,7 +348,7 @@ int survive(char **argv, int (*run)(const struct options *options))
     int code = EXIT_INVALID;
 
     if (parse_options(&search.options, argv))
-        code = search.options.show_help ? print_help() : survive_file(&search);
+        code = search.options.show_help ? print_help() : search_scenario_file(&search);
     arena_fini(&search.options.durations.arena);
     return code;
 }

@@ -25,7 +25,7 @@ static bool consume_word(struct bytes *line, const char *word)
 {
     struct bytes rest = *line;
 
-    if (!bytes_equal_text(bytes_cut(&rest, ' '), word))
+    if (!bytes_equal_text(bytes_next_token(&rest, ' '), word))
         return false;
     *line = rest;
     return true;
@@ -57,7 +57,7 @@ static bool entry_matches(const struct entry *entry, const struct trial *trial)
 }
 
 /* Marks the trials that match the entry as allowed and returns their number. */
-static size_t mark_allowed(const struct plan *plan, const struct entry *entry)
+static size_t mark_allowed_trials(const struct plan *plan, const struct entry *entry)
 {
     size_t count = 0;
 
@@ -74,7 +74,7 @@ bool allow_list_apply(const struct plan *plan, struct bytes entries, char separa
                       struct buffer *error)
 {
     for (int number = 1; entries.size > 0; number++) {
-        struct bytes line = bytes_cut(&entries, separator);
+        struct bytes line = bytes_next_token(&entries, separator);
         struct entry entry;
 
         if (is_blank_or_comment(line))
@@ -85,7 +85,7 @@ bool allow_list_apply(const struct plan *plan, struct bytes entries, char separa
                           source, number, BYTES_ARG(line));
             return false;
         }
-        mark_allowed(plan, &entry);
+        mark_allowed_trials(plan, &entry);
     }
     return true;
 }
@@ -96,11 +96,11 @@ void allow_list_update(const struct plan *plan, struct buffer *entries, bool kee
     struct bytes rest = buffer_bytes(entries);
 
     while (rest.size > 0) {
-        struct bytes line = bytes_cut(&rest, '\n');
+        struct bytes line = bytes_next_token(&rest, '\n');
         struct entry entry;
 
-        if (is_blank_or_comment(line) || !parse_entry(line, &entry) || mark_allowed(plan, &entry) > 0 ||
-            keep_unused)
+        if (is_blank_or_comment(line) || !parse_entry(line, &entry) ||
+            mark_allowed_trials(plan, &entry) > 0 || keep_unused)
             buffer_printf(&kept, "%.*s\n", BYTES_ARG(line));
     }
     for (size_t i = 0; i < plan->count; i++) {
@@ -114,7 +114,7 @@ void allow_list_update(const struct plan *plan, struct buffer *entries, bool kee
         if (!is_race)
             buffer_printf(&kept, "%s ", result_keyword((int)trial->result));
         buffer_printf(&kept, "%s at %.*s\n", trial->fault.kind->name, BYTES_ARG(trial->command));
-        mark_allowed(plan, &entry);
+        mark_allowed_trials(plan, &entry);
     }
     buffer_fini(entries);
     *entries = kept;

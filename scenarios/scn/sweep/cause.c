@@ -46,7 +46,7 @@ static struct bytes extract_message(struct bytes line)
     if (line.size > 0 && line.data[line.size - 1] == ',') /* strip the separator after a list element */
         line.size--;
     if (bytes_has_prefix(line, "FAILED ") && dash != NULL)
-        return bytes_after(line, (size_t)(dash + 3 - line.data));
+        return bytes_skip_prefix(line, (size_t)(dash + 3 - line.data));
     return line;
 }
 
@@ -63,7 +63,7 @@ static struct bytes first_line(struct bytes text)
 {
     struct bytes rest = bytes_trim(text);
 
-    return bytes_cut(&rest, '\n');
+    return bytes_next_token(&rest, '\n');
 }
 
 /* Returns the last error message that is not in the baseline. Numbers are ignored unless `is_strict`. */

@@ -59,7 +59,7 @@ struct tallies {
     struct buffer key;
 };
 
-static struct bytes tally_key(const void *tally)
+static struct bytes get_tally_key(const void *tally)
 {
     return ((const struct tally *)tally)->key;
 }
@@ -67,7 +67,7 @@ static struct bytes tally_key(const void *tally)
 static void tallies_init(struct tallies *tallies)
 {
     *tallies = (struct tallies){0};
-    map_init(&tallies->map, tally_key, offsetof(struct tally, link));
+    map_init(&tallies->map, get_tally_key, offsetof(struct tally, link));
 }
 
 static void tallies_fini(struct tallies *tallies)
@@ -131,7 +131,7 @@ enum { DEPTHS = 16, SCORE_MAX = 3 + DEPTHS };
 
 /* Scores a request as a fault target. A command's first use by the test process scores highest, followed by
  * its first use at each worker depth (deepest first), other new injection points, and finally repeats. */
-static int target_score(struct tallies *seen, const struct request *request)
+static int score_fault_target(struct tallies *seen, const struct request *request)
 {
     if (tallies_get(seen, "sender %d %s", request->depth, request->command.data)->count++ > 0)
         return request->is_new_point;
@@ -143,7 +143,7 @@ static void rank_requests(struct plan *plan, struct tallies *seen)
     int *scores = xcalloc(plan->request_count, sizeof(*scores));
 
     for (size_t i = 0; i < plan->request_count; i++)
-        scores[i] = target_score(seen, &plan->requests[i]);
+        scores[i] = score_fault_target(seen, &plan->requests[i]);
     for (int level = SCORE_MAX; level >= 0; level--)
         for (size_t i = 0; i < plan->request_count; i++)
             if (scores[i] == level)
@@ -163,24 +163,24 @@ void plan_load_requests(struct plan *plan, const struct value *reply, const stru
     plan->request_count = reply->count;
     plan->uses_disque = false;
     for (size_t i = 0; i < reply->count; i++) {
-        struct bytes name = value_field(&reply->items[i], "command")->text;
+        struct bytes name = value_get_field(&reply->items[i], "command")->text;
 
         if (tallies_get(&seen, "name %.*s", BYTES_ARG(name))->count++ == 0)
             names[name_count++] = name;
     }
     for (size_t i = 0; i < reply->count; i++) {
         const struct value *fields = &reply->items[i];
-        struct bytes name = value_field(fields, "command")->text;
+        struct bytes name = value_get_field(fields, "command")->text;
         struct request *request = &plan->requests[i];
 
-        request->connection = (uint64_t)value_field(fields, "conn")->integer;
-        request->opened_after = (uint64_t)value_field(fields, "opened-after")->integer;
-        request->node = value_field(fields, "node")->text;
+        request->connection = (uint64_t)value_get_field(fields, "conn")->integer;
+        request->opened_after = (uint64_t)value_get_field(fields, "opened-after")->integer;
+        request->node = value_get_field(fields, "node")->text;
         if (plan->is_real) {
             request->command = command_shorten(&plan->arena, name, names, name_count);
-            request->depth = (int)value_field(fields, "depth")->integer;
+            request->depth = (int)value_get_field(fields, "depth")->integer;
             request->can_write =
-                list_has_text(write_commands, name) && value_field(fields, "is-queued")->integer == 0;
+                list_has_text(write_commands, name) && value_get_field(fields, "is-queued")->integer == 0;
         } else {
             request->command = command_uppercase(&plan->arena, name);
         }
@@ -219,7 +219,7 @@ static bool matches_filter(const char *list, struct bytes name, bool is_fault)
     bool has_any = false;
 
     while (rest.size > 0) {
-        struct bytes word = bytes_cut(&rest, ',');
+        struct bytes word = bytes_next_token(&rest, ',');
 
         if (is_fault_name(word) != is_fault)
             continue;
@@ -235,7 +235,7 @@ bool plan_validate_filter(const struct plan *plan, struct buffer *error)
     struct bytes rest = bytes_of(plan->only);
 
     while (rest.size > 0) {
-        struct bytes word = bytes_cut(&rest, ',');
+        struct bytes word = bytes_next_token(&rest, ',');
         bool is_known = is_fault_name(word) || bytes_equal_text_nocase(word, CONNECT);
 
         for (size_t i = 0; i < plan->request_count && !is_known; i++)
@@ -303,9 +303,9 @@ static bool is_request_covered(const struct plan *plan, const struct request *re
     return false;
 }
 
-static bool is_unsupported(const struct plan *plan, const struct fault_kind *kind)
+static bool is_fault_unsupported(const struct plan *plan, const struct fault_kind *kind)
 {
-    return plan->unsupported.count > 0 && value_field(&plan->unsupported, kind->name)->text.size > 0;
+    return plan->unsupported.count > 0 && value_get_field(&plan->unsupported, kind->name)->text.size > 0;
 }
 
 static bool fault_applies(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
@@ -322,10 +322,10 @@ static bool fault_applies(const struct plan *plan, const struct fault_kind *kind
            ((kind->scope & WORKERS) == 0 || request->depth > 0) &&
            matches_filter(plan->only, bytes_of(kind->name), true) &&
            matches_filter(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
-           ((kind->scope & REDIS) == 0 || !plan->uses_disque) && !is_unsupported(plan, kind);
+           ((kind->scope & REDIS) == 0 || !plan->uses_disque) && !is_fault_unsupported(plan, kind);
 }
 
-static bool is_targetable(const struct plan *plan, const struct request *request)
+static bool is_request_targetable(const struct plan *plan, const struct request *request)
 {
     for (size_t i = 0; fault_kind(i) != NULL; i++)
         if (fault_kind(i)->site == AT_REQUEST && fault_applies(plan, fault_kind(i), AT_REQUEST, request))
@@ -341,7 +341,7 @@ struct coverage plan_measure_coverage(const struct plan *plan)
         const struct request *request = &plan->requests[i];
         bool is_hit;
 
-        if (!request->is_new_point || is_setup_command(request) || !is_targetable(plan, request))
+        if (!request->is_new_point || is_setup_command(request) || !is_request_targetable(plan, request))
             continue;
         is_hit = is_request_covered(plan, request);
         coverage.points++;
@@ -352,7 +352,7 @@ struct coverage plan_measure_coverage(const struct plan *plan)
     for (size_t i = 0; i < plan->request_count && coverage.missed != NULL; i++)
         coverage.occurrence += plan->requests[i].rank < coverage.missed->rank &&
                                bytes_equal(plan->requests[i].command, coverage.missed->command) &&
-                               is_targetable(plan, &plan->requests[i]);
+                               is_request_targetable(plan, &plan->requests[i]);
     return coverage;
 }
 
@@ -371,7 +371,7 @@ struct planner {
     size_t count;
 };
 
-static struct bytes candidate_command(const struct candidate *candidate)
+static struct bytes get_candidate_command(const struct candidate *candidate)
 {
     return candidate->site == AT_REQUEST ? candidate->request->command : bytes_of(CONNECT);
 }
@@ -417,12 +417,13 @@ static void sample_candidates(struct planner *planner)
 
     for (size_t i = 0; i < planner->count; i++) {
         sorted[i] = &planner->candidates[i];
-        tallies_get(&planner->seen, "total %s %s", sorted[i]->kind->name, candidate_command(sorted[i]).data)
+        tallies_get(&planner->seen, "total %s %s", sorted[i]->kind->name,
+                    get_candidate_command(sorted[i]).data)
             ->count++;
     }
     qsort(sorted, planner->count, sizeof(*sorted), compare_ranks);
     for (size_t i = 0; i < planner->count; i++) {
-        const char *fault = sorted[i]->kind->name, *command = candidate_command(sorted[i]).data;
+        const char *fault = sorted[i]->kind->name, *command = get_candidate_command(sorted[i]).data;
         uint64_t total = tallies_get(&planner->seen, "total %s %s", fault, command)->count;
         uint64_t index = tallies_get(&planner->seen, "index %s %s", fault, command)->count++;
 
@@ -439,7 +440,7 @@ static struct trial build_trial(struct plan *plan, const struct candidate *candi
 {
     const struct request *request = candidate->request;
     struct trial trial = {.fault = build_fault(plan, candidate->kind, candidate->site, request),
-                          .command = candidate_command(candidate),
+                          .command = get_candidate_command(candidate),
                           .request = request,
                           .request_command = request->command};
     struct buffer step = {0}, title = {0};

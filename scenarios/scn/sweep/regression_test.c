@@ -68,7 +68,7 @@ void regression_test_write(struct buffer *out, const char *title, const char *st
 
     if (!bytes_has_prefix(fault, "fault "))
         return;
-    fault = bytes_after(fault, strlen("fault "));
+    fault = bytes_skip_prefix(fault, strlen("fault "));
     if (bytes_list_contains(bytes_of("node,npm,npx,yarn,pnpm"), ',', slash != NULL ? slash + 1 : argv[0]))
         write_jest_test(out, title, fault, argv);
     else

@@ -325,7 +325,7 @@ static void add_inconclusive_results(struct buffer *out, const struct plan *plan
         }
 }
 
-void results_add_omissions(struct buffer *out, const struct sweep *sweep)
+void results_add_coverage_gaps(struct buffer *out, const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
     const struct coverage coverage = plan_measure_coverage(plan);
@@ -367,7 +367,7 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
     if (known > 0)
         buffer_printf(out, "; %zu known failure%s", known, known == 1 ? "" : "s");
     buffer_add_char(out, '\n');
-    results_add_omissions(out, sweep);
+    results_add_coverage_gaps(out, sweep);
 }
 
 void results_write(const struct sweep *sweep, struct buffer *out)

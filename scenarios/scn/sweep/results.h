@@ -31,7 +31,7 @@ void results_add_command(struct buffer *out, const struct sweep *sweep, const st
 void results_add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
 /* Appends notes about anything that the sweep did not cover or confirm, one per line. */
-void results_add_omissions(struct buffer *out, const struct sweep *sweep);
+void results_add_coverage_gaps(struct buffer *out, const struct sweep *sweep);
 
 /* Appends the text report, which consists of the results table, the new failure groups and the totals. */
 void results_write(const struct sweep *sweep, struct buffer *out);

@@ -177,7 +177,7 @@ static struct trial *find_unconfirmed_trial(const struct plan *plan, const struc
     return found;
 }
 
-static void reset_rerun(struct trial *trial)
+static void prepare_trial_rerun(struct trial *trial)
 {
     trial_reset(trial->rerun);
     *trial->rerun = trial_rerun(trial);
@@ -196,7 +196,7 @@ static struct trial *next_rerun(struct plan *plan, bool is_end)
             continue;
         if (trial->rerun == NULL) {
             trial->rerun = arena_new(&plan->arena, 1, sizeof(*trial->rerun));
-            reset_rerun(trial);
+            prepare_trial_rerun(trial);
         }
         return trial->rerun;
     }
@@ -246,7 +246,7 @@ static void finish_rerun(struct sweep *sweep, struct trial *trial)
 
     if (has_passed && passed <= EXTRA_RERUNS_MAX) {
         trial->passed_on_rerun = passed;
-        reset_rerun(trial);
+        prepare_trial_rerun(trial);
         return;
     }
     rerun.is_announced = trial->is_announced && rerun.result == trial->result &&

@@ -121,13 +121,14 @@ static void store_nodes(struct server *server, const struct value *reply)
         char name[32], port[24];
 
         snprintf(name, sizeof(name), "port%zu", i + 1);
-        snprintf(port, sizeof(port), "%" PRId64, value_field(node, "port")->integer);
+        snprintf(port, sizeof(port), "%" PRId64, value_get_field(node, "port")->integer);
         vars_bind(&server->placeholders, bytes_of(name), bytes_of(port));
         if (i == 0)
             vars_bind(&server->placeholders, bytes_of("port"), bytes_of(port));
         buffer_printf(&server->nodes, "%s%.*s:%s", i > 0 ? "," : "",
-                      BYTES_ARG(value_field(node, "host")->text), port);
-        buffer_printf(&server->names, "%s%.*s", i > 0 ? " " : "", BYTES_ARG(value_field(node, "name")->text));
+                      BYTES_ARG(value_get_field(node, "host")->text), port);
+        buffer_printf(&server->names, "%s%.*s", i > 0 ? " " : "",
+                      BYTES_ARG(value_get_field(node, "name")->text));
     }
     vars_bind(&server->placeholders, bytes_of("nodes"), buffer_bytes(&server->nodes));
     vars_bind(&server->placeholders, bytes_of("control"), bytes_of(server->control));

@@ -107,7 +107,7 @@ static size_t find_hit(const struct value *requests)
 {
     size_t i = 0;
 
-    while (i < requests->count && value_field(&requests->items[i], "fault")->text.size == 0)
+    while (i < requests->count && value_get_field(&requests->items[i], "fault")->text.size == 0)
         i++;
     return i;
 }
@@ -126,9 +126,9 @@ static bool worker_was_replaced(const struct value *requests)
     size_t hit = find_hit(requests);
 
     for (size_t i = hit + 1; i < requests->count; i++)
-        if (value_field(&requests->items[i], "depth")->integer > 0 &&
-            value_field(&requests->items[i], "process")->integer !=
-                value_field(&requests->items[hit], "process")->integer)
+        if (value_get_field(&requests->items[i], "depth")->integer > 0 &&
+            value_get_field(&requests->items[i], "process")->integer !=
+                value_get_field(&requests->items[hit], "process")->integer)
             return true;
     return false;
 }
@@ -138,7 +138,7 @@ static bool worker_was_replaced(const struct value *requests)
 static bool has_reached_target(const struct value *requests)
 {
     for (size_t i = 0; i < requests->count; i++)
-        if (value_field(&requests->items[i], "is-chosen")->integer != 0)
+        if (value_get_field(&requests->items[i], "is-chosen")->integer != 0)
             return true;
     return false;
 }
@@ -211,7 +211,7 @@ static void finish_trial(struct sweep *sweep, struct slot *slot)
     if (sweep->options.html != NULL)
         buffer_add_bytes(
             &trial->output_tail,
-            bytes_after(output, output.size > OUTPUT_TAIL_MAX ? output.size - OUTPUT_TAIL_MAX : 0));
+            bytes_skip_prefix(output, output.size > OUTPUT_TAIL_MAX ? output.size - OUTPUT_TAIL_MAX : 0));
     trial->result = evaluate_exit(slot, exit_info->status, &trial->failure_summary);
     evaluate_server_state(sweep, slot, &arena);
     arena_fini(&arena);
@@ -248,7 +248,7 @@ static uint64_t measure_progress(struct slot *slot)
 
     server_query(&slot->server, "requests", &arena, &requests);
     for (size_t i = 0; i < requests.count; i++) {
-        struct bytes command = value_field(&requests.items[i], "command")->text;
+        struct bytes command = value_get_field(&requests.items[i], "command")->text;
 
         progress += command.size > 0 && !bytes_list_contains(bytes_of(POLLING_COMMANDS), ',', command.data);
     }
@@ -263,7 +263,7 @@ static uint64_t measure_progress(struct slot *slot)
 
 /* Updates stalled_us with the time that the test, its server or scn spent waiting for a CPU. An interval in
  * which the test sent requests never counts as stalled, because the test was evidently able to run. */
-static void measure_stall(struct slot *slot)
+static void update_stall_time(struct slot *slot)
 {
     struct cpu_usage usage = {0};
     int64_t now = real_now_us(), interval_us = now - slot->checked_us, effective_delta_us;
@@ -318,7 +318,7 @@ bool slot_is_busy(const struct sweep *sweep, const struct slot *slot)
 }
 
 /* Returns true if the run has taken so much longer than the baseline that it may be waiting on a timer. */
-static bool is_slow(const struct slot *slot, int64_t baseline_us)
+static bool is_run_slow(const struct slot *slot, int64_t baseline_us)
 {
     return effective_us(slot) > 2 * baseline_us + SLOW_MARGIN_US;
 }
@@ -329,7 +329,7 @@ static bool should_advance_clock(const struct sweep *sweep, const struct slot *s
 {
     if (trial_has_connect_fault(slot->trial))
         return effective_us(slot) > 2 * sweep->connect_us;
-    return slot->server.spawn == NULL && is_slow(slot, sweep->baseline_us);
+    return slot->server.spawn == NULL && is_run_slow(slot, sweep->baseline_us);
 }
 
 /* Returns true if the run has timed out. With a simulated cluster, progress restarts the timeout, except in a
@@ -343,7 +343,7 @@ static bool has_timed_out(const struct slot *slot, int64_t baseline_us)
         return elapsed_us > timeout_us || slot->checked_us - slot->start_us > LOAD_FACTOR * timeout_us;
     if (baseline_us > 0 && elapsed_us > 10 * baseline_us + TOTAL_MARGIN_US)
         return true;
-    return is_slow(slot, baseline_us) && elapsed_us - slot->progress_us > timeout_us;
+    return is_run_slow(slot, baseline_us) && elapsed_us - slot->progress_us > timeout_us;
 }
 
 bool slot_is_done(struct sweep *sweep, struct slot *slot)
@@ -354,7 +354,7 @@ bool slot_is_done(struct sweep *sweep, struct slot *slot)
     }
     if (slot->was_killed || real_now_us() - slot->checked_us < CHECK_INTERVAL_US)
         return false;
-    measure_stall(slot);
+    update_stall_time(slot);
     if (sweep->baseline_us == 0)
         measure_progress(slot);
     else if (should_advance_clock(sweep, slot))

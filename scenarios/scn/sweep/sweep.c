@@ -208,9 +208,9 @@ static bool is_required_fault(struct bytes step)
     struct bytes word;
 
     step = bytes_trim(step);
-    if (!bytes_equal_text_nocase(bytes_cut(&step, ' '), "fault"))
+    if (!bytes_equal_text_nocase(bytes_next_token(&step, ' '), "fault"))
         return false;
-    while (step.size > 0 && !bytes_equal_text(word = bytes_cut(&step, ' '), ":"))
+    while (step.size > 0 && !bytes_equal_text(word = bytes_next_token(&step, ' '), ":"))
         if (bytes_equal_text_nocase(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
             return false;
     return true;
@@ -229,7 +229,7 @@ static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
         size_t hits = 0, newer_duplicates = 0;
 
         for (size_t i = 0; i < requests.count; i++)
-            hits += is_same_step(value_field(&requests.items[i], "fault")->text, step);
+            hits += is_same_step(value_get_field(&requests.items[i], "fault")->text, step);
         for (struct bytes rest = steps; rest.size > 0;)
             newer_duplicates += is_same_step(proxy_step_next(&rest), step);
         if (hits <= newer_duplicates && is_required_fault(step))
@@ -349,7 +349,7 @@ static int print_help(void)
         width = (int)strlen(fault_kind(i)->name) > width ? (int)strlen(fault_kind(i)->name) : width;
     for (size_t i = 0; fault_kind(i) != NULL; i++) {
         buffer_printf(&faults, "  %-*s  ", width, fault_kind(i)->name);
-        buffer_add_wrapped(&faults, fault_kind(i)->description, (size_t)width + 4, TEXT_WIDTH);
+        buffer_add_wrapped_text(&faults, fault_kind(i)->description, (size_t)width + 4, TEXT_WIDTH);
         buffer_add_char(&faults, '\n');
     }
     fputs(faults.data, stdout);

@@ -23,15 +23,15 @@ static void write_metadata(FILE *out, const struct sweep *sweep)
         buffer_add_text(&test, word > sweep->argv ? " " : "");
         text_add_shell_word(&test, *word);
     }
-    results_add_omissions(&omissions, sweep);
+    results_add_coverage_gaps(&omissions, sweep);
     fprintf(out, "{\"took_us\": %" PRId64, real_now_us() - sweep->start_us);
-    html_report_member(out, "test", buffer_bytes(&test));
-    html_report_member(out, "spawn", bytes_of(sweep->options.spawn != NULL ? sweep->options.spawn : ""));
-    html_report_member(out, "only", bytes_of(sweep->plan.only));
-    html_report_member(out, "omissions", buffer_bytes(&omissions));
-    html_report_member(out, "setupCommands", bytes_of(SETUP_COMMANDS));
-    html_report_member(out, "hitPrefix", bytes_of(HIT_BY));
-    html_report_member(out, "target", bytes_of(TARGET));
+    html_report_write_field(out, "test", buffer_bytes(&test));
+    html_report_write_field(out, "spawn", bytes_of(sweep->options.spawn != NULL ? sweep->options.spawn : ""));
+    html_report_write_field(out, "only", bytes_of(sweep->plan.only));
+    html_report_write_field(out, "omissions", buffer_bytes(&omissions));
+    html_report_write_field(out, "setupCommands", bytes_of(SETUP_COMMANDS));
+    html_report_write_field(out, "hitPrefix", bytes_of(HIT_BY));
+    html_report_write_field(out, "target", bytes_of(TARGET));
     buffer_fini(&test);
     buffer_fini(&omissions);
 }
@@ -64,7 +64,7 @@ static void write_results(FILE *out)
         const char *meaning = trial_result_description(result);
 
         fprintf(out, "%s{\"name\": \"%s\"", result > 0 ? ",\n" : "", trial_result_name(result));
-        html_report_member(out, "meaning", bytes_of(meaning != NULL ? meaning : ""));
+        html_report_write_field(out, "meaning", bytes_of(meaning != NULL ? meaning : ""));
         fputs("}", out);
     }
     fputs("]", out);
@@ -94,7 +94,7 @@ static void write_commands(FILE *out, const struct plan *plan)
             }
         }
         fprintf(out, "%s{\"sent\": %zu, \"hit\": %zu", comma, sent, hit);
-        html_report_member(out, "name", first->command);
+        html_report_write_field(out, "name", first->command);
         fputs("}", out);
         comma = ",\n";
     }
@@ -113,18 +113,18 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     write_flag(out, "wasResent", trial->was_resent);
     if (trial->group != NULL)
         fprintf(out, ", \"group\": %td", trial->group - sweep->plan.trials);
-    html_report_member(out, "address", buffer_bytes(&anchor));
-    html_report_member(out, "command", trial->command);
-    html_report_member(out, "targetCommand", trial->request_command);
-    html_report_member(out, "summary", buffer_bytes(&trial->failure_summary));
-    html_report_member(out, "diagnoses", buffer_bytes(&trial->job_diagnoses));
-    html_report_member(out, "newOutput", buffer_bytes(&trial->new_output));
-    html_report_member(out, "outputTail", buffer_bytes(&trial->output_tail));
-    html_report_member(out, "transcript", buffer_bytes(&trial->html_transcript));
-    html_report_member(out, "rerunCommand", buffer_bytes(&command));
+    html_report_write_field(out, "address", buffer_bytes(&anchor));
+    html_report_write_field(out, "command", trial->command);
+    html_report_write_field(out, "targetCommand", trial->request_command);
+    html_report_write_field(out, "summary", buffer_bytes(&trial->failure_summary));
+    html_report_write_field(out, "diagnoses", buffer_bytes(&trial->job_diagnoses));
+    html_report_write_field(out, "newOutput", buffer_bytes(&trial->new_output));
+    html_report_write_field(out, "outputTail", buffer_bytes(&trial->output_tail));
+    html_report_write_field(out, "transcript", buffer_bytes(&trial->html_transcript));
+    html_report_write_field(out, "rerunCommand", buffer_bytes(&command));
     if (sweep->plan.is_real && trial_has_failed(trial))
         results_add_regression_test(&test, sweep, trial);
-    html_report_member(out, "test", buffer_bytes(&test));
+    html_report_write_field(out, "test", buffer_bytes(&test));
     fputs("}", out);
     buffer_fini(&anchor);
     buffer_fini(&command);

@@ -26,13 +26,13 @@ static int64_t count_jobs(const struct value *jobs, struct bytes queue, bool und
     int64_t count = 0;
 
     for (size_t i = 0; i < jobs->count; i++)
-        count += bytes_equal(value_field(&jobs->items[i], "queue")->text, queue) &&
-                 (!undelivered_only || value_field(&jobs->items[i], "deliveries")->integer == 0);
+        count += bytes_equal(value_get_field(&jobs->items[i], "queue")->text, queue) &&
+                 (!undelivered_only || value_get_field(&jobs->items[i], "deliveries")->integer == 0);
     return count;
 }
 
-static enum trial_result compare_queue(const struct value *baseline, const struct value *actual,
-                                       struct bytes queue, struct buffer *message)
+static enum trial_result compare_queue_to_baseline(const struct value *baseline, const struct value *actual,
+                                                   struct bytes queue, struct buffer *message)
 {
     int64_t expected = count_jobs(baseline, queue, false), added = count_jobs(actual, queue, false);
     int64_t undelivered = count_jobs(actual, queue, true) - count_jobs(baseline, queue, true);
@@ -56,14 +56,15 @@ enum trial_result verdict_compare_jobs(const struct value *baseline, const struc
     enum trial_result worst = TRIAL_PASSED;
 
     for (size_t i = 0; i < baseline->count; i++) {
-        struct bytes queue = value_field(&baseline->items[i], "queue")->text;
+        struct bytes queue = value_get_field(&baseline->items[i], "queue")->text;
         enum trial_result result = TRIAL_PASSED;
         size_t earlier = i;
 
-        while (earlier > 0 && !bytes_equal(value_field(&baseline->items[earlier - 1], "queue")->text, queue))
+        while (earlier > 0 &&
+               !bytes_equal(value_get_field(&baseline->items[earlier - 1], "queue")->text, queue))
             earlier--;
         if (earlier == 0) /* check each queue only once, at its first job */
-            result = compare_queue(baseline, actual, queue, message);
+            result = compare_queue_to_baseline(baseline, actual, queue, message);
         worst = result > worst ? result : worst;
     }
     return worst;
@@ -75,10 +76,10 @@ void verdict_add_pattern(struct buffer *patterns, struct bytes output)
 {
     buffer_add_char(patterns, '\n');
     while (output.size > 0) {
-        struct bytes line = bytes_cut(&output, '\n');
+        struct bytes line = bytes_next_token(&output, '\n');
 
         while (line.size > 0) {
-            struct bytes word = bytes_cut(&line, ' ');
+            struct bytes word = bytes_next_token(&line, ' ');
             bool has_digit = false;
 
             for (size_t i = 0; i < word.size; i++)
@@ -121,7 +122,7 @@ void baseline_output_add(struct baseline_output *baseline, struct bytes output)
     verdict_add_pattern(&baseline->patterns, output);
     buffer_add_char(&constant, '\n');
     while (output.size > 0) {
-        struct bytes line = bytes_cut(&output, '\n');
+        struct bytes line = bytes_next_token(&output, '\n');
 
         if (is_first || has_line(&baseline->constant, line))
             buffer_printf(&constant, "%.*s\n", BYTES_ARG(line));
@@ -129,7 +130,7 @@ void baseline_output_add(struct baseline_output *baseline, struct bytes output)
             verdict_add_pattern(&baseline->changing, line);
     }
     for (struct bytes rest = buffer_bytes(&baseline->constant); rest.size > 0;) {
-        struct bytes line = bytes_cut(&rest, '\n');
+        struct bytes line = bytes_next_token(&rest, '\n');
 
         if (!has_line(&constant, line))
             verdict_add_pattern(&baseline->changing, line);
@@ -161,7 +162,7 @@ bool verdict_is_baseline_line(struct bytes line, const struct baseline_output *b
     "*\\||duration_ms|location|failureType|([^-+ \t].*)?[,{[]$|"                                             \
     "[]})]+$|[0-9, ]+$)"
 
-static bool is_trace(struct bytes line)
+static bool is_stack_trace_line(struct bytes line)
 {
     char error[REGEX_ERROR_SIZE];
 
@@ -171,9 +172,10 @@ static bool is_trace(struct bytes line)
 void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *baseline)
 {
     while (output.size > 0) {
-        struct bytes line = bytes_cut(&output, '\n');
+        struct bytes line = bytes_next_token(&output, '\n');
 
-        if (bytes_trim(line).size == 0 || is_trace(line) || verdict_is_baseline_line(line, baseline))
+        if (bytes_trim(line).size == 0 || is_stack_trace_line(line) ||
+            verdict_is_baseline_line(line, baseline))
             continue;
         text_add_printable(out, line);
         buffer_add_char(out, '\n');
@@ -191,8 +193,8 @@ static struct diagnosis parse_diagnosis(const struct value *line)
 {
     struct diagnosis diagnosis = {.text = line->text};
 
-    diagnosis.kind = bytes_cut(&diagnosis.text, ' ');
-    diagnosis.id = bytes_cut(&diagnosis.text, ':');
+    diagnosis.kind = bytes_next_token(&diagnosis.text, ' ');
+    diagnosis.id = bytes_next_token(&diagnosis.text, ':');
     return diagnosis;
 }
 
@@ -208,8 +210,8 @@ static void add_job(struct buffer *out, const struct value *jobs, struct bytes i
     struct bytes body = {0};
 
     for (size_t i = 0; i < jobs->count; i++)
-        if (bytes_equal(value_field(&jobs->items[i], "id")->text, id))
-            body = value_field(&jobs->items[i], "body")->text;
+        if (bytes_equal(value_get_field(&jobs->items[i], "id")->text, id))
+            body = value_get_field(&jobs->items[i], "body")->text;
     if (body.size > 0)
         buffer_add_quoted(out, body, BODY_MAX);
     else
@@ -276,12 +278,12 @@ static struct bytes extract_request(const struct value *line)
 
     if (sign == NULL || is_space(line->text.data[0]) || line->text.data[0] == '#')
         return bytes_of("");
-    return bytes_after(line->text, (size_t)(sign + 2 - line->text.data));
+    return bytes_skip_prefix(line->text, (size_t)(sign + 2 - line->text.data));
 }
 
 /* Returns true if line `i` is not worth showing: a connection with no request, a repeated fault marker, a
  * wait before the fault, or a short wait that was probably caused by machine load. */
-static bool is_noise(const struct value *transcript, size_t i, size_t fault)
+static bool is_noise_line(const struct value *transcript, size_t i, size_t fault)
 {
     struct bytes line = transcript->items[i].text;
     int64_t wait_us;
@@ -290,19 +292,19 @@ static bool is_noise(const struct value *transcript, size_t i, size_t fault)
         return true;
     if (!bytes_has_prefix(line, WAIT))
         return i > fault && bytes_equal(line, transcript->items[fault].text);
-    bytes_cut(&line, ' ');
+    bytes_next_token(&line, ' ');
     return i < fault || (duration_parse(line, &wait_us) && wait_us < SHORT_WAIT_US);
 }
 
 /* Returns true if the client that sent the request before line `i` receives no further replies. */
 static bool is_unanswered_request(const struct value *transcript, size_t i)
 {
-    struct bytes request = transcript->items[i - 1].text, client = bytes_cut(&request, '>');
+    struct bytes request = transcript->items[i - 1].text, client = bytes_next_token(&request, '>');
 
     while (++i < transcript->count) {
         struct bytes line = transcript->items[i].text;
 
-        if (bytes_equal(bytes_cut(&line, '<'), client))
+        if (bytes_equal(bytes_next_token(&line, '<'), client))
             return false;
     }
     return true;
@@ -330,7 +332,7 @@ static size_t find_request(const struct value *transcript, size_t from, struct b
 }
 
 /* Returns the index of the line where the target request is resent, or the line count if it never is. */
-static size_t find_resend(const struct value *transcript, size_t fault)
+static size_t find_resent_request(const struct value *transcript, size_t fault)
 {
     if (fault + 1 >= transcript->count)
         return transcript->count;
@@ -340,7 +342,7 @@ static size_t find_resend(const struct value *transcript, size_t fault)
 bool verdict_has_resent_request(const struct value *transcript, const struct value *baseline,
                                 const char *step)
 {
-    size_t resend = find_resend(transcript, find_fault(transcript, step));
+    size_t resend = find_resent_request(transcript, find_fault(transcript, step));
     struct bytes request =
         resend < transcript->count ? extract_request(&transcript->items[resend]) : bytes_of("");
     size_t first = find_request(baseline, 0, request);
@@ -354,7 +356,7 @@ static struct bytes extract_client_name(const struct value *line)
 {
     struct bytes rest = line->text;
 
-    return extract_request(line).size > 0 ? bytes_cut(&rest, '>') : bytes_of("");
+    return extract_request(line).size > 0 ? bytes_next_token(&rest, '>') : bytes_of("");
 }
 
 /* Returns true if line `i` is a request (or its comment) from another client active before the fault. */
@@ -386,7 +388,7 @@ void verdict_add_transcript(struct buffer *out, const struct value *transcript, 
                             bool show_others)
 {
     size_t fault = step != NULL ? find_fault(transcript, step) : 0, from = fault, shown = 0, omitted = 0;
-    size_t resend = find_resend(transcript, fault);
+    size_t resend = find_resent_request(transcript, fault);
     bool is_other = false, is_shown = true;
 
     for (int before = 0; from > HEAD_LINES && before < CONTEXT_REQUESTS && show_others;)
@@ -400,7 +402,7 @@ void verdict_add_transcript(struct buffer *out, const struct value *transcript, 
             is_other = !show_others && is_from_other_client(transcript, i, fault);
             is_shown = step == NULL || shown < TRANSCRIPT_LINES || i == resend;
         }
-        if (step != NULL && (is_other || is_noise(transcript, i, fault)))
+        if (step != NULL && (is_other || is_noise_line(transcript, i, fault)))
             continue;
         if (is_shown) {
             add_omitted_count(out, &omitted);
