@@ -145,7 +145,7 @@ printf 'cluster 1\nA> ADDJOB q b 0\nA.worker> GETJOB FROM q\n  _\nA.worker close
 expect 1 '^crash-stop .* [1-9][0-9]*$' --only crash-stop "$dir/closes.scn" # the script may close a connection that was never opened
 expect 1 '^client-killed ' --only client-killed scenarios/client/worker-sends-working-and-ackjob.scn # the fault makes some of the scenario's steps fail
 expect 1 '^disconnect ' --only disconnect,client-killed scenarios/conformance/ack/pipelined-ackjobs-run-in-order.scn
-expect 1 '^crash-stop ' --only crash-stop scenarios/client-faults/reply-value-syntax.scn
+expect 1 '^crash-stop ' --only crash-stop scenarios/client-faults/reply-value-supports-escapes-and-variables.scn
 "$scn" run --quiet "$dir/cases" || fail "a generated scenario failed"
 
 printf 'cluster 30\nA> ADDJOB q b 0 REPLICATE 2 RETRY 2\n  $job\nB> GETJOB FROM q\n  _\nB> ACKJOB $job\n  1\n' >"$dir/large.scn"

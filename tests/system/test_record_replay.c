@@ -83,18 +83,18 @@ static bool check_replay(const char *name, const struct buffer *scenario, bool e
  * connections with no complete request, numeric connection names, the send time of a request that a node
  * reads later, or whether a reply was sent before the next request arrived. */
 static const char *const not_replayable[] = {
-    "scenarios/client-faults/scope-by-client-number.scn",
-    "scenarios/nodes/within-matches-connection-errors.scn",
+    "scenarios/client-faults/fault-targets-client-by-number.scn",
+    "scenarios/nodes/within-step-matches-connection-errors.scn",
     "scenarios/server/client-list-reports-all-fields.scn",
-    "scenarios/why/duplicate-getjob-read-late.scn",
-    "scenarios/why/leftover-freeze-then-partition.scn",
-    "scenarios/why/lost-getjob-unread-before-crash.scn",
-    "scenarios/why/duplicate-freeze-then-partition.scn",
-    "scenarios/why/duplicate-ack-sent-to-frozen-node.scn",
-    "scenarios/why/duplicate-working-sent-to-frozen-node.scn",
-    "scenarios/why/duplicate-ackjob-read-after-retry.scn",
-    "scenarios/why/duplicate-ackjob-read-late-and-dropped.scn",
-    "scenarios/why/duplicate-ackjob-dropped-during-partition.scn",
+    "scenarios/why/freeze-during-getjob-causes-duplicate.scn",
+    "scenarios/why/freeze-delays-getjob-until-partition.scn",
+    "scenarios/why/frozen-node-crashes-before-reading-getjob.scn",
+    "scenarios/why/diagnosis-blames-freeze-not-later-partition.scn",
+    "scenarios/why/ack-to-frozen-node-causes-duplicate.scn",
+    "scenarios/why/unread-working-command-causes-duplicate.scn",
+    "scenarios/why/diagnosis-blames-freeze-not-dropped-ackjob.scn",
+    "scenarios/why/freeze-and-dropped-ackjob-cause-duplicate.scn",
+    "scenarios/why/diagnosis-blames-dropped-ackjob-not-partition.scn",
 };
 
 /* Scenarios whose replay produces a different recording. Either clients are renumbered (clients that sent
@@ -104,11 +104,11 @@ static const char *const replay_differs[] = {
     "scenarios/checks/expect-counts-received-commands.scn",
     "scenarios/client-faults/delay-unaffected-by-further-input.scn",
     "scenarios/client-faults/earlier-pipelined-replies-unaffected.scn",
-    "scenarios/client-faults/count-limit-with-pending-replies.scn",
+    "scenarios/client-faults/fault-limit-holds-while-replies-are-pending.scn",
     "scenarios/client-faults/dribble-sends-reply-in-chunks.scn",
     "scenarios/client-faults/delay-postpones-reply.scn",
     "scenarios/client-faults/cancel-resumes-pipelined-commands.scn",
-    "scenarios/conformance/protocol/fragmented-request.scn",
+    "scenarios/conformance/protocol/fragmented-request-runs-when-complete.scn",
     "scenarios/conformance/protocol/disconnect-discards-partial-request.scn",
     "scenarios/conformance/server/monitor-shows-commands.scn",
     "scenarios/conformance/server/monitor-shows-only-local-commands.scn",

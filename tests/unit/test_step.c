@@ -234,7 +234,8 @@ TEST(accepts_boundary_values)
     assert_null(mockd_unfinished(*state));
 }
 
-/* Reply values use the same syntax as in scenarios; see scenarios/client-faults/reply-value-syntax.scn. */
+/* Reply values use the same syntax as in scenarios; see
+ * scenarios/client-faults/reply-value-supports-escapes-and-variables.scn. */
 TEST(reply_value_uses_scenario_syntax)
 {
     static const struct {
