@@ -306,14 +306,14 @@ bool session_is_waiting(const struct session *session)
     return client_is_blocked(client) || is_delayed || (has_work && client_is_suspended(client));
 }
 
-bool session_is_output_full(const struct session *session)
+bool session_output_is_full(const struct session *session)
 {
     return get_unsent_size(session) > SESSION_UNSENT_MAX;
 }
 
 bool session_accepts_input(const struct session *session)
 {
-    return !session_is_output_full(session) && session->unread.size < SESSION_WAITING_MAX;
+    return !session_output_is_full(session) && session->unread.size < SESSION_WAITING_MAX;
 }
 
 /* Applies any fault to the new reply and logs the result. Runs after each request and on each wakeup. */
@@ -342,7 +342,7 @@ static void finish_reply(struct session *session)
     if (client->node == NULL)
         return;
     /* Disconnect a slow MONITOR client, because its output grows even when it sends no requests. */
-    if (client->is_monitor && session_is_output_full(session))
+    if (client->is_monitor && session_output_is_full(session))
         client_kill(client);
 }
 
@@ -398,7 +398,7 @@ static bool run_buffered_requests(struct session *session)
 
     finish_reply(session); /* a blocked client may have received its reply */
     output_limit = client->out.size + (session->loop->single_request_mode ? 1 /* one reply */ : YIELD_BYTES);
-    while (!session_is_output_full(session) && client->out.size < output_limit) {
+    while (!session_output_is_full(session) && client->out.size < output_limit) {
         if (client->is_closing || client->is_killed || client_is_suspended(client) ||
             session->throttle != NULL || session->end != SESSION_ACTIVE)
             return false;
@@ -436,7 +436,7 @@ void session_serve(struct session *session)
     session->transport->send(session);
     if (get_unsent_size(session) == 0)
         session_report_change(session, SESSION_SENT);
-    if (has_more && !session_is_output_full(session))
+    if (has_more && !session_output_is_full(session))
         (session->loop->single_request_mode ? loop_wake_with_priority : loop_wake)(session->loop, session);
     else if (should_close_session(session))
         session_close(session, false);
@@ -459,7 +459,7 @@ static void read_deferred_input(struct input *input)
         buffer_fini(&session->unread);
         session->unread_start = 0;
     }
-    while (run_buffered_requests(session) && !session_is_output_full(session))
+    while (run_buffered_requests(session) && !session_output_is_full(session))
         continue;
     if (size == left && !session->has_input_ended)
         session_report_change(session, SESSION_READ);

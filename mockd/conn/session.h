@@ -136,7 +136,7 @@ bool session_is_waiting(const struct session *session);
 
 /* Returns true if unsent replies exceed SESSION_UNSENT_MAX, in which case no more requests run until the
  * client reads some. Disque itself has no such limit. */
-bool session_is_output_full(const struct session *session);
+bool session_output_is_full(const struct session *session);
 
 /* Returns true if the transport may read more input from the client. */
 bool session_accepts_input(const struct session *session);

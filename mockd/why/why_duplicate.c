@@ -162,8 +162,8 @@ static void explain_other_holders(const struct job_history *history, const struc
 }
 
 /* Explains why the job was redelivered even though a node had already processed an acknowledgment for it. */
-static void explain_ack(const struct job_history *history, const struct event *ack,
-                        const struct event *delivery)
+static void explain_failed_ack(const struct job_history *history, const struct event *ack,
+                               const struct event *delivery)
 {
     const struct origin origin = find_origin(history, delivery, ack);
     const struct event *end = origin.dequeued < ack ? delivery : origin.dequeued, *notified;
@@ -581,7 +581,7 @@ static void explain_retry(const struct job_history *history, const struct event 
     }
     if (ack != NULL && !is_ack_too_late(history, prev, ack, first, cur) &&
         (failed == NULL || ack < requeue)) {
-        explain_ack(history, ack, cur);
+        explain_failed_ack(history, ack, cur);
         requeue = find_origin(history, cur, NULL).queued;
         prev = ack;
     } else if (failed != NULL &&

@@ -28,7 +28,7 @@ static struct mockd *cluster_from_line(const char *line, struct mockd_outcome *o
     return cluster;
 }
 
-TEST_NO_FIXTURE(creates_cluster_from_option_line)
+TEST_NO_FIXTURE(creates_cluster_from_option_string)
 {
     struct mockd_outcome outcome;
     struct mockd *cluster = cluster_from_line(

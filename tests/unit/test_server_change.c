@@ -26,7 +26,7 @@ static void assert_change(const char *step, bool is_change)
         fail_msg("%s should%s count as a server change", step, is_change ? "" : " not");
 }
 
-TEST_NO_FIXTURE(detects_commands_with_lasting_effects)
+TEST_NO_FIXTURE(detects_mutating_commands)
 {
     static const char *const changes[] = {
         "A> BGREWRITEAOF",          "A> client reply off",   "A> CLIENT KILL 127.0.0.1:1",

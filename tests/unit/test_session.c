@@ -201,7 +201,7 @@ TEST(unsent_reply_limit_pauses_input, struct fixture *f)
         send_large_ping(f, SESSION_UNSENT_MAX / 2);
     send_input(f, "PING\r\n");
     run_until_idle(f);
-    assert_true(session_is_output_full(session) && !session_accepts_input(session));
+    assert_true(session_output_is_full(session) && !session_accepts_input(session));
     assert_true(session_unread_size(session) > 0);
 
     f->peer->send_limit = SIZE_MAX;

@@ -315,7 +315,7 @@ TEST_NO_FIXTURE(run_without_progress_times_out)
 
 /* The first `hang` trial for a command shows how long the client waits for a reply. Later trials for that
  * command time out after twice that trial's duration plus three seconds. */
-TEST_NO_FIXTURE(first_hang_trial_shortens_later_timeouts)
+TEST_NO_FIXTURE(first_hang_shortens_later_timeouts)
 {
     static const struct behavior script[] = {{.fault = "hang", DISQUE, .duration_ms = 1000},
                                              {.fault = "closed", DISQUE, .duration_ms = -1},

@@ -60,8 +60,8 @@ static bool match_variable(struct vars *vars, struct bytes name, const struct va
 }
 
 /* Matches each pattern item, starting at index `i`, to a distinct array element, using backtracking. */
-static bool match_set_items(struct match_state *m, const struct pattern *pattern, size_t i,
-                            const struct value *value, bool *is_used)
+static bool match_items_in_any_order(struct match_state *m, const struct pattern *pattern, size_t i,
+                                     const struct value *value, bool *is_used)
 {
     size_t mark = vars_checkpoint(m->vars);
 
@@ -72,7 +72,7 @@ static bool match_set_items(struct match_state *m, const struct pattern *pattern
             continue;
         if (match_value(m, &pattern->items[i], &value->items[j])) {
             is_used[j] = true;
-            if (match_set_items(m, pattern, i + 1, value, is_used))
+            if (match_items_in_any_order(m, pattern, i + 1, value, is_used))
                 return true;
             is_used[j] = false;
             m->tries++;
@@ -109,7 +109,7 @@ static bool match_collection(struct match_state *m, const struct pattern *patter
     if (is_match && pattern->kind == PATTERN_SET) {
         bool *is_used = xcalloc(value->count, sizeof(*is_used));
 
-        is_match = match_set_items(m, pattern, 0, value, is_used);
+        is_match = match_items_in_any_order(m, pattern, 0, value, is_used);
         free(is_used);
         return is_match;
     }

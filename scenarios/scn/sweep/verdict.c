@@ -151,7 +151,7 @@ bool verdict_is_new_line(struct bytes line, const struct baseline_output *baseli
     return !has_pattern(&baseline->patterns, line);
 }
 
-bool verdict_is_baseline_line(struct bytes line, const struct baseline_output *baseline)
+bool baseline_output_contains(struct bytes line, const struct baseline_output *baseline)
 {
     return has_line(&baseline->constant, line) || has_pattern(&baseline->changing, line);
 }
@@ -175,7 +175,7 @@ void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct
         struct bytes line = bytes_next_token(&output, '\n');
 
         if (bytes_trim(line).size == 0 || is_stack_trace_line(line) ||
-            verdict_is_baseline_line(line, baseline))
+            baseline_output_contains(line, baseline))
             continue;
         text_add_printable(out, line);
         buffer_add_char(out, '\n');

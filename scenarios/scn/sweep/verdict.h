@@ -26,7 +26,7 @@ void baseline_output_fini(struct baseline_output *baseline);
 void verdict_add_pattern(struct buffer *patterns, struct bytes output);
 
 /* Returns true if the baseline contains `line`, ignoring numbers that vary between baseline runs. */
-bool verdict_is_baseline_line(struct bytes line, const struct baseline_output *baseline);
+bool baseline_output_contains(struct bytes line, const struct baseline_output *baseline);
 
 /* Returns true if no baseline line matches `line`, even when all numbers are ignored. */
 bool verdict_is_new_line(struct bytes line, const struct baseline_output *baseline);
