@@ -71,12 +71,13 @@ def check_other_durations(scn, name, rows):
 
 
 def regenerate_case(scn, path):
-    """Regenerates a scenario by running the command on its second line. Returns the new text with the first two lines preserved."""
-    title, command, _ = path.read_text(encoding="utf-8").split("\n", 2)
+    """Regenerates a scenario by running the command on its second line. Keeps the first two lines and any `check why` steps."""
+    title, command, steps = path.read_text(encoding="utf-8").split("\n", 2)
+    checks = "".join(re.findall(r"^check why .*\n", steps, re.M))
     with tempfile.TemporaryDirectory(prefix="guarantees-") as directory:
         run_survive(scn, "--output-dir", directory, *command.split()[3:])  # skip the "# scn survive" prefix
         [case] = pathlib.Path(directory).glob("*.scn")
-        return "\n".join([title, command, case.read_text(encoding="utf-8").split("\n", 2)[2]])
+        return "\n".join([title, command, case.read_text(encoding="utf-8").split("\n", 2)[2]]) + checks
 
 
 def main():
