@@ -8,64 +8,44 @@
 #include "tests/support/test.h"
 
 #include <arpa/inet.h>
+#include <event2/event.h>
 #include <netinet/in.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { PART_BYTES = 1 << 20, BROWSERS = 16, LARGEST = 1 /* index of the browser that gets twice the data */ };
+enum { BROWSERS = 3, HEADER_BYTES_MAX = 4096, TIMEOUT_US = 30000000 };
+
+/* A client that requests a streaming response and never reads it. */
+struct browser {
+    int fd;
+    struct http_response *response; /* NULL before the request arrives and after the response is aborted */
+};
 
 struct fixture {
     struct clock *clock;
     struct loop *loop;
     struct http_server *server;
-    struct task task;                          /* appends data periodically once all browsers connect */
-    struct http_response *responses[BROWSERS]; /* NULL once the connection has closed */
-    int count;
-    int next; /* round-robin counter that selects the next response */
-    char *part;
-    size_t added;      /* total bytes appended */
-    int64_t add_at_us; /* time at which to append the next part */
+    struct browser browsers[BROWSERS];
+    int count; /* number of requests received */
+    int64_t deadline_us;
 };
 
-static void on_response_closed(void *ctx)
+static void on_response_aborted(void *ctx)
 {
-    struct http_response **response = ctx;
+    struct browser *browser = ctx;
 
-    *response = NULL;
-}
-
-/* Appends data to the next response every 3 ms. Stops the loop once a browser has been disconnected. */
-static int64_t add_part(struct task *task)
-{
-    struct fixture *f = container_of(task, struct fixture, task);
-    int index;
-
-    for (int i = 0; i < f->count; i++) {
-        if (f->responses[i] != NULL)
-            continue;
-        host_stop(f->loop);
-        return TASK_DONE;
-    }
-    if (clock_now_us(f->clock) < f->add_at_us)
-        return f->add_at_us;
-    index = f->next++ % f->count;
-    for (int parts = index == LARGEST ? 2 : 1; parts > 0; parts--) {
-        http_response_write(f->responses[index], (struct bytes){f->part, PART_BYTES});
-        f->added += PART_BYTES;
-    }
-    f->add_at_us = clock_now_us(f->clock) + 3000;
-    return f->add_at_us;
+    browser->response = NULL;
 }
 
 static void start_streaming_response(void *ctx, struct http_response *response, struct bytes body)
 {
     struct fixture *f = ctx;
+    struct browser *browser = &f->browsers[f->count++];
 
-    f->responses[f->count] = response;
-    http_response_set_abort_cb(response, on_response_closed, &f->responses[f->count]);
-    if (++f->count == BROWSERS)
-        loop_start_task(f->loop, &f->task);
+    browser->response = response;
+    http_response_set_abort_cb(response, on_response_aborted, browser);
 }
 
 static const struct http_resource resources[] = {{"/", NULL, "text/plain", start_streaming_response}, {0}};
@@ -77,12 +57,10 @@ static int setup(void **state)
     char error[256];
 
     f->clock = clock_new(0);
-    clock_follow_real_time(f->clock, 0, host_time(1).real_us, 1);
     f->loop = loop_new();
     f->loop->clock = f->clock;
     f->server = http_new(f->loop, "127.0.0.1", 0, &site, error, sizeof(error));
-    f->task.run = add_part;
-    f->part = calloc(1, PART_BYTES);
+    f->deadline_us = host_monotonic_us() + TIMEOUT_US;
     *state = f;
     return f->server == NULL;
 }
@@ -92,61 +70,82 @@ static int teardown(void **state)
     struct fixture *f = *state;
 
     http_free(f->server);
+    for (int i = 0; i < f->count; i++)
+        close(f->browsers[i].fd);
     loop_free(f->loop);
     clock_free(f->clock);
-    free(f->part);
     free(f);
     return 0;
 }
 
-static int connect_browser(const struct fixture *f)
+/* Runs one event loop iteration without blocking. Fails the test if its deadline has passed. */
+static void poll_server(const struct fixture *f)
+{
+    assert_true(host_monotonic_us() < f->deadline_us);
+    event_base_loop(host_get_event_base(f->loop), EVLOOP_NONBLOCK);
+}
+
+/* Connects a browser and waits until the server has started its response. */
+static struct browser *connect_browser(struct fixture *f)
 {
     static const char request[] = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
     struct sockaddr_in address = {.sin_family = AF_INET,
                                   .sin_port = htons((uint16_t)http_port(f->server)),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int rcvbuf_size = 65536;
+    struct browser *browser = &f->browsers[f->count];
 
+    browser->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     /* Limit the receive buffer, or the kernel could absorb up to 32 MB of unread data. */
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &rcvbuf_size, sizeof(rcvbuf_size)), 0);
-    assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
-    assert_int_equal(write(fd, request, sizeof(request) - 1), sizeof(request) - 1);
-    return fd;
+    assert_int_equal(setsockopt(browser->fd, SOL_SOCKET, SO_RCVBUF, &(int){65536}, sizeof(int)), 0);
+    assert_int_equal(connect(browser->fd, (struct sockaddr *)&address, sizeof(address)), 0);
+    assert_int_equal(write(browser->fd, request, sizeof(request) - 1), sizeof(request) - 1);
+    while (browser->response == NULL)
+        poll_server(f);
+    return browser;
+}
+
+/* Writes to the browser's response and waits until the server has flushed it, which is when the server checks
+ * the backlog. */
+static void send_megabytes(const struct fixture *f, const struct browser *browser, size_t megabytes)
+{
+    char *data = calloc(megabytes, 1 << 20);
+    int received = 0;
+
+    http_response_write(browser->response, (struct bytes){data, megabytes << 20});
+    free(data);
+    while (browser->response != NULL && received <= HEADER_BYTES_MAX) {
+        poll_server(f);
+        assert_int_equal(ioctl(browser->fd, FIONREAD, &received), 0);
+    }
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-/* The upper bound allows for the few megabytes that the kernel buffers for each connection. */
-TEST(total_backlog_is_limited_to_64_mb, struct fixture *f)
+/* The sizes allow for up to 7 MB per connection in the kernel's send buffer, which holds 4 MB by default. */
+TEST(largest_backlog_is_dropped_above_64_mb, struct fixture *f)
 {
-    int browsers[BROWSERS];
+    struct browser *first = connect_browser(f), *largest = connect_browser(f), *last = connect_browser(f);
 
-    for (int i = 0; i < BROWSERS; i++)
-        browsers[i] = connect_browser(f);
-    host_serve(f->loop);
+    send_megabytes(f, first, 26);
+    send_megabytes(f, largest, 36);
+    assert_non_null(first->response);
+    assert_non_null(largest->response);
 
-    assert_int_equal(f->count, BROWSERS);
-    assert_true(f->added > 64 * PART_BYTES);
-    assert_true(f->added < (64 + 8 * BROWSERS) * PART_BYTES);
-    for (int i = 0; i < BROWSERS; i++) /* only the browser with the largest backlog is disconnected */
-        assert_int_equal(f->responses[i] == NULL, i == LARGEST);
-    for (int i = 0; i < BROWSERS; i++)
-        close(browsers[i]);
+    send_megabytes(f, last, 26);
+    assert_non_null(first->response);
+    assert_null(largest->response);
+    assert_non_null(last->response);
 }
 
-TEST(freeing_server_closes_open_responses, struct fixture *f)
+TEST(freeing_server_aborts_open_responses, struct fixture *f)
 {
-    int browser = connect_browser(f);
+    struct browser *browser = connect_browser(f);
 
-    while (f->count == 0)
-        loop_run(f->loop, 0, NULL, NULL);
     http_free(f->server);
     f->server = NULL;
 
-    assert_null(f->responses[0]);
-    close(browser);
+    assert_null(browser->response);
 }
 
 RUN_TESTS
