@@ -17,11 +17,11 @@ LABELS = SHORT | {"no_expiry": "no expiry (lower bound)"}
 STUDY_READ_S, STUDY_GETJOB_US, STUDY_ADD_US = (2.88, 3.87), (73.9, 92.1), (1.9, 30.6)
 
 INTRODUCTION = """\
-The disq client can count its jobs by *origin* node over a sliding time window and move to the node that produces the
-most. This page compares the cost of four counters:
+The disq client can count jobs by *origin* node over a sliding time window and move to the busiest origin. This page
+compares four counters:
 
-- **disq** keeps a count per origin in each of 32 time slots.
-- **no expiry** only increments a count and never removes jobs. It is unusable but provides a lower bound.
+- **disq** keeps per-origin counts in 32 time slots.
+- **no expiry** never removes jobs from its counts. It is unusable but provides a lower bound.
 - **append list** appends each job's timestamp to a per-origin list.
 - **sorted list** inserts into the same lists using binary search.
 
@@ -67,8 +67,8 @@ def per_call(document):
         rows.append([call, "%.2f" % on[call + " calls"], format_number(without) if without else "", format_number(cost_per_call(on, call)),
                      format_number(cost_per_call(on, call) - without) if without else ""] +
                     [format_number(cost_per_call(results[counter]["read_jobs_counting"], call)) for counter in others])
-    return Section("Cost per API call", "This table shows instructions per call at full speed, including callees. "
-                   "Overhead is the cost that disq's counter adds.",
+    return Section("Cost per API call", "Costs are measured at full speed and include callees. "
+                   "Overhead refers to disq's counter.",
                    ["function", "calls per job", OFF, SHORT["ours"], "overhead"] + [SHORT[counter] for counter in others], rows)
 
 
@@ -102,7 +102,7 @@ def sort_counters(document):
 def describe_windows(document):
     """Returns the description of the window size table, including the range of costs for the client's counter."""
     ours = [row["ours"]["instructions"] for row in windows(document).values()]
-    return ("This table shows the instructions needed to add a job to a full window and query the top origin, "
+    return ("Costs cover adding a job to a full window and querying the busiest origin, "
             "excluding the client. Starting a slot has a fixed cost per origin, so disq's cost per job (%s to %s) "
             "peaks with many origins and few jobs. The lists generally slow down as the window grows."
             % (format_number(min(ours)), format_number(max(ours))))
@@ -130,24 +130,24 @@ def case_study(document):
             row("one counter update: append list vs. sorted list", "%.1f us" % STUDY_ADD_US[0], "%.1f us" % STUDY_ADD_US[1],
                 (STUDY_ADD_US[1] / STUDY_ADD_US[0], add["sorted_list"] / add["append_list"]), add["sorted_list"] / add["ours"])]
     return Section("Comparison with the Python case study",
-                   "The list counters come from the Python case study behind this project. It measured time, so only "
-                   "the ratios (B/A) are comparable. In the last column, disq replaces the sorted list in the first "
-                   "row and the append list elsewhere.",
+                   "The lists come from the Python case study behind this project. It measured time, so only "
+                   "ratios (B/A) are comparable. The last column substitutes disq for the sorted list (first row) or "
+                   "append list (other rows).",
                    ["A vs. B", "Python A", "Python B", "Python ratio", "C ratio", "C ratio with disq"], rows)
 
 
 def sections(document):
     document = sort_counters(document)
     return [per_job(document, "Cost per job at full speed", "A client fetches and acknowledges jobs nonstop on "
-                    "one of three nodes. Values are per job, except for the counter's final memory size. System calls "
+                    "one of three nodes. Memory is the counter's final size. System calls "
                     "are simulated send, recv and poll calls.", "read_jobs"),
-            per_job(document, "Cost per job with continuous expiry", "Here, each job takes 1 ms, so jobs continuously "
+            per_job(document, "Cost per job with continuous expiry", "Each job takes 1 ms, so jobs continuously "
                     "expire from the 200 ms window.", "read_jobs_apart"),
             per_call(document),
             by_window(document, "Counter cost by window size", describe_windows(document),
                       lambda row: format_number(row["instructions"])),
             by_window(document, "Counter memory by window size", "Sizes are in bytes. disq's counter grows only with "
-                      "the number of origins, whereas the lists grow with the number of jobs.",
+                      "added origins, whereas the lists grow with added jobs.",
                       lambda row: "{:,}".format(row["held_bytes"])),
             case_study(document)]
 
@@ -161,7 +161,7 @@ def text(document):
 
 def markdown(document):
     parts = ["# Counter overhead", INTRODUCTION,
-             "![Instructions per job for each counter, and counter cost by window size](overhead.svg)",
+             "![Counter cost per job and by window size](overhead.svg)",
              "For each release, `make overhead OUT=docs` generates this page and records the toolchain:",
              "```\n%s\n```" % tables.format_toolchain(document["toolchain"])]
     for title, description, columns, rows in sections(document):
