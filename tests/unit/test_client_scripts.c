@@ -4,7 +4,7 @@
  * any change of node, and the elapsed time. Set WRITE=1 to regenerate these lines, then review the diff.
  *
  * Queue replies on node a, with an optional repeat count (3x) or delay. b2 is the ID of a job created by b:
- *     a: :1 | -OOM no | job b1 | +b2 | after 10ms :1 | cut -ERR no | reset | silence
+ *     a: :1 | -OOM no | job b1 | +b2 | after 10ms :1 | reply-and-close -ERR no | reset | no-reply
  * Set the nodes that node a lists in its HELLO reply, each with an optional priority or address:
  *     a knows b=100 c@x
  * Change how node a handles connections:
@@ -242,10 +242,10 @@ static void add_reply(struct script_runner *runner, struct scripted_server *serv
     while (times-- > 0)
         if (strcmp(text, "reset") == 0)
             scripted_reset(server);
-        else if (strcmp(text, "silence") == 0)
+        else if (strcmp(text, "no-reply") == 0)
             scripted_no_reply(server);
-        else if (strncmp(text, "cut ", 4) == 0)
-            scripted_reply_and_close(server, reply + 4);
+        else if (strncmp(text, "reply-and-close ", 16) == 0)
+            scripted_reply_and_close(server, reply + 16);
         else
             scripted_reply_after(server, duration_us(delay), reply);
 }
