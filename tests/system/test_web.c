@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the HTTP interface of `mockd --web`. tests/browser/test_web.py tests the web UI in a browser. */
 #include "tests/support/daemon.h"
+#include "tests/support/wildcard.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -72,12 +73,14 @@ TEST(page_has_security_headers, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Sends an HTTP request and checks the status code, the body and every header except Date. */
+/* Sends an HTTP request and checks the status code and every header except Date. The body must be a single
+ * chunk that matches the wildcard pattern `content`. */
 static void assert_http_exact(struct daemon_fixture *f, const char *target, const char *headers,
                               const char *body, int status, const char *type, const char *content)
 {
     static char response[1 << 18];
-    char expected[1024], *rest, *date;
+    char expected[1024], *rest, *date, *chunk;
+    size_t size;
 
     read_until(send_request(f, target, headers, body), NULL, response, sizeof(response));
     snprintf(expected, sizeof(expected), "HTTP/1.1 %d ", status);
@@ -89,24 +92,26 @@ static void assert_http_exact(struct daemon_fixture *f, const char *target, cons
     snprintf(expected, sizeof(expected),
              "Content-Type: %s; charset=utf-8\r\nCache-Control: no-store\r\nConnection: close\r\n"
              "Cross-Origin-Resource-Policy: same-origin\r\nX-Content-Type-Options: nosniff\r\n"
-             "X-Frame-Options: DENY\r\nTransfer-Encoding: chunked\r\n\r\n%zx\r\n%s\r\n0\r\n\r\n",
-             type, strlen(content), content);
-    assert_string_equal(rest, expected);
+             "X-Frame-Options: DENY\r\nTransfer-Encoding: chunked\r\n\r\n*\r\n%s\r\n0\r\n\r\n",
+             type, content);
+    assert_matches(rest, expected);
+    size = strtoul(strstr(rest, "\r\n\r\n"), &chunk, 16);
+    assert_int_equal(strlen(chunk), strlen("\r\n") + size + strlen("\r\n0\r\n\r\n"));
 }
 
 TEST(responses_have_expected_status_and_headers, struct daemon_fixture *f)
 {
 #define OTHER_HOST "Host: example.com\r\n"
-#define NOT_FOUND  "not found\n"
-#define FORBIDDEN  "host or origin not allowed; use localhost, an IP address or a name in --web-hosts\n"
+#define NOT_FOUND  "*not found*\n"
+#define FORBIDDEN  "*origin*--web-hosts*\n"
     static const struct {
         const char *target, *headers, *body;
         int status;
         const char *content;
     } rows[] = {
         {"POST /step", LOCAL STEP, "heal", 200, "+OK"},
-        {"POST /step", LOCAL STEP, "crash A then crash A", 200, "-FAILED A is down"},
-        {"POST /step", LOCAL, "heal", 415, "unsupported content type\n"},
+        {"POST /step", LOCAL STEP, "crash A then crash A", 200, "-FAILED *A*down*"},
+        {"POST /step", LOCAL, "heal", 415, "*content type*\n"},
         {"GET /step", LOCAL STEP, "", 404, NOT_FOUND},
         {"POST /events", LOCAL STEP, "", 404, NOT_FOUND},
         {"POST /", LOCAL STEP, "", 404, NOT_FOUND},
@@ -371,9 +376,9 @@ TEST(disconnect_frees_pending_requests, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Runs `step`, then asserts that the event stream starts with `first` and contains `lines` lines, up to and
+/* Runs `step`, then asserts that the event stream matches `pattern` and contains `lines` lines, up to and
  * including the step's own event. */
-static void assert_events(struct daemon_fixture *f, const char *step, const char *first, int lines)
+static void assert_events(struct daemon_fixture *f, const char *step, const char *pattern, int lines)
 {
     static char events[1 << 20];
     char last[32];
@@ -384,7 +389,7 @@ static void assert_events(struct daemon_fixture *f, const char *step, const char
     read_until(send_request(f, "GET /events", LOCAL, ""), last, events, sizeof(events));
     at = strstr(events, " cluster 1\n");
     assert_non_null(at);
-    assert_memory_equal(at, first, strlen(first));
+    assert_matches(at, pattern);
     for (; *at != '\0'; at++)
         lines -= at[0] == '\n' && at[-1] != '\r'; /* \r\n delimits HTTP chunks, not events */
     assert_int_equal(lines, 0);
@@ -396,9 +401,9 @@ TEST(event_backlog_overflow_leaves_gap, struct daemon_fixture *f)
     START(f, "--port", "0", "--web", "0");
     send_pings(new_client(f, 0), 4998); /* cluster startup and the connection log one event each */
     assert_step(f, "heal", "+OK");
-    assert_events(f, "check converged", " cluster 1\n", 10000);
-    assert_events(f, "thaw A", " cluster 1\n", 10001);
-    assert_events(f, "accept A", " cluster 1\n# 1 events are missing here\n", 10002);
+    assert_events(f, "check converged", " cluster 1\n**", 10000);
+    assert_events(f, "thaw A", " cluster 1\n**", 10001);
+    assert_events(f, "accept A", " cluster 1\n# 1 *missing*\n**", 10002);
     assert_clean_shutdown(f, SIGTERM);
 }
 

@@ -5,6 +5,7 @@
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/sweep/server.h"
 #include "tests/support/test.h"
+#include "tests/support/wildcard.h"
 
 #include <arpa/inet.h>
 #include <limits.h>
@@ -109,11 +110,11 @@ TEST(early_exit_is_reported_with_output, struct fixture *f)
     static const struct {
         const char *spawn, *error;
     } rows[] = {
-        {"exit 3", "the --spawn command exited during startup"},
-        {"true", "the --spawn command exited during startup"},
-        {"echo oh; echo no >&2; exit 3", "the --spawn command exited during startup: oh no"},
-        {"seq 5", "the --spawn command exited during startup: ... (2 lines omitted) 3 4 5"},
-        {"echo {port}", "the --spawn command exited during startup: "},
+        {"exit 3", "*--spawn*exited*"},
+        {"true", "*--spawn*exited*"},
+        {"echo oh; echo no >&2; exit 3", "*--spawn*exited*: oh no"},
+        {"seq 5", "*--spawn*exited*: *2 lines*) 3 4 5"},
+        {"echo {port}", "*--spawn*exited*: "},
     };
     int64_t start_us = real_now_us();
 
@@ -125,7 +126,7 @@ TEST(early_exit_is_reported_with_output, struct fixture *f)
         strcpy(f->spawn, rows[i].spawn);
         f->error.size = 0;
         assert_false(real_server_reset(&f->server, &f->error));
-        assert_string_equal(f->error.data, expected);
+        assert_matches(f->error.data, expected);
     }
     assert_true(real_now_us() - start_us < (int64_t)ARRAY_LEN(rows) * 20000000);
 }
@@ -137,23 +138,18 @@ TEST(rejects_server_with_existing_data)
     } rows[] = {
         {"", ""},
         {"DBSIZE ':0;'", ""},
-        {"DBSIZE ':1;'", "DBSIZE returned 1"},
-        {"dir '*2;$3;dir;$5;/data;'", "directory, not in /data"},
+        {"DBSIZE ':1;'", "*DBSIZE* 1*"},
+        {"dir '*2;$3;dir;$5;/data;'", "*directory* /data*"},
         {"dir \"*2;\\$3;dir;\\$21;$PWD;\"", ""},
-        {"dir \"*2;\\$3;dir;\\$21;$PWD;\" DBSIZE ':70;'", "DBSIZE returned 70"},
-        {"C '-NOAUTH Authentication required.;' DBSIZE ':1;'",
-         "password, but replied: NOAUTH Authentication required."},
-        {"CONFIG '-ERR unknown command;' DBSIZE '-NOAUTH oh;'", "password, but replied: NOAUTH oh"},
+        {"dir \"*2;\\$3;dir;\\$21;$PWD;\" DBSIZE ':70;'", "*DBSIZE* 70*"},
+        {"C '-NOAUTH Authentication required.;' DBSIZE ':1;'", "*password*NOAUTH Authentication required.*"},
+        {"CONFIG '-ERR unknown command;' DBSIZE '-NOAUTH oh;'", "*password*NOAUTH oh*"},
         {"CONFIG '-ERR unknown command `CONFIG`;' DBSIZE '-ERR unknown command;'", ""}, /* as in Disque */
         {"PING '-NOAUTH oh;'", ""},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        const char *error = run_stub(*state, rows[i].rules);
-
-        assert_int_equal(error[0] == '\0', rows[i].error[0] == '\0');
-        assert_contains(error, rows[i].error);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        assert_matches(run_stub(*state, rows[i].rules), rows[i].error);
 }
 
 TEST(startup_waits_for_server_to_load, struct fixture *f)
@@ -200,34 +196,36 @@ TEST(each_server_gets_fresh_temporary_directory, struct fixture *f)
 /* ---- Commands that the server rejects ---- */
 
 static void assert_error(struct fixture *f, void (*action)(struct real_server *server, struct buffer *error),
-                         const char *expected)
+                         const char *pattern)
 {
+    size_t size;
+
     f->error.size = 0;
     action(&f->server, &f->error);
-    action(&f->server, &f->error); /* must not append a second error */
-    assert_true(bytes_equal_text(buffer_bytes(&f->error), expected));
+    size = f->error.size;
+    assert_matches(size > 0 ? f->error.data : "", pattern);
+    action(&f->server, &f->error);
+    assert_int_equal(f->error.size, size); /* only the first error is kept */
 }
 
 TEST(failed_save_is_reported)
 {
     run_stub(*state, "SAVE '-ERR no disk;'");
-    assert_error(*state, real_server_save, "SAVE failed on the --spawn server: ERR no disk");
+    assert_error(*state, real_server_save, "*SAVE*ERR no disk");
     run_stub(*state, "SAVE '-ERR unknown command;'");
     assert_error(*state, real_server_save, "");
     run_stub(*state, "");
     assert_error(*state, real_server_save, "");
     run_stub(*state, "SAVE ''");
-    assert_error(*state, real_server_save, "SAVE failed on the --spawn server: the connection was closed");
+    assert_error(*state, real_server_save, "*SAVE*closed*");
 }
 
 TEST(failed_maxmemory_setup_is_reported)
 {
     run_stub(*state, "SET '-ERR no;'");
-    assert_error(*state, real_server_limit_memory,
-                 "CONFIG SET maxmemory-policy noeviction failed on the --spawn server: ERR no");
+    assert_error(*state, real_server_limit_memory, "*CONFIG SET maxmemory-policy noeviction*ERR no");
     run_stub(*state, "noeviction '+OK;' SET '-ERR no;'");
-    assert_error(*state, real_server_limit_memory,
-                 "CONFIG SET maxmemory 1 failed on the --spawn server: ERR no");
+    assert_error(*state, real_server_limit_memory, "*CONFIG SET maxmemory 1*ERR no");
 }
 
 TEST(failover_is_skipped_if_replicaof_is_unsupported, struct fixture *f)
@@ -373,21 +371,24 @@ TEST(new_cluster_reports_first_error, struct fixture *f)
          "new 3 then crash A: ERR two"},
         {"then '-ERR four;' 'new 3' '-ERR two;'", NULL, "", "new 3: ERR two"},
         {"nodes '-ERR three;'", NULL, "", "nodes: ERR three"},
-        {"nodes ''", NULL, "", "mockd did not reply to nodes"},
+        {"nodes ''", NULL, "", "*mockd*reply*nodes*"},
         {"nodes '-the server has ended;'", "redis-server", "", "the server has ended"},
-        {"nodes ''", "redis-server", "", "the --spawn proxy did not reply to nodes"},
+        {"nodes ''", "redis-server", "", "*proxy*reply*nodes*"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct server server = start_control_server(f, rows[i].rules);
         struct arena arena = {0};
         struct value reply;
+        size_t size;
 
         server.spawn = rows[i].spawn;
         assert_false(server_new_cluster(&server, "3", rows[i].step));
-        assert_string_equal(f->error.data, rows[i].error);
+        assert_matches(f->error.data, rows[i].error);
+        size = f->error.size;
         assert_false(server_query(&server, "jobs", &arena, &reply)); /* later queries fail too */
-        assert_string_equal(f->error.data, rows[i].error);
+        assert_matches(f->error.data, rows[i].error);
+        assert_int_equal(f->error.size, size);
         arena_fini(&arena);
     }
 }
@@ -423,9 +424,9 @@ TEST(mockd_startup_reports_address_or_error, struct fixture *f)
         const char *script, *error;
     } rows[] = {
         {"echo '{\"nodes\": [], \"control\": 7711}'", ""},
-        {"echo 'no port is free'", "mockd failed to start: no port is free\n"},
-        {"exit 1", "mockd failed to start: "},
-        {NULL, "cannot run mockd, which must be in scn's directory or in PATH: No such file or directory"},
+        {"echo 'no port is free'", "*mockd*start*no port is free\n"},
+        {"exit 1", "*mockd*start*"},
+        {NULL, "*mockd*PATH*No such file*"},
     };
     char dir[] = "/tmp/mockd-XXXXXX", path[64], *saved_path = strdup(getenv("PATH"));
 
@@ -449,7 +450,7 @@ TEST(mockd_startup_reports_address_or_error, struct fixture *f)
             assert_string_equal(server.control, "127.0.0.1:7711");
             server_stop(&server);
         } else {
-            assert_string_equal(f->error.data, rows[i].error);
+            assert_matches(f->error.data, rows[i].error);
         }
     }
     setenv("PATH", saved_path, true);

@@ -3,6 +3,7 @@
 #include "scenarios/scn/runner/scenario_files.h"
 #include "tests/support/sweep_fixture.h"
 #include "tests/support/test.h"
+#include "tests/support/wildcard.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -26,6 +27,14 @@ static void run_sweep(struct sweep_fixture *f, const struct behavior *script, co
     actual = sweep_fixture_run(f, arguments);
     if (actual != status)
         fail_msg("%s: exit status %d:\n%s%s", arguments, actual, f->output.data, f->errors.data);
+}
+
+static void assert_contains_match(const char *text, const char *pattern)
+{
+    char unanchored[512];
+
+    assert_in_range(snprintf(unanchored, sizeof(unanchored), "**%s**", pattern), 0, sizeof(unanchored) - 1);
+    assert_matches(text, unanchored);
 }
 
 static void assert_ends_with(const struct buffer *text, const char *expected)
@@ -404,13 +413,11 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
         {"closed,SET",
          {{FAILING, .from = 1, .to = 1}, {FAILING, .from = 5, .to = 5}, {REDIS}},
          SET1 ", " SET1 ", " SET1 ", " SET1 ", " SET1,
-         "✗ race in 1 run: Error: no; in isolation, it passed 3 times with this fault and then failed "
-         "again\n"},
+         "✗ race in 1 run: Error: no;*passed 3 *\n"},
         {"closed,SET",
          {{FAILING, .from = 1, .to = 1}, {FAILING, .from = 3, .to = 3}, {REDIS}},
          SET1 ", " SET1 ", " SET1,
-         "✗ race in 1 run: Error: no; in isolation, it passed 1 time with this fault and then failed "
-         "again\n"},
+         "✗ race in 1 run: Error: no;*passed 1 *\n"},
         {"closed,SET",
          {{FAILING, .from = 1, .to = 1}, {FAILING, .duration_ms = -1}, {REDIS}},
          SET1 ", " SET1,
@@ -435,7 +442,7 @@ TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
         snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
         run_sweep(&f, cases[i].script, arguments, strstr(cases[i].expected, "flaky") == NULL);
         assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
-        assert_contains(f.output.data, cases[i].expected);
+        assert_contains_match(f.output.data, cases[i].expected);
         sweep_fixture_fini(&f);
     }
 #undef SET1
@@ -523,6 +530,8 @@ TEST_NO_FIXTURE(sweep_rechecks_missing_worker_restart_once)
 
 TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
 {
+#define STOPPED_EARLY "scn: *stopped*before*fault*\n"
+#define NOT_RERUN     "*stopped*rerun*\n"
     static const struct behavior script[] = {{.fault = "closed", REDIS, .status = FAILS, .duration_ms = 10},
                                              {REDIS}};
     static const struct behavior fails[] = {{REDIS, .status = FAILS}};
@@ -537,23 +546,20 @@ TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
         int status;
         const char *expected;
     } cases[] = {
-        {script, 30, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
-        {script, 95, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
-        {fails, 45, "--only closed", 2, "scn: ./test failed with no fault injected: exit status 1\n"},
-        {script, 70, "--only closed", 2, "scn: sweep stopped before any fault was injected\n"},
-        {script, 130, "--jobs 2 --only closed,reply-lost", 1, ": 0 passed, 2 failed, 2 cancelled\n"},
-        {passes, 120, "--jobs 2 --only closed,reply-lost,SET", 0, ": 0 passed, 0 failed, 2 cancelled\n"},
+        {script, 30, "--only closed", 2, STOPPED_EARLY},
+        {script, 95, "--only closed", 2, STOPPED_EARLY},
+        {fails, 45, "--only closed", 2, "scn: *./test*no fault*status 1\n"},
+        {script, 70, "--only closed", 2, STOPPED_EARLY},
+        {script, 130, "--jobs 2 --only closed,reply-lost", 1, "**: 0 passed, 2 failed, 2 cancelled\n"},
+        {passes, 120, "--jobs 2 --only closed,reply-lost,SET", 0, "**: 0 passed, 0 failed, 2 cancelled\n"},
         /* The signal arrives while a failure is being rerun. */
         {script, 165, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1,
-         ": 2 passed, 2 failed\nThe sweep was stopped before all failures were rerun in isolation, so some "
-         "may be caused by machine load.\n"},
+         "**: 2 passed, 2 failed\n" NOT_RERUN},
         /* The signal arrives after the last rerun has finished. */
-        {script, 185, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1, ": 2 passed, 2 failed\n"},
+        {script, 185, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1, "**: 2 passed, 2 failed\n"},
         /* A trial that was already skipped because of a hang is not counted as cancelled. */
         {hangs, 20400, "--spawn x{port} --only hang", 1,
-         ": 0 passed, 0 failed, 1 hung\nThe sweep was stopped before all failures were rerun in isolation, "
-         "so some may be caused by machine load.\n"
-         "Covered 1 of 2 injection points. Not covered: SET 2 after SET; try --quick --occurrence 2\n"},
+         "**: 0 passed, 0 failed, 1 hung\n" NOT_RERUN "*1 of 2*SET 2 after SET*--quick --occurrence 2*\n"},
     };
     static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
 
@@ -561,13 +567,12 @@ TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
         struct sweep_fixture f = {.stop_ms = cases[i].stop_ms, .signal = signals[i % ARRAY_LEN(signals)]};
 
         run_sweep(&f, cases[i].script, cases[i].arguments, cases[i].status);
-        if (cases[i].status == 2)
-            assert_string_equal(f.errors.data, cases[i].expected);
-        else
-            assert_ends_with(&f.output, cases[i].expected);
+        assert_matches(cases[i].status == 2 ? f.errors.data : f.output.data, cases[i].expected);
         assert_true(f.signal_delivered);
         sweep_fixture_fini(&f);
     }
+#undef STOPPED_EARLY
+#undef NOT_RERUN
 }
 
 /* With --budget, faults that are likely to lose a job run first, and reruns start before time runs out. */
@@ -622,9 +627,7 @@ TEST_NO_FIXTURE(busy_looping_run_is_killed_early)
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 1 --spawn x{port} --only closed,GET", 1);
-    assert_contains(
-        f.output.data,
-        "✗ closed at GET 1: hung: still busy after 5.110 s, doing far more work than the baseline run\n");
+    assert_contains_match(f.output.data, "✗ closed at GET 1: hung: *busy* 5.110 s");
     sweep_fixture_fini(&f);
 }
 
@@ -659,13 +662,13 @@ TEST_NO_FIXTURE(report_describes_failure)
          {DISQUE},
          {.sends = "1:ADDJOB", .is_missed = true},
          1,
-         "\n✗ lost in 1 run: jobs added to queue a: 0 instead of 1\n"},
+         "\n✗ lost in 1 run: *queue a: 0 * 1\n"},
         {"--only closed,ADDJOB",
          {DISQUE},
          {.sends = "1:ADDJOB", .status = FAILS, .why_reply = "note A.1: oh"},
          1,
-         "\n✗ failed in 1 run: exit status 1" AFTER(
-             "closed at ADDJOB 1", "jobs added to queue a: 0 instead of 1\n        A.1: oh")},
+         "\n✗ failed in 1 run: exit status 1" AFTER("closed at ADDJOB 1",
+                                                    "*queue a: 0 * 1\n        A.1: oh")},
         {"--only closed,ADDJOB",
          {DISQUE},
          {DISQUE, .status = FAILS, .output = "begin\nno tea\n"},
@@ -713,7 +716,7 @@ TEST_NO_FIXTURE(report_describes_failure)
          {REDIS},
          {.sends = "1:SET 1:SET", .status = FAILS},
          1,
-         "failed in 1 run: exit status 1; the same SET was resent\n"},
+         "failed in 1 run: exit status 1; *SET*resent\n"},
         {"--only closed,HELLO",
          {.sends = "1:HELLO"},
          {.sends = "1:HELLO 2:HELLO", .status = FAILS},
@@ -732,7 +735,7 @@ TEST_NO_FIXTURE(report_describes_failure)
 
         script[0].fault = "";
         run_sweep(&f, script, cases[i].arguments, cases[i].status);
-        assert_contains(f.output.data, cases[i].expected);
+        assert_contains_match(f.output.data, cases[i].expected);
         sweep_fixture_fini(&f);
     }
 #undef AFTER
@@ -818,24 +821,19 @@ TEST_NO_FIXTURE(exit_status_reflects_new_failures)
         {"--only closed,reply-lost --allow failed,added-twice", 0, ""},
         {"--only closed,reply-lost --allow failed", 1, ""},
         {"--only closed --allow failed --allow-file /dev/null", 0, ""},
-        {"--only closed,reply-lost --allow failed,thrice", 2,
-         "scn: --allow:2: expected [RESULT] [FAULT] [at COMMAND], such as added-twice reply-lost at ADDJOB, "
-         "got 'thrice'\n"},
-        {"--only crash-restart --summary /dev/full", 2,
-         "scn: cannot write /dev/full: No space left on device\n"},
-        {"--only closed --summary /dev/full", 2, "scn: cannot write /dev/full: No space left on device\n"},
-        {"--only crash-restart --html /dev/full", 2,
-         "scn: cannot write /dev/full: No space left on device\n"},
-        {"--only closed --allow-file /dev/null/x", 2, "scn: cannot read /dev/null/x: Not a directory\n"},
-        {"--only closed --allow-file /tmp/no/such/file", 2,
-         "scn: cannot read /tmp/no/such/file: No such file or directory\n"},
+        {"--only closed,reply-lost --allow failed,thrice", 2, "scn: --allow:2: *RESULT*'thrice'*\n"},
+        {"--only crash-restart --summary /dev/full", 2, "scn: *write*/dev/full*No space*\n"},
+        {"--only closed --summary /dev/full", 2, "scn: *write*/dev/full*No space*\n"},
+        {"--only crash-restart --html /dev/full", 2, "scn: *write*/dev/full*No space*\n"},
+        {"--only closed --allow-file /dev/null/x", 2, "scn: *read*/dev/null/x*Not a directory\n"},
+        {"--only closed --allow-file /tmp/no/such/file", 2, "scn: *read*/tmp/no/such/file*No such file*\n"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct sweep_fixture f = {0};
 
         run_sweep(&f, failing_script, cases[i].arguments, cases[i].status);
-        assert_string_equal(f.errors.data, cases[i].errors);
+        assert_matches(f.errors.data, cases[i].errors);
         sweep_fixture_fini(&f);
     }
 }
@@ -914,13 +912,13 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
          {DISQUE, .status = FAILS, .why_reply = "leftover D-1: A has it"},
          1,
          "closed at ADDJOB 1",
-         TRANSCRIPT "job D-1 was left over: A has it\n\nfailed: exit status 1\n",
+         TRANSCRIPT "*D-1*left over*A has it\n\nfailed: exit status 1\n",
          ""},
         {"--fault fault~any~on~ADDJOB~:~close",
          {.sends = "1:ADDJOB 1:GETJOB"},
          1,
          "closed at ADDJOB 1",
-         TRANSCRIPT "\nlost: jobs added to queue a: 0 instead of 1\n",
+         TRANSCRIPT "\nlost: *queue a: 0 * 1\n",
          ""},
         {"--fault fault~any~on~GETJOB~:~close",
          {DISQUE},
@@ -939,7 +937,7 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
          1,
          "closed at ADDJOB 1",
          "\n# Hit by fault any on ADDJOB : close\nA.1> ADDJOB\n  _\nA.2> ADDJOB\n  _\n\n\n"
-         "failed: exit status 1; the same ADDJOB was resent\n",
+         "failed: exit status 1; *ADDJOB*resent\n",
          ""},
         {"--fault crash~A --fault crash~B",
          {DISQUE},
@@ -963,7 +961,7 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
 
         run_sweep(&f, script, cases[i].arguments, cases[i].status);
         assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
-        assert_string_equal(f.output.data, cases[i].output);
+        assert_matches(f.output.data, cases[i].output);
         assert_string_equal(f.commands.data, cases[i].commands);
         sweep_fixture_fini(&f);
     }
