@@ -11,6 +11,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define CLUSTER_USAGE MOCKD_OPTIONS_USAGE " [reply_timeout=DURATION] [allow_unfinished=yes|no]"
+
 void bind_node_variables(struct vars *vars, const struct target_node *nodes, int count)
 {
     const struct target_node unknown = {.address = ":"};
@@ -68,7 +70,7 @@ static bool parse_cluster_options(struct parser *parser)
     struct mockd_outcome outcome;
     const char *at = parser->cursor.end;
     char *config;
-    int rc = mockd_options_parse(options, &config, (int)words->count,
+    int rc = mockd_options_parse(options, &config, CLUSTER_USAGE, (int)words->count,
                                  words_text(words, parser->cursor.names, arena), &outcome);
 
     if (config != NULL)
@@ -212,7 +214,7 @@ static bool run_repeat_step(struct run *run, const struct step *step)
 /* clang-format off */
 static const struct line_kind kinds[] = {
     {STEP_BARE,   "cluster", 0,               0,       parse_cluster_step, NULL,
-     "cluster " MOCKD_OPTIONS_USAGE " [reply_timeout=DURATION] [allow_unfinished=yes|no]"},
+     "cluster " CLUSTER_USAGE},
     {STEP_NODE,   ">",       STEP_CAN_REPEAT, COMMAND, parse_send_step, run_send_step,
      "NODE[.CONN]> COMMAND ARG ..."},
     {STEP_NODE,   "<",       STEP_COLLECTS,   REPLY,   parse_end_of_line, run_recv_step,
