@@ -10,8 +10,8 @@
 
 enum {
     OPTIONS_MAX = 32,
-    OPERAND = 1,        /* getopt_long's return value for an operand */
-    FIRST_OPTION = 256, /* getopt_long returns FIRST_OPTION + i for option i */
+    OPERAND = 1,       /* getopt_long's return value for an operand */
+    LONG_OPTION = 256, /* getopt_long's return value for a well-formed long option */
 };
 
 bool cli_parse_string(const char *value, void *field)
@@ -20,10 +20,10 @@ bool cli_parse_string(const char *value, void *field)
     return value[0] != '\0';
 }
 
-const struct cli_option *cli_find(const struct cli *cli, const char *name)
+const struct cli_option *cli_find(const struct cli *cli, const char *arg)
 {
     for (const struct cli_option *option = cli->options; option->name != NULL; option++)
-        if (strcmp(option->name, name) == 0)
+        if (bytes_equal_text((struct bytes){arg, strcspn(arg, "=")}, option->name))
             return option;
     return NULL;
 }
@@ -33,9 +33,11 @@ bool cli_set_option(const struct cli *cli, const struct cli_option *option, cons
 {
     void *field = (char *)values + option->field;
 
-    if (option->value == NULL)
+    if (option->value == NULL && value == NULL)
         return *(bool *)field = true;
-    if (value == NULL)
+    if (option->value == NULL)
+        fprintf(errors, "%s: %s: takes no value, got \"%s\"\n", cli->program, option->name, value);
+    else if (value == NULL)
         fprintf(errors, "%s: %s: missing value, expected %s\n", cli->program, option->name, option->expected);
     else if (!option->parse(value, field))
         fprintf(errors, "%s: %s: expected %s, got \"%s\"\n", cli->program, option->name, option->expected,
@@ -51,16 +53,19 @@ static bool reject_option(const struct cli *cli, const char *arg, FILE *errors)
     return false;
 }
 
-/* Stores the option that getopt_long matched for `arg`. Unlike getopt_long, this rejects abbreviations, so
- * that a typo such as --del is not interpreted as --delete-jobs. */
-static bool set_matched_option(const struct cli *cli, int code, const char *arg, const char *value,
-                               void *values, FILE *errors)
+/* Stores the option named by `arg`. `value` is the value that getopt_long found, or NULL. Unlike getopt_long,
+ * this rejects abbreviations, so that a typo such as --del is not interpreted as --delete-jobs. */
+static bool set_named_option(const struct cli *cli, const char *arg, const char *value, void *values,
+                             FILE *errors)
 {
-    const struct cli_option *option = &cli->options[code - FIRST_OPTION];
+    const struct cli_option *option = cli_find(cli, arg);
+    const char *equals = strchr(arg, '=');
 
-    if (strcspn(arg, "=") != strlen(option->name))
+    if (option == NULL)
         return reject_option(cli, arg, errors);
-    return cli_set_option(cli, option, value, values, errors);
+    if (value != NULL && cli_find(cli, value) != NULL)
+        value = NULL; /* the value was omitted, so getopt_long consumed the next option */
+    return cli_set_option(cli, option, equals != NULL ? equals + 1 : value, values, errors);
 }
 
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
@@ -75,7 +80,7 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
     for (int i = 0; cli->options[i].name != NULL; i++) {
         assert(i < OPTIONS_MAX);
         long_options[i] =
-            (struct option){cli->options[i].name + 2, cli->options[i].value != NULL, NULL, FIRST_OPTION + i};
+            (struct option){cli->options[i].name + 2, cli->options[i].value != NULL, NULL, LONG_OPTION};
     }
     while (args[argc - 1] != NULL)
         argc++;
@@ -88,14 +93,10 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
          arg_index = optind) {
         if (code == OPERAND)
             args[count++] = optarg;
-        else if (code == '?')
-            ok = reject_option(cli, argv[arg_index], errors);
-        else if (code == ':')
-            ok = set_matched_option(cli, optopt, argv[arg_index], NULL, values, errors);
         else if (code == 'h')
-            ok = cli_set_option(cli, cli_find(cli, "--help"), NULL, values, errors);
+            ok = set_named_option(cli, "--help", NULL, values, errors);
         else
-            ok = set_matched_option(cli, code, argv[arg_index], optarg, values, errors);
+            ok = set_named_option(cli, argv[arg_index], code == LONG_OPTION ? optarg : NULL, values, errors);
     }
     if (ok && cli->operands == CLI_NO_OPERANDS && optind < argc)
         ok = reject_option(cli, argv[optind], errors);

@@ -31,15 +31,16 @@ struct cli {
 };
 
 /* Parses the NULL-terminated `args`, excluding the program name, into `values`. Accepts "--name value",
- * "--name=value" and -h for --help, but not abbreviations. Moves the operands to the front of `args`,
- * terminates them with NULL and returns their count. On failure, prints an error and returns -1. Not
- * thread-safe. */
+ * "--name=value" and -h for --help, but not abbreviations. A value that is itself one of the options requires
+ * the second form. Moves the operands to the front of `args`, terminates them with NULL and returns their
+ * count. On failure, prints an error and returns -1. Not thread-safe. */
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors);
 
-const struct cli_option *cli_find(const struct cli *cli, const char *name);
+/* Returns the option that `arg` names, as "--name" or "--name=value", or NULL if there is none. */
+const struct cli_option *cli_find(const struct cli *cli, const char *arg);
 
 /* Parses `value` into the option's field of `values`. Prints an error and returns false if a required value
- * is NULL or invalid. */
+ * is NULL or invalid, or if a flag is given a value. */
 bool cli_set_option(const struct cli *cli, const struct cli_option *option, const char *value, void *values,
                     FILE *errors);
 

@@ -159,16 +159,17 @@ bool settings_print_info(const struct settings *settings)
 
 bool settings_is_option(const char *arg)
 {
-    return cli_find(&cli, arg) != NULL;
+    return strchr(arg, '=') == NULL && cli_find(&cli, arg) != NULL;
 }
 
 int settings_parse_option(struct settings *settings, char **args)
 {
     const struct cli_option *option = cli_find(&cli, args[0]);
+    bool has_value = option->value != NULL && args[1] != NULL && cli_find(&cli, args[1]) == NULL;
 
-    if (!cli_set_option(&cli, option, args[1], settings, stderr))
+    if (!cli_set_option(&cli, option, has_value ? args[1] : NULL, settings, stderr))
         return 0;
-    return option->value != NULL ? 2 : 1;
+    return has_value ? 2 : 1;
 }
 
 /* Listen on both loopback addresses, because "localhost" may resolve to either. The "-" makes ::1

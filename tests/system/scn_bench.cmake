@@ -38,6 +38,12 @@ if(QUICK)
     expect(2 "--compare: .*\"colour=red\"" --compare colour=red jobs.scn)
     expect(2 "--compare: .*\"count_origins\"" --compare=count_origins jobs.scn)
     expect(2 "--compare: .*yes or no.*\"count_origins=true\"" --compare count_origins=true jobs.scn)
+    expect(2 "--compare: .*once.*count_origins=yes.*count_origins=no"
+           --compare count_origins=yes --compare count_origins=no jobs.scn)
+    expect(2 "--profile: missing value" --profile --compare count_origins=yes jobs.scn)
+    if(EXISTS ${dir}/--compare)
+        message(SEND_ERROR "scn bench used an option as the name of the profile")
+    endif()
     expect(2 "--transport: .*\"tcp\"" --transport tcp jobs.scn)
     expect(2 "--profile: .*\"raw\\.scn\"" --profile raw.scn jobs.scn)
 

@@ -58,7 +58,12 @@ TEST_NO_FIXTURE(error_names_invalid_argument)
         {{"run", "a", "--target", "nonsense"}, "nonsense"},
         {{"run", "a", "--target", "h:1,"}, "h:1,"},
         {{"run", "a", "--spawn="}, "--spawn"},
-        {{"--help=me"}, "--help"},
+        {{"run", "a", "--log", "--steps"}, "--log: missing value"},
+        {{"run", "a", "--log", "--seed=1"}, "--log: missing value"},
+        {{"--help=me"}, "--help: takes no value"},
+        {{"run", "a", "--steps=no"}, "--steps: takes no value, got \"no\""},
+        {{"run", "a", "--steps="}, "--steps: takes no value"},
+        {{"run", "a", "--step=no"}, "unknown option: --step=no"},
         {{"run", "a", "--log", "f", "--target", "h:1"}, "--log"},
         {{"run", "a", "--log", "f", "--spawn", "x"}, "--log"},
         {{"run", "a", "--transport=libevent", "--target", "h:1"}, "--transport"},
@@ -76,6 +81,19 @@ TEST_NO_FIXTURE(error_names_invalid_argument)
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (strstr(parse(&options, argv, rows[i].args, &error), rows[i].error_term) == NULL)
             fail_msg("expected an error about %s, got: %s", rows[i].error_term, buffer_bytes(&error).data);
+    buffer_fini(&error);
+}
+
+TEST_NO_FIXTURE(value_may_start_with_dashes)
+{
+    struct options options;
+    struct buffer error = {0};
+    char *argv[ARGS_MAX + 1];
+
+    assert_string_equal(PARSE("run", "a", "--log=--steps"), "");
+    assert_string_equal(options.log, "--steps");
+    assert_string_equal(PARSE("run", "a", "--log", "--steps.log"), "");
+    assert_string_equal(options.log, "--steps.log");
     buffer_fini(&error);
 }
 

@@ -213,6 +213,8 @@ TEST_NO_FIXTURE(rejects_invalid_options)
         {{"--clock", "manual"}, "--control or --web"},
         {{"--clock", "auto", "--bus", "yes"}, "--clock wall"},
         {{"--clock", "manual", "--bus", "yes", "--web", "0"}, "--clock wall"},
+        {{"--exit-with-parent=no"}, "--exit-with-parent: takes no value"},
+        {{"--log", "--exit-with-parent"}, "--log: missing value"},
         {{"--control", "0", "--frob"}, "unknown option: --frob"},
         {{"--exit-with-parent", "yes"}, "unknown option: yes"},
     };
@@ -287,6 +289,23 @@ TEST_NO_FIXTURE(disque_server_accepts_disque_and_mockd_options)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_server_settings(&rows[i], &defaults);
     disque_server_fini(&server);
+}
+
+TEST_NO_FIXTURE(disque_server_does_not_use_option_as_value)
+{
+    static const struct row row = {{"--log", "--exit-with-parent"}, "--log: missing value"};
+    struct capture capture = start_capture();
+    struct disque_server server;
+    struct settings settings;
+    char text[512];
+    int status;
+
+    settings_init(&settings);
+    status = disque_server_parse_args(&server, &settings, row_argv(&row));
+    end_capture(&capture, text, sizeof(text));
+    disque_server_fini(&server);
+    assert_true(status > 0);
+    assert_contains(text, row.expected);
 }
 
 TEST_NO_FIXTURE(program_name_selects_disque_server_mode)

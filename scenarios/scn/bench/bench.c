@@ -8,14 +8,20 @@
 #include <stdlib.h>
 
 struct bench_options {
-    const char *compare; /* NAME=VALUE argument of --compare, or NULL */
+    struct comparison {
+        const char *option;   /* NAME=VALUE argument of --compare, or NULL */
+        const char *repeated; /* argument of a second --compare, which is an error, or NULL */
+    } compare;
     struct measure_options measure;
     bool show_help;
 };
 
 static bool parse_client_option(const char *value, void *field)
 {
-    return cli_parse_string(value, field) && run_set_client_option(&(struct disq_options){0}, value);
+    struct comparison *compare = field;
+
+    *(compare->option == NULL ? &compare->option : &compare->repeated) = value;
+    return value[0] != '\0' && run_set_client_option(&(struct disq_options){0}, value);
 }
 
 static bool parse_profile_path(const char *value, void *field)
@@ -124,17 +130,17 @@ static void print_totals(const struct measurement *base, const struct measuremen
 static int benchmark_scenario_file(const struct bench_options *options, const char *path)
 {
     struct scenario *scenario = load_scenario(path);
-    struct measurement base = {0}, second = {0}, *compared = options->compare != NULL ? &second : NULL;
+    struct measurement base = {0}, second = {0}, *compared = options->compare.option != NULL ? &second : NULL;
     struct measure_options compare_options = options->measure;
     int code = measure_scenario(&base, scenario, &options->measure);
 
-    compare_options.client_option = options->compare;
+    compare_options.client_option = options->compare.option;
     if (code == EXIT_PASSED && compared != NULL)
         code = measure_scenario(compared, scenario, &compare_options);
     if (code == EXIT_PASSED) {
         printf("File: %s\nUnit: instructions in the client library\n", path);
         if (compared != NULL)
-            printf("Off:  as written\nOn:   with %s\n", options->compare);
+            printf("Off:  as written\nOn:   with %s\n", options->compare.option);
         putchar('\n');
         print_table(scenario, &base, compared);
         print_totals(&base, compared);
@@ -157,6 +163,11 @@ int bench(char **argv)
         return EXIT_INVALID;
     if (options.show_help)
         return print_help();
+    if (options.compare.repeated != NULL) {
+        fprintf(stderr, "scn: --compare: can be given only once, got \"%s\" and \"%s\"\n",
+                options.compare.option, options.compare.repeated);
+        return EXIT_INVALID;
+    }
     if (count == 0) {
         fputs("scn: expected a scenario file; see scn bench --help\n", stderr);
         return EXIT_INVALID;
