@@ -210,11 +210,12 @@ struct waiter {
     int rc;
 };
 
+/* The step must outlast the test even with the automatic clock, which can skip an hour in milliseconds. */
 static void *run_long_step(void *ctx)
 {
     struct waiter *waiter = ctx;
 
-    waiter->rc = mockd_server_step(waiter->server, "chaos for 1h freeze=1/1h", &waiter->outcome);
+    waiter->rc = mockd_server_step(waiter->server, "chaos for 10000d freeze=1/1h", &waiter->outcome);
     return NULL;
 }
 
