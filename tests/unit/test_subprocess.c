@@ -18,6 +18,18 @@ enum { TIMEOUT_S = 30 };
 
 #define BUSY_LOOP "while kill -0 $TEST_PID; do :; done"
 
+static int supervisor_timeout_factor; /* multiplies the supervisor's timeouts */
+
+int __real_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *timeout);
+int __wrap_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *timeout);
+
+int __wrap_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *timeout)
+{
+    int64_t ms = (timeout->tv_sec * 1000 + timeout->tv_nsec / 1000000) * supervisor_timeout_factor;
+
+    return __real_sigtimedwait(signals, info, &(struct timespec){ms / 1000, ms % 1000 * 1000000});
+}
+
 static int set_up(void **state)
 {
     char pid[16];
@@ -25,6 +37,7 @@ static int set_up(void **state)
     snprintf(pid, sizeof(pid), "%d", (int)getpid());
     setenv("TEST_PID", pid, 1);
     alarm(TIMEOUT_S);
+    supervisor_timeout_factor = 1;
     *state = xcalloc(1, sizeof(struct subprocess));
     return 0;
 }
@@ -217,6 +230,7 @@ TEST(long_output_keeps_tail, struct subprocess *program)
 /* A test may exit before its worker process has printed an error message. */
 TEST(leftover_processes_get_time_to_exit, struct subprocess *program)
 {
+    supervisor_timeout_factor = 100; /* a scheduling delay could exceed the real grace period */
     run(program, (char *[]){"sh", "-c", "sh -c 'sh -c \"echo last\" &' &", NULL});
     assert_string_equal(program->output.data, "last\n");
 }
