@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -167,9 +168,9 @@ TEST(reports_startup_errors, struct daemon_fixture *f)
         {{"--bind", "192.0.2.1", "127.0.0.1", "--port", "55535"}, "192.0.2.1 port 55535: "},
         {{"--nodes", "0"}, "--nodes"},
         {{"--nodes"}, "--nodes"},
-        {{"--cluster-config-file", "no/such"}, "no/such: No such file or directory\n"},
+        {{"--cluster-config-file", "no/such", "--port", "0"}, "no/such: No such file or directory\n"},
         {{"--logfile", "no/such"}, "no/such: No such file or directory\n"},
-        {{"--unixsocket", "bad.conf"}, "cannot listen on bad.conf: Address already in use\n"},
+        {{"--unixsocket", "bad.conf", "--port", "0"}, "cannot listen on bad.conf: Address already in use\n"},
     };
     char err[4096];
 
@@ -247,32 +248,42 @@ TEST(info_reports_pid_and_config_file, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
+/* Waits until the foreground process exits, then makes the daemonized server the fixture's process. */
+static void adopt_daemonized_server(struct daemon_fixture *f)
+{
+    char pid[16], err[4096];
+
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
+    assert_true(read_file("pid", pid, sizeof(pid)));
+    f->pid = (pid_t)atoi(pid);
+    assert_true(f->pid > 0);
+}
+
 TEST(daemonize_matches_disque_server, struct daemon_fixture *f)
 {
     char pid[16], log[4096], err[4096], port[16];
     int client, number = reserve_ports(1);
 
+    assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0); /* allows waiting for a daemonized server */
     snprintf(port, sizeof(port), "%d", number);
     daemon_spawn(f, (const char *const[]){"--daemonize", "yes", "--port", port, "--pidfile", "pid", NULL});
     read_until(f->out, NULL, log, sizeof(log));
     assert_string_equal(log, ""); /* a daemonized server does not log to stdout */
-    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
+    adopt_daemonized_server(f);
     client = connect_port(f, number);
     send_text(client, "SHUTDOWN\r\n");
     assert_eof(client);
+    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0); /* releases the lock on nodes.conf */
 
     daemon_spawn(f, (const char *const[]){"--daemonize", "yes", "--pidfile", "pid", "--logfile", "log",
                                           "--port", port, NULL});
-    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
-    client = connect_port(f, number);
-    assert_roundtrip(client, "PING", "+PONG\r\n");
-    assert_true(read_file("pid", pid, sizeof(pid)));
-    kill((pid_t)atoi(pid), SIGTERM);
-    assert_eof(client);
+    adopt_daemonized_server(f);
+    assert_roundtrip(connect_port(f, number), "PING", "+PONG\r\n");
+    snprintf(pid, sizeof(pid), "%d:P ", (int)f->pid);
+    assert_clean_shutdown(f, SIGTERM);
 
     assert_true(read_file("log", log, sizeof(log)));
-    assert_memory_equal(log, pid, strlen(pid) - 1);
-    assert_non_null(strstr(log, ":P "));
+    assert_memory_equal(log, pid, strlen(pid));
     assert_non_null(strstr(log, " * The server is now ready to accept connections on port "));
 }
 
