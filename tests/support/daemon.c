@@ -189,14 +189,16 @@ void assert_clean_shutdown(struct daemon_fixture *f, int signo)
 
 int connect_to(struct daemon_fixture *f, const struct sockaddr *address, socklen_t size)
 {
-    struct timeval timeout = {.tv_sec = TIMEOUT_MS / 1000}; /* applies to connect and send */
+    struct timeval timeout = {.tv_sec = TIMEOUT_MS / 1000};
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     assert_true(fd >= 0);
     assert_true(f->client_count < CLIENTS_MAX);
     f->clients[f->client_count++] = fd;
+    /* Set the timeout afterward, or connect would fail with EINTR if the process is stopped and resumed. */
+    if (connect(fd, address, size) != 0)
+        fail_msg("cannot connect: %s", strerror(errno));
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)), 0);
-    assert_int_equal(connect(fd, address, size), 0);
     return fd;
 }
 
@@ -282,9 +284,19 @@ int new_client(struct daemon_fixture *f, int node)
     return connect_port(f, f->ports[node]);
 }
 
+void send_bytes(int fd, const char *bytes, size_t size)
+{
+    for (size_t total = 0; total < size;) {
+        ssize_t n = send(fd, bytes + total, size - total, MSG_NOSIGNAL);
+
+        assert_true(n > 0 || errno == EINTR);
+        total += n > 0 ? (size_t)n : 0;
+    }
+}
+
 void send_text(int fd, const char *text)
 {
-    assert_int_equal(send(fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
+    send_bytes(fd, text, strlen(text));
 }
 
 void assert_reply(int fd, const char *expected)

@@ -73,6 +73,7 @@ const char *reserve_port_arg(void);
 /* Returns true if the IPv6 loopback address is available. */
 bool has_ipv6(void);
 
+void send_bytes(int fd, const char *bytes, size_t size);
 void send_text(int fd, const char *text);
 void assert_reply(int fd, const char *expected);
 

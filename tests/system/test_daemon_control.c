@@ -93,7 +93,7 @@ TEST(ignore_step_leaves_connections_pending, struct daemon_fixture *f)
     assert_roundtrip(control, "ignore A", "+OK\r\n");
     assert_int_equal(setsockopt(client, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)), 0);
     assert_int_equal(connect(client, (struct sockaddr *)&address, sizeof(address)), -1);
-    assert_int_equal(errno, EINPROGRESS);
+    assert_true(errno == EINPROGRESS || errno == EINTR); /* either way, the connection is still pending */
     assert_roundtrip(control, "accept A", "+OK\r\n");
     wait_for_fd(client, POLLOUT);
     assert_roundtrip(client, "PING", "+PONG\r\n");

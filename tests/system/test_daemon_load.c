@@ -56,17 +56,6 @@ TEST(slow_reader_receives_all_replies, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-/* Sends all of `text` without reading any replies. */
-static void send_all(int fd, const struct buffer *text)
-{
-    for (size_t sent = 0; sent < text->size;) {
-        ssize_t size = send(fd, text->data + sent, text->size - sent, MSG_NOSIGNAL);
-
-        assert_true(size > 0);
-        sent += (size_t)size;
-    }
-}
-
 /* Reads `count` replies, each of which ends with the string `end`. */
 static void read_replies(int fd, const char *end, int count)
 {
@@ -94,7 +83,7 @@ static struct buffer add_large_job(int client, char id[64])
     struct buffer request = {0};
 
     buffer_printf(&request, "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n%0*d\r\n$1\r\n0\r\n", SIZE, SIZE, 0);
-    send_all(client, &request);
+    send_bytes(client, request.data, request.size);
     read_until(client, "\r\n", id, 64);
     return request;
 }
@@ -114,14 +103,14 @@ TEST(accepts_large_pipeline_before_client_reads, struct daemon_fixture *f)
         buffer_add_bytes(&request, buffer_bytes(&add));
     }
     buffer_add_text(&request, "PING over\r\n");
-    send_all(client, &request);
+    send_bytes(client, request.data, request.size);
     read_replies(client, "over\r\n", 1);
 
     request.size = 0;
     buffer_add_text(&request, "ADDJOB small over 0\r\n");
     for (int i = 0; i < PEEKS; i++)
         buffer_add_text(&request, "*3\r\n$5\r\nQPEEK\r\n$5\r\nsmall\r\n$1\r\n1\r\n");
-    send_all(client, &request);
+    send_bytes(client, request.data, request.size);
     read_replies(client, "over\r\n", PEEKS);
     buffer_fini(&request);
     buffer_fini(&add);

@@ -154,7 +154,7 @@ TEST(large_job_replicates_across_processes)
     snprintf(head, sizeof(head), "*6\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n", SIZE);
     send_text(client, head);
     memset(body, 'x', SIZE);
-    assert_int_equal(send(client, body, SIZE, MSG_NOSIGNAL), SIZE);
+    send_bytes(client, body, SIZE);
     free(body);
     send_text(client, "\r\n$1\r\n0\r\n$9\r\nREPLICATE\r\n$1\r\n2\r\n");
     read_until(client, "\r\n", reply, sizeof(reply));

@@ -233,7 +233,7 @@ TEST(truncated_recording_reports_omissions, struct daemon_fixture *f)
 
     size = snprintf(line, sizeof(line), "ADDJOB q %0*d 0 REPLICATE 1\r\n", BODY, 0);
     for (int i = 0; i < JOBS; i++) {
-        assert_int_equal(send(client, line, (size_t)size, 0), size);
+        send_bytes(client, line, (size_t)size);
         read_until(client, "\r\n", reply, sizeof(reply));
     }
     save_session(f, control, path, sizeof(path));
