@@ -194,13 +194,12 @@ void mockd_end_log(struct mockd *cluster);
 /* Syntax of the options for a served cluster, which also include the clock settings. */
 #define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [idle_timeout=DURATION]"
 
-/* Parses `argv` into `options`, leaving unspecified options unchanged. `usage` selects the accepted options
- * and is quoted in errors: pass one of the two macros above, followed by "[NAME=VALUE]" for each option that
- * the caller has already removed from `argv`. Returns 0, or MOCKD_INVALID with the index of the offending
- * argument in outcome->word and a message in outcome->text. *config receives the string allocated for
- * options->config, or NULL if there is none. The caller must free() it, even on failure. */
-int mockd_options_parse(struct mockd_options *options, char **config, const char *usage, int argc,
-                        const char *const *argv, struct mockd_outcome *outcome);
+/* Parses `argv` (see MOCKD_OPTIONS_USAGE) into `options`, leaving unspecified options unchanged. Returns 0,
+ * or MOCKD_INVALID with the index of the offending argument in outcome->word and a message in outcome->text.
+ * *config receives the string allocated for options->config, or NULL if there is none. The caller must free()
+ * it, even on failure. */
+int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
+                        struct mockd_outcome *outcome);
 
 /* ---- Time ---- */
 

@@ -82,8 +82,7 @@ static bool parse_cluster_option(const char *name, const char *text, void *field
     char arg[64], *config;
 
     snprintf(arg, sizeof(arg), "%s=%s", name, text);
-    if (mockd_options_parse(&options, &config, MOCKD_SERVED_OPTIONS_USAGE, 2, (const char *const[]){"1", arg},
-                            &outcome) != 0)
+    if (mockd_options_parse(&options, &config, 2, (const char *const[]){"1", arg}, &outcome) != 0)
         return false;
     options.nodes = cluster->nodes;
     *cluster = options;

@@ -65,33 +65,27 @@ static bool parse_config(struct args *args, struct buffer *config)
     return args_advance_if(args, true);
 }
 
-/* Reports an unknown option, and suggests a similar one from `usage`. */
-static bool fail_unknown_option(const struct args *args, const char *usage)
+/* Returns a pointer to option number `index` within the usage string, or NULL if there is no such option. */
+static const char *find_option_usage(int index)
 {
-    const char *word = args_peek(args);
+    const char *at = strchr(MOCKD_SERVED_OPTIONS_USAGE, '[');
 
-    for (const char *at = strchr(usage, '['); at != NULL; at = strchr(at + 1, '[')) {
-        struct bytes name = {at + 1, strcspn(at + 1, "=")};
-
-        if (bytes_are_similar((struct bytes){word, strcspn(word, "=")}, name))
-            return args_fail(args, "expected %s, got \"%s\"; did you mean %.*s?", usage, word,
-                             BYTES_ARG(name));
-    }
-    return args_fail_expected(args, usage);
+    while (at != NULL && index-- > 0)
+        at = strchr(at + 1, '[');
+    return at != NULL ? at + 1 : NULL;
 }
 
-static bool parse_option(struct args *args, const char *usage, struct mockd_options *options,
-                         struct buffer *config)
+static bool parse_option(struct args *args, struct mockd_options *options, struct buffer *config)
 {
     if (strncmp(args_peek(args), CONFIG_PREFIX, strlen(CONFIG_PREFIX)) == 0)
         return parse_config(args, config);
     if (args_accept_key(args, "seed"))
         return parse_seed(args, &options->seed);
-    if (strstr(usage, "[clock=") != NULL && args_accept_key(args, "clock"))
+    if (args_accept_key(args, "clock"))
         return parse_clock(args, &options->clock);
     if (args_accept_key(args, "link_delay"))
         return parse_duration_option(args, &options->link_delay_us);
-    if (strstr(usage, "[idle_timeout=") != NULL && args_accept_key(args, "idle_timeout"))
+    if (args_accept_key(args, "idle_timeout"))
         return parse_duration_option(args, &options->idle_timeout_us);
     if (args_accept_key(args, "jitter"))
         return parse_bool_option(args, "on", "off", &options->no_jitter, false);
@@ -99,7 +93,7 @@ static bool parse_option(struct args *args, const char *usage, struct mockd_opti
         return parse_bool_option(args, "yes", "no", &options->no_join, false);
     if (args_accept_key(args, "check_delivery"))
         return parse_bool_option(args, "yes", "no", &options->check_delivery, true);
-    return fail_unknown_option(args, usage);
+    return args_fail_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, find_option_usage);
 }
 
 static bool parse_node_count(struct args *args, struct mockd_options *options)
@@ -114,8 +108,8 @@ static bool parse_node_count(struct args *args, struct mockd_options *options)
     return error == NULL || args_fail(args_unget(args), "%s", error);
 }
 
-int mockd_options_parse(struct mockd_options *options, char **config, const char *usage, int argc,
-                        const char *const *argv, struct mockd_outcome *outcome)
+int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
+                        struct mockd_outcome *outcome)
 {
     struct args args = {.argc = argc, .argv = argv, .outcome = outcome};
     struct buffer lines = {0};
@@ -124,7 +118,7 @@ int mockd_options_parse(struct mockd_options *options, char **config, const char
     *outcome = (struct mockd_outcome){0};
     ok = parse_node_count(&args, options);
     while (ok && args_peek(&args) != NULL)
-        ok = parse_option(&args, usage, options, &lines);
+        ok = parse_option(&args, options, &lines);
     *config = lines.data;
     if (lines.data != NULL)
         options->config = lines.data;

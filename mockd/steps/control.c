@@ -152,9 +152,8 @@ static bool parse_new_cluster_args(const struct control *control, struct args *a
     bool has_steps = args_split_at(args, "then", &rest), has_options = args_peek(args) != NULL;
 
     *options = has_options ? control->defaults : control->options;
-    if (has_options &&
-        mockd_options_parse(options, config, MOCKD_SERVED_OPTIONS_USAGE, args->argc - args->index,
-                            args->argv + args->index, args->outcome) != 0)
+    if (has_options && mockd_options_parse(options, config, args->argc - args->index,
+                                           args->argv + args->index, args->outcome) != 0)
         return false;
     if (!has_steps)
         return true;

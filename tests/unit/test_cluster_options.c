@@ -21,8 +21,7 @@ static struct mockd *cluster_from_line(const char *line, struct mockd_outcome *o
     const char *const *argv;
     int argc = args_split(line, &arena, &argv, outcome);
 
-    if (argc >= 0 &&
-        mockd_options_parse(&options, &config, MOCKD_SERVED_OPTIONS_USAGE, argc, argv, outcome) == 0)
+    if (argc >= 0 && mockd_options_parse(&options, &config, argc, argv, outcome) == 0)
         cluster = mockd_new(&options);
     free(config);
     arena_fini(&arena);
@@ -113,8 +112,7 @@ TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
     struct mockd_outcome outcome;
     char *config;
 
-    assert_int_equal(mockd_options_parse(&options, &config, MOCKD_SERVED_OPTIONS_USAGE, 4, argv, &outcome),
-                     0);
+    assert_int_equal(mockd_options_parse(&options, &config, 4, argv, &outcome), 0);
     assert_int_equal(options.nodes, 2);
     assert_true(options.seed == UINT64_MAX);
     assert_false(options.no_join);
@@ -157,9 +155,8 @@ TEST_NO_FIXTURE(each_argument_sets_its_option)
                                   .check_delivery = true,
                                   .config = "hz 20"};
 
-        assert_int_equal(mockd_options_parse(&o, &config, MOCKD_SERVED_OPTIONS_USAGE, 2,
-                                             (const char *const[]){"3", rows[i].word}, &outcome),
-                         0);
+        assert_int_equal(
+            mockd_options_parse(&o, &config, 2, (const char *const[]){"3", rows[i].word}, &outcome), 0);
         snprintf(options, sizeof(options), "%d %d %s %d %d %d%d%d %s", o.nodes, (int)o.seed, clocks[o.clock],
                  (int)o.link_delay_us, (int)o.idle_timeout_us, o.no_jitter, o.no_join, o.check_delivery,
                  o.config);

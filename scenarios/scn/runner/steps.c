@@ -37,6 +37,28 @@ void bind_node_variables(struct vars *vars, const struct target_node *nodes, int
     }
 }
 
+/* Returns the name of the `cluster` option at `index`, or NULL after the last one. */
+static const char *get_cluster_option(int index)
+{
+    static const char *const names[] = {"seed",           "jitter",        "joined",           "link_delay",
+                                        "check_delivery", "reply_timeout", "allow_unfinished", NULL};
+
+    return names[index];
+}
+
+/* Rejects unknown options here, because mockd_options_parse would list those of a served cluster. */
+static bool check_cluster_option(struct cursor *cursor, const struct word *word, struct bytes name)
+{
+    if (bytes_has_prefix(name, "config."))
+        return true;
+    for (int i = 0; get_cluster_option(i) != NULL; i++)
+        if (bytes_equal_text_nocase(name, get_cluster_option(i)))
+            return true;
+    cursor_fail(cursor, word->at, "expected " CLUSTER_USAGE ", got \"%.*s\"", BYTES_ARG(name));
+    error_add_suggestion(cursor->error, sizeof(cursor->error), name, get_cluster_option);
+    return false;
+}
+
 /* Parses the `cluster` options that belong to the runner and removes them from the argument list. */
 static bool parse_runner_options(struct parser *parser)
 {
@@ -47,10 +69,12 @@ static bool parse_runner_options(struct parser *parser)
     for (size_t i = 0; i < words->count; i++) {
         struct bytes text = word_get_literal_prefix(&words->list[i]), name = bytes_next_token(&text, '=');
 
-        if (bytes_equal_text(name, "reply_timeout")) {
+        if (i > 0 && !check_cluster_option(&parser->cursor, &words->list[i], name))
+            return false;
+        if (bytes_equal_text_nocase(name, "reply_timeout")) {
             if (!cursor_parse_duration(&parser->cursor, text, &scenario->reply_timeout_us))
                 return false;
-        } else if (bytes_equal_text(name, "allow_unfinished")) {
+        } else if (bytes_equal_text_nocase(name, "allow_unfinished")) {
             scenario->allow_unfinished = bytes_equal_text(text, "yes");
             if (!scenario->allow_unfinished && !bytes_equal_text(text, "no"))
                 return cursor_fail(&parser->cursor, text.data, "allow_unfinished must be yes or no");
@@ -70,7 +94,7 @@ static bool parse_cluster_options(struct parser *parser)
     struct mockd_outcome outcome;
     const char *at = parser->cursor.end;
     char *config;
-    int rc = mockd_options_parse(options, &config, CLUSTER_USAGE, (int)words->count,
+    int rc = mockd_options_parse(options, &config, (int)words->count,
                                  words_text(words, parser->cursor.names, arena), &outcome);
 
     if (config != NULL)
