@@ -108,8 +108,9 @@ test-determinism:
 	@scripts/deps $(BUILD_PACKAGES) clang && cmake -DSOURCE="$(CURDIR)" -DBINARY="$(CURDIR)/build" -DSEEDS=$(SEEDS) \
 		"-DBUILDS=gcc -O0;gcc -O2;clang -O0;clang -O2" -P tests/system/seeds.cmake
 
+# Without pytest, tests/system/real_sweep.sh skips the only checks that reach about 60 lines of the proxy.
 coverage: ## report line, function and branch coverage; fail if it is below coverage/floor
-	@scripts/deps $(TEST_PACKAGES) lcov libjson-xs-perl && cmake --preset coverage >/dev/null && scripts/build build/coverage
+	@scripts/deps $(TEST_PACKAGES) python3-pytest lcov libjson-xs-perl && cmake --preset coverage >/dev/null && scripts/build build/coverage
 	@ctest --preset coverage && cmake --build --preset report
 
 bench: deps-test ## verify the origin counter, benchmark the client, and compare with the baseline
