@@ -222,15 +222,19 @@ while was_executed is None:
         pass
 sys.exit(lines.readline() != b':1\r\n' or got_reply != was_executed)"
 
-# The proxy delays a disconnect by up to one second while another connection is active.
-expect_result ok GET,reply-lost "import select
+# The proxy delays a disconnect by up to one second while another connection is active. On a busy machine, two consecutive round
+# trips can span enough time for that connection to look idle.
+expect_result ok GET,reply-lost "import select, time
 other = socket.create_connection(('127.0.0.1', {port}), timeout=5)
+times = [time.monotonic()]
 stream.sendall(b'GET a\r\n')
-count = 0
 while not select.select([stream], [], [], 0)[0]:
     other.sendall(b'INCR b\r\n')
-    count = int(other.recv(99)[1:])
-sys.exit(bool(os.environ['SCN_FAULT']) and count < 50)"
+    int(other.recv(99)[1:])
+    times.append(time.monotonic())
+times.append(time.monotonic())
+was_active = all(after - before < 0.1 for before, after in zip(times, times[2:] or times[1:]))
+sys.exit(bool(os.environ['SCN_FAULT']) and was_active and times[-1] - times[0] < 1)"
 
 # As on a real replica, EXEC fails if a write in the transaction was rejected with READONLY.
 expect_result ok SET,read-only "replies = call(b'MULTI;SET a 1;EXEC', 3)

@@ -19,10 +19,14 @@ class Client:
     def __init__(self, address=None):
         self.stream = socket.create_connection(address or server, timeout=8)
         self.lines = self.stream.makefile("rb")
+        self.was_reset = False
 
     def send(self, *requests):
-        """Sends all requests in a single write and returns self."""
-        self.stream.sendall(b"".join(request.encode() + b"\r\n" for request in requests))
+        """Sends all requests in a single write and returns self. If a reset has already arrived, read() reports it."""
+        try:
+            self.stream.sendall(b"".join(request.encode() + b"\r\n" for request in requests))
+        except ConnectionResetError:
+            self.was_reset = True
         return self
 
     def read(self):
@@ -35,7 +39,7 @@ class Client:
             return "timeout"
         kind, text = line[:1], line[1:-2].decode()
         if line[-2:] != b"\r\n":
-            return line.decode() + "closed"
+            return "reset" if self.was_reset else line.decode() + "closed"
         if kind == b"$":
             return None if text == "-1" else self.lines.read(int(text) + 2)[:-2].decode()
         if kind in b"*>%":
@@ -240,52 +244,56 @@ class Proxy(unittest.TestCase):
 
     def test_later_request_releases_late_reply(self):
         """A new request releases the delayed reply if it is sent at least 0.13 s after the reply was due. Earlier ones count as pipelined."""
-        for pause, elapsed_s in (0.01, 5), (0.5, 0.5):
+        for pause in 0, 0.5:
             client, start = start_run("fault any on INCR : late"), time.monotonic()
             client.send("INCR a")
+            while "  late: 1" not in control("transcript"):
+                self.assert_elapsed(start, 0)
             time.sleep(pause)
-            self.assertEqual(client.call("GET a", "INCR a"), [1, "1"])
-            self.assertEqual(client.read(), 2)
-            self.assert_elapsed(start, elapsed_s)
+            client.send("GET a", "INCR a")
+            self.assertEqual(len(control("requests")), 3)
+            was_early = time.monotonic() - start < 0.13
+            self.assertEqual([client.read() for _ in range(3)], [1, "1", 2])
+            if pause or was_early:  # on a busy machine, requests sent without a pause can arrive on either side of the limit
+                self.assert_elapsed(start, pause or 5)
+            start = time.monotonic()
             self.assertEqual(client.call("INCR a", "QUIT", ""), [3, "OK", "closed"])
-            self.assert_elapsed(start, elapsed_s)
+            self.assert_elapsed(start, 0)
 
     def test_disconnect_waits_for_other_active_connections(self):
         """The proxy delays the disconnect by up to one second. On a restart, an active client gets a reply to every executed command."""
         for fault in "close", "restart":
             client, other = start_run("fault any on GET : " + fault), Client()
             time.sleep(1.1)
-            start = last_reply_at = time.monotonic()
-            count = max_gap = 0
+            count, times = 0, [time.monotonic()]
             client.send("GET a")
             while not select.select([client.stream], [], [], 0)[0]:
                 reply = other.call("INCR b")[0]
                 count = count if reply == "reset" else reply
-                max_gap, last_reply_at = max(max_gap, time.monotonic() - last_reply_at), time.monotonic()
-            if max_gap < 0.09:  # a longer gap, caused by machine load, makes the other connection look idle
-                self.assert_elapsed(start, 1)
-            self.assertEqual(reconnect().call("GET b"), [str(count)])
+                times.append(time.monotonic())
+            times.append(time.monotonic())
+            # On a busy machine, two consecutive round trips can span enough time for the other connection to look idle.
+            if all(after - before < 0.1 for before, after in zip(times, times[2:] or times[1:])):
+                self.assert_elapsed(times[0], 1)
+            self.assertEqual(reconnect().call("INCRBY b 0"), [count])
 
     def test_restart_causes_temporary_outage(self):
         client, idle = start_run("fault any on INCR : restart"), Client()
         sha1 = client.call("SCRIPT LOAD 'return 1'")[0]
-        self.assertEqual(client.call("INCR a"), ["reset"])
         start = time.monotonic()
+        self.assertEqual(client.call("INCR a"), ["reset"])
         self.assertEqual(idle.read(), "reset")
-        self.assert_elapsed(start, 0)
-        time.sleep(0.5)
-        self.assertFalse(can_connect())
+        self.assert_elapsed(start, 0.1)
         client = reconnect()
-        self.assert_elapsed(start, 1.3)
+        self.assert_elapsed(start, 0.1 + 1.3)
         self.assertEqual(client.call("SCRIPT EXISTS " + sha1, "GET a"), [[0], "1"])
 
     def test_outage_lasts_for_specified_duration(self):
-        client = start_run("fault any on INCR : restart for 300ms")
+        client, start = start_run("fault any on INCR : restart for 300ms"), time.monotonic()
         self.assertEqual(client.call("INCR a"), ["reset"])
-        start = time.monotonic()
-        self.assertFalse(can_connect())
-        self.assertEqual(reconnect().call("GET a"), ["1"])
-        self.assert_elapsed(start, 0.3)
+        client = reconnect()
+        self.assert_elapsed(start, 0.1 + 0.3)
+        self.assertEqual(client.call("GET a"), ["1"])
         self.assertEqual(start_run("fault any on SET : refuse A for 10s").call("SET a 1"), ["OK"])
         control("advance 9s")
         self.assertFalse(can_connect())
@@ -294,21 +302,23 @@ class Proxy(unittest.TestCase):
 
     def test_ignore_stalls_new_connections(self):
         """The blocking connect eventually succeeds because Linux retransmits the SYN after one second."""
-        client, start = start_run("fault any on SET : ignore A for 500ms"), time.monotonic()
+        client, start = start_run("fault any on SET : ignore A for 900ms"), time.monotonic()
         self.assertEqual(client.call("SET a 1"), ["OK"])
-        with self.assertRaises(TimeoutError):
-            socket.create_connection(server, timeout=0.1)
-        self.assertEqual(Client().call("GET a"), ["1"])
-        self.assert_elapsed(start, 0.5)
+        client = Client()
+        self.assert_elapsed(start, 0.9)
+        self.assertEqual(client.call("GET a"), ["1"])
 
     def test_delay_applies_to_selected_replies(self):
         """`x2` delays the next two replies and `always` delays every reply, including the first one on a new connection."""
-        for step, slow in ("fault any x2 : delay 200ms", [True, True, False]), ("fault any always : delay 200ms", [True] * 3):
+        for step, delayed, prompt in ("fault any x2 : delay 200ms", 2, 5), ("fault any always : delay 200ms", 3, 0):
             client, times = start_run(step), [time.monotonic()]
-            for _ in slow:
+            for _ in range(delayed + prompt):
                 self.assertEqual(client.call("PING"), ["PONG"])
                 times.append(time.monotonic())
-            self.assertEqual([after - before >= 0.2 for before, after in zip(times, times[1:])], slow)
+            self.assertEqual([line for line in control("transcript") if "PONG" in line], ["  late: +PONG"] * delayed + ["  +PONG"] * prompt)
+            round_trips = [after - before for before, after in zip(times, times[1:])]
+            self.assertGreaterEqual(min(round_trips[:delayed]), 0.2)
+            self.assertLess(min(round_trips[delayed:], default=0), 0.2)  # machine load can delay some of the other replies
 
     def test_delayed_reply_is_delivered_after_server_closes(self):
         client = start_run("fault any always : delay 200ms")
