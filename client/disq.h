@@ -817,7 +817,8 @@ struct disq_worker_options {
     bool fast_ack;     /* acknowledge with FASTACK instead of ACKJOB */
 
     /* If true, disables heartbeats. By default, the worker sends WORKING for each job that it holds, first
-     * after 500 ms and then at intervals of half the job's retry time. */
+     * after 500 ms and then at intervals of half the job's retry time. That includes handled jobs, because
+     * outcomes are sent only after the whole batch has been passed to the handler. */
     bool no_heartbeat;
 
     /* Optional dead-letter queue for DISQ_JOB_DEAD jobs. A lost ADDJOB reply can result in a duplicate. */

@@ -36,9 +36,11 @@ void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, en
     } else {
         disq_heap_move(&worker->in_state[state], &held->by_state, 0);
     }
-    disq_heap_remove(&held->by_time);
-    if (state == HELD_FETCHED || state == HELD_PENDING)
-        disq_heap_insert(due_us != DISQ_NEVER ? &worker->timers : &worker->untimed, &held->by_time, due_us);
+    /* A job needs heartbeats until its outcome is sent, which may be long after it was handled. */
+    if (state == HELD_FREE || held->call != 0)
+        disq_heap_remove(&held->by_time);
+    else if (held->by_time.link == NULL || held->by_time.key != due_us)
+        disq_heap_move(due_us != DISQ_NEVER ? &worker->timers : &worker->untimed, &held->by_time, due_us);
 }
 
 struct held **disq_worker_find_job(struct disq_worker *worker, const struct disq_job *job)
@@ -251,7 +253,7 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
         struct held *held = DISQ_HEAP_ENTRY(worker->timers, struct held, by_time);
         int rc;
 
-        if (held->nack_at_us > 0 && held->nack_at_us <= client->now_us) {
+        if (held->state == HELD_PENDING && held->nack_at_us > 0 && held->nack_at_us <= client->now_us) {
             end_retry_delay(worker, held);
             continue;
         }
@@ -386,13 +388,17 @@ void disq_worker_start_calls(struct disq_worker *worker)
                         : worker->options.fast_ack ? disq_fastack_start
                                                    : disq_ackjob_start;
 
-    disq_worker_start_heartbeats(worker);
-    if (disq_worker_next_job(worker) != NULL || worker->pause_until_us > worker->client->now_us)
+    if (disq_worker_next_job(worker) != NULL || worker->pause_until_us > worker->client->now_us) {
+        disq_worker_start_heartbeats(worker);
         return;
+    }
     start_batch(worker, HELD_TO_ACK, ack);
     worker->needs_reack = false;
     start_batch(worker, HELD_TO_NACK, disq_nack_start);
     send_dead_letters(worker);
+    disq_worker_start_heartbeats(worker);       /* after the outcomes, whose jobs no longer need heartbeats */
+    if (worker->in_state[HELD_TO_NACK] != NULL) /* a retry delay has just expired */
+        start_batch(worker, HELD_TO_NACK, disq_nack_start);
     for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && should_abandon_outcomes(worker, 0); state++) {
         while (worker->in_state[state] != NULL) { /* abandon jobs whose call failed to start */
             worker->counts.unacked += state != HELD_TO_ACK;

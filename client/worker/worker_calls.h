@@ -33,7 +33,7 @@ struct held {
     bool has_retry;          /* true if WORKING confirmed that the job has a nonzero retry time */
 
     struct disq_heap by_state; /* node in the worker's in_state, sent or retrying heap */
-    struct disq_heap by_time;  /* node in the timers or untimed heap (fetched and pending jobs only) */
+    struct disq_heap by_time;  /* node in the timers or untimed heap, until the job's outcome is sent */
     struct held *next_in_bucket;
 };
 

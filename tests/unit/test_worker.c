@@ -285,6 +285,37 @@ TEST_WITH(heartbeats_prevent_redelivery_of_long_job, setup, teardown, struct fix
     assert_int_equal(registered_jobs(f), 0);
 }
 
+/* Outcomes are sent only after the whole batch has been handled, which takes longer than RETRY here. */
+TEST_WITH(heartbeats_continue_until_outcome_is_sent, setup, teardown, struct fixture *f)
+{
+    for (int i = 0; i < 4; i++)
+        add_job(f, "x", (struct disq_addjob_options){.retry_s = 2});
+    f->handler = (struct handler){.outcomes = {DISQ_JOB_DONE, DISQ_JOB_FAILED, DISQ_JOB_DEAD, DISQ_JOB_DONE},
+                                  .last = 3,
+                                  .duration_us = 3 * SECONDS,
+                                  .lab = f->lab,
+                                  .stop_after = 4};
+
+    assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){.dead_queue = "dead"})), 0);
+    assert_int_equal(f->requeues, 0);
+}
+
+TEST_WITH(reporting_outcome_cancels_scheduled_retry, setup, teardown, struct fixture *f)
+{
+    add_job(f, "x", (struct disq_addjob_options){0});
+    f->handler.retry_delay_s = 1;
+    new_worker(f, (struct disq_worker_options){0});
+    for (int i = 0; i < 50 && f->handler.count == 0; i++) {
+        assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
+        mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
+    }
+
+    assert_int_equal(disq_worker_done(f->worker, f->handler.job, DISQ_JOB_DONE), 0);
+    mockd_advance(f->lab->cluster, 2 * SECONDS);
+    disq_worker_heartbeat(f->worker);
+    assert_int_equal(disq_worker_counts(f->worker).failed, 0);
+}
+
 /* The retry timer starts when the job is queued, not when it is delivered. */
 TEST_WITH(heartbeat_accounts_for_time_in_queue, setup, teardown, struct fixture *f)
 {
@@ -628,7 +659,7 @@ TEST(running_worker_retries_ack_indefinitely, struct client_fixture *f)
     enum { FAILURES = 5 };
     struct handler handler = {.stop_after = 2};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
-                                              &handler, (struct disq_worker_options){0});
+                                              &handler, (struct disq_worker_options){.no_heartbeat = true});
     const char *at;
     int acks = 0;
 
@@ -891,16 +922,17 @@ TEST(jobs_waiting_in_batch_get_heartbeats, struct client_fixture *f)
         end += sprintf(end, "*3\r\n$1\r\nq\r\n$40\r\n%s\r\n$1\r\nx\r\n", scripted_job_id(f->net, 'a', job));
     scripted_reply(f->a, jobs);
     scripted_no_reply(f->a);
-    scripted_reply(f->a, ":300\r\n:2\r\n"); /* the third job needs another heartbeat after 1 s */
+    scripted_no_reply(f->a);
+    scripted_reply(f->a, ":300\r\n:300\r\n:2\r\n"); /* the third job needs another heartbeat after 1 s */
     scripted_reply(f->a, ":2\r\n");
     scripted_reply(f->a, ":3\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
     assert_string_equal(scripted_requests(f->a),
-                        "GETJOB TIMEOUT 1000 COUNT 16 FROM mail|WORKING " ID(2) "|WORKING " ID(
-                            3) "|WORKING " ID(3) "|ACKJOB " ID(1) " " ID(2) " " ID(3) "|");
+                        "GETJOB TIMEOUT 1000 COUNT 16 FROM mail|WORKING " ID(1) "|WORKING " ID(
+                            2) "|WORKING " ID(3) "|WORKING " ID(3) "|ACKJOB " ID(1) " " ID(2) " " ID(3) "|");
     assert_int_equal(fixture_elapsed_ms(f), 3000);
-    assert_counts(worker, (struct disq_worker_counts){.done = 3, .heartbeats = 3});
+    assert_counts(worker, (struct disq_worker_counts){.done = 3, .heartbeats = 4});
 }
 
 TEST(rejected_heartbeat_is_not_retried, struct client_fixture *f)
