@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { SPARE_CALLS_MAX = 4096 }; /* the free lists are emptied beyond this many finished calls */
+
 int disq_report_invalid_options(struct disq *client)
 {
     return disq_format_error(client->start_error, DISQ_INVALID, "%s", client->connect_error);
@@ -28,7 +30,9 @@ int disq_call_create(struct disq *client, const struct disq_command *command, st
     new_call = client->spare_calls;
     if (new_call != NULL)
         client->spare_calls = new_call->next;
-    else if ((new_call = calloc(1, sizeof(*new_call))) == NULL)
+    else if ((new_call = calloc(1, sizeof(*new_call))) != NULL)
+        client->allocated_call_count++;
+    else
         return disq_format_error(client->start_error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
     disq_read_clock(client);
     memset(new_call, 0, offsetof(struct disq_call, arena));
@@ -144,6 +148,25 @@ void disq_call_set_error_text(struct disq_call *call, const char *text)
 
 /* ---- Finished calls ---- */
 
+static void free_spares(struct disq *client)
+{
+    while (client->spare_calls != NULL) {
+        struct disq_call *next = client->spare_calls->next;
+
+        disq_arena_fini(&client->spare_calls->arena);
+        free(client->spare_calls);
+        client->spare_calls = next;
+        client->allocated_call_count--;
+    }
+    while (client->spare_requests != NULL) {
+        struct disq_request *next = client->spare_requests->next;
+
+        disq_writer_fini(&client->spare_requests->writer);
+        free(client->spare_requests);
+        client->spare_requests = next;
+    }
+}
+
 int disq_call_finish(struct disq_call *call)
 {
     struct disq *client = call->client;
@@ -156,6 +179,9 @@ int disq_call_finish(struct disq_call *call)
     if (client->finished != NULL)
         recycle_call(client->finished);
     client->finished = call;
+    if (client->allocated_call_count > SPARE_CALLS_MAX && /* fast path for most clients */
+        client->allocated_call_count - client->call_count > SPARE_CALLS_MAX)
+        free_spares(client);
     client->start_error[0] = '\0';
     if (call->rc == 0)
         call->error_text[0] = '\0'; /* discard any error from an earlier attempt */
@@ -230,18 +256,5 @@ void disq_calls_fini(struct disq *client)
         disq_call_finish(client->calls);
     if (client->finished != NULL)
         recycle_call(client->finished);
-    while (client->spare_calls != NULL) {
-        struct disq_call *next = client->spare_calls->next;
-
-        disq_arena_fini(&client->spare_calls->arena);
-        free(client->spare_calls);
-        client->spare_calls = next;
-    }
-    while (client->spare_requests != NULL) {
-        struct disq_request *next = client->spare_requests->next;
-
-        disq_writer_fini(&client->spare_requests->writer);
-        free(client->spare_requests);
-        client->spare_requests = next;
-    }
+    free_spares(client);
 }

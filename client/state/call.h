@@ -4,7 +4,7 @@
 
 /* A call represents one command issued by the application. It consists of one request per target node. A call
  * is "done" once all of its requests have completed, and "finished" once the application has collected the
- * result. Finished calls are recycled through a free list. */
+ * result. Finished calls are recycled through a bounded free list. */
 
 #include "client/base/conn.h"
 #include "client/state/client.h"

@@ -105,6 +105,7 @@ struct disq {
     size_t call_count;               /* number of pending calls */
     size_t worker_call_count;        /* pending calls started by a worker, which max_pending ignores */
     struct disq_call *finished;      /* most recently finished call, which owns its results, or NULL */
+    size_t allocated_call_count;     /* includes pending calls, `finished` and spare_calls */
     struct disq_call *spare_calls;
     struct disq_request *spare_requests;
     uint64_t call_serial; /* serial number of the newest call */

@@ -99,6 +99,27 @@ TEST_NO_FIXTURE(large_request_buffer_is_freed)
     lab_free(lab);
 }
 
+TEST(free_lists_stay_bounded_after_burst, struct client_fixture *f)
+{
+    enum { SPARE_MAX = 4096, BURST = 3 * SPARE_MAX };
+    struct disq *client = fixture_client(f, (struct disq_options){0});
+    size_t calls = 0, requests = 0;
+
+    for (int i = 0; i < BURST; i++)
+        assert_int_equal(disq_ping_start(client), 0);
+    disq_cancel(client);
+    for (int i = 0; i < BURST; i++)
+        assert_int_equal(disq_finish(client), DISQ_CANCELLED);
+
+    for (const struct disq_call *call = client->spare_calls; call != NULL; call = call->next)
+        calls++;
+    for (const struct disq_request *request = client->spare_requests; request != NULL;
+         request = request->next)
+        requests++;
+    assert_in_range(calls, 1, SPARE_MAX);
+    assert_in_range(requests, 1, SPARE_MAX);
+}
+
 /* ---- Scripted servers ---- */
 
 static int show(struct disq *client)
